@@ -6,6 +6,7 @@ import os
 
 import pytest
 
+import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import until
 from tests.support.record_users import WORDS, Content, data_file, opened
@@ -62,6 +63,30 @@ def test_a_file_without_its_whole_content_is_kept(tmp_path):
     path.write_bytes(path.read_bytes()[:40])
     assert opened(Content, tmp_path) == []
     assert path.with_name("1.file.damaged").stat().st_size == 40
+
+
+def test_a_title_with_more_than_two_wrong_bytes_is_that_of_another_file(tmp_path, caplog):
+    opened(Content, tmp_path, *WORDS)
+    path = data_file(tmp_path)
+    data = path.read_bytes()
+    for other in (b"ZYR" + data[3:], data[:6]):
+        path.write_bytes(other)
+        with pytest.raises(zyre.StoreError, match=r"^\S+ is not a file of the kind"):
+            opened(Content, tmp_path)
+    path.write_bytes(b"ZY" + data[2:])
+    assert opened(Content, tmp_path) == WORDS
+    assert "6 of its entries can be read" in caplog.text
+
+
+def test_a_file_is_written_again_when_its_changes_are_much_longer_than_its_content(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.services.content_file._LEAST_CHANGES", 1000)
+    user = Content(tmp_path)
+    for change, is_kept in [(b"a" * 900, True), (b"b" * 900, False)]:
+        user.file.write(change)
+        attempt = user.file.hurry()
+        until(lambda attempt=attempt: user.file.attempts >= attempt)
+        assert (change in data_file(tmp_path).read_bytes()) is is_kept
+    user.close()
 
 
 @needs_file_limit

@@ -111,8 +111,9 @@ def test_a_service_runs_on_nodes(lan, nodes, caplog):
     with here.use() as notes:
         notes.add("before the other member was there")
     there = start(bob, Notes(), "TALK")
-    other = start(bob, OtherNotes(), "TALK")
+    other = start(bob, OtherNotes(), "TALK")  # alice has no such service
     lan.run_for(1)
+    assert not caplog.text
     with here.use() as notes:
         notes.add("defect")
         notes.add("after")
@@ -132,14 +133,33 @@ def test_a_service_runs_on_nodes(lan, nodes, caplog):
         there.wait(lambda notes: False)
 
 
+def test_a_wait_ends_with_the_message_that_fulfils_it(lan, nodes):
+    here, there = (start(node, Notes(), "TALK") for node in nodes)
+    task = lan.spawn(lambda node: there.wait(lambda notes: notes.received), nodes[1])
+    lan.run_for(1)
+    with here.use() as notes:
+        notes.add("hello")
+    lan.run_for(0.1)
+    assert task.result
+
+
+def test_a_member_that_has_sent_something_waits_half_a_second_for_the_first_other_one():
+    network = Network(delay=0)
+    one = network.add(Notes())
+    one.service.add("hello")
+    assert [one.machine.has_undelivered(one.now() + later) for later in (0.49, 0.5)] == [True, False]
+    network.add(Notes())
+    network.run_for(0)
+    assert not one.machine.has_undelivered(one.now())
+
+
 def test_the_end_of_the_node_ends_a_wait(lan, nodes):
     running = start(nodes[0], Notes(), "TALK")
-    task = lan.spawn(lambda node: running.wait(lambda notes: False), nodes[0])
+    lan.spawn(lambda node: running.wait(lambda notes: False), nodes[0])
     lan.run_for(1)
     nodes[0].stop()
     with pytest.raises(zyre.NodeStopped):
         lan.run_for(1)
-    assert task is not None
 
 
 def test_mistakes_are_explained(nodes):
@@ -168,6 +188,8 @@ def test_mistakes_are_explained(nodes):
         ]:
             with pytest.raises(zyre.UsageError, match=complaint):
                 call()
+
+    assert (zyre.services.Running, hasattr(zyre.services, "Sevrice")) == (type(running), False)
 
     class Wrong(Service):
         messages = Note

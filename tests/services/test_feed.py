@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
 import zyre
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
+from zyre.core.host import Life
 from zyre.services.feed import Feed
 
 pytestmark = pytest.mark.lan
@@ -69,3 +71,16 @@ def test_a_thread_that_waits_for_a_feed_reads_messages_that_earlier_reads_have_l
 def test_a_wait_for_a_feed_ends_after_its_timeout() -> None:
     with meeting("alice", "bob") as (_, bob), pytest.raises(zyre.RecvTimeout):
         Feed(bob._host).get(0.01)
+
+
+def test_a_wait_for_a_feed_goes_on_after_messages_for_others() -> None:
+    time = [0.0]
+
+    def read_for(place, seconds):
+        """Finds something at the socket after each second, until no time is left."""
+        time[0] += min(1, seconds)
+        return seconds > 1
+
+    with pytest.raises(zyre.RecvTimeout, match="3"):
+        Feed(SimpleNamespace(now=lambda: time[0], read_for=read_for, life=Life.RUNNING)).get(3)
+    assert time == [3]

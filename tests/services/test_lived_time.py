@@ -76,3 +76,11 @@ def test_a_damaged_file_lets_time_begin_again(computer, caplog):
     assert computer.run(1) == 0
     assert str(computer.path) in caplog.text
     assert (computer.path.parent / "lived.damaged").read_bytes() == b"\0" * 50
+
+
+def test_other_files_can_only_prove_a_later_time(computer):
+    lived = LivedTime(computer.path, lambda: computer.up, lambda: computer.date)
+    lived.load(DAY)
+    lived.at_least(500)
+    lived.at_least(400)
+    assert lived.now() == 500

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import logging
 
+import pytest
+
 import zyre
 from tests.support.nodes import drain
 from zyre.services.on_demand import OnDemand
@@ -27,7 +29,9 @@ def ask(sender, receiver, *contents):
         sender.whisper(receiver.uuid, MARK + bytes([NUMBER]), content)
 
 
-def test_a_service_gets_all_messages_in_order(lan):
+@pytest.mark.parametrize(("most_waiting", "received"), [(3, b"1234"), (2, b"124")])
+def test_a_service_gets_the_messages_in_order(lan, monkeypatch, most_waiting, received):
+    monkeypatch.setattr("zyre.services.on_demand._MOST_WAITING", most_waiting)
     alice, bob = lan.node("alice"), lan.node("bob")
     started = []
 
@@ -47,7 +51,7 @@ def test_a_service_gets_all_messages_in_order(lan):
     ask(alice, bob, b"4")
     lan.run_for(1)
     (service,) = started
-    assert service.messages == [(alice.uuid, b"%d" % number) for number in range(1, 5)]
+    assert service.messages == [(alice.uuid, bytes([digit])) for digit in received]
 
 
 def test_a_broken_service_does_not_harm_the_program(lan, caplog):
@@ -61,6 +65,7 @@ def test_a_broken_service_does_not_harm_the_program(lan, caplog):
     with caplog.at_level(logging.ERROR, "zyre"):
         ask(alice, bob, b"1")
         lan.run_for(1)
+        assert len(caplog.records) == 1
         ask(alice, bob, b"2")
         lan.run_for(1)
     assert len(caplog.records) == 1

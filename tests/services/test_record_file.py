@@ -10,6 +10,7 @@ import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import until
 from tests.support.record_users import WORDS, Agreed, Content, Log, data_file, opened
+from zyre.services.record_file import is_later_version
 
 
 @pytest.fixture(params=[Content, Log, Agreed])
@@ -90,6 +91,10 @@ def test_a_file_of_a_later_version_is_left_as_it_is(use, damage):
     assert data_file(folder).read_bytes() == changed
     data_file(folder).unlink()
     assert opened(use, folder) == []
+
+
+def test_only_a_higher_number_in_the_title_is_a_later_version():
+    assert [is_later_version(b"zyre log %d\n" % version, b"zyre log 2\n") for version in (1, 2, 3)] == [0, 0, 1]
 
 
 def test_a_wrong_version_costs_no_records_of_an_event_log(tmp_path):

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 
 import pytest
 
 import zyre
 from tests.support.nodes import until
 from zyre.services.machine import ServiceMachine
+from zyre.services.message_wait import MessageWait
 from zyre.services.runner import Runner
 from zyre.testing import Lan
 from zyre.wire.services import CLOCK
@@ -73,6 +75,47 @@ def test_services_of_simulated_nodes_hear_each_other(lan):
     assert two.groups == {}
     events = [*iter_events(bob), *iter_events(plain)]
     assert not [event for event in events if isinstance(event, zyre.Whisper)], "programs do not see these messages"
+
+
+def test_a_service_is_alone_only_after_it_could_have_found_its_peers(lan):
+    runner = Runner(lan.node("alice")._host, Greeter())
+    assert not runner.is_alone()
+    lan.run_for(0.6)
+    assert runner.is_alone()
+    lan.node("bob", groups=["A"])
+    lan.run_for(3)
+    assert [runner.is_alone(group) for group in (None, "A", "B")] == [False, False, True]
+
+
+@pytest.mark.parametrize(("is_undelivered", "seconds"), [(True, 2), (False, 0)])
+def test_the_rest_is_sent_at_once_and_waited_for_until_a_timeout(lan, is_undelivered, seconds):
+    alice, machine = lan.node("alice"), Greeter()
+    runner, now = Runner(alice._host, machine), alice._host.unadjusted_time
+    began = now()
+    runner.send_rest(2, lambda now: is_undelivered)
+    assert machine.heard[0][1] > began, "changes that are being collected are due"
+    assert now() - began == pytest.approx(seconds, abs=0.1)
+
+
+@pytest.mark.parametrize("is_interrupted", [True, False])
+def test_a_message_wakes_the_waiting_thread_instead_of_that_of_the_service(lan, is_interrupted):
+    """If the waiting thread is interrupted, it will not process the message."""
+    alice, bob, machine, woken = lan.node("alice"), lan.node("bob"), Greeter(), []
+    wait = MessageWait(Runner(alice._host, machine), lambda waker: True, lambda waker: None)
+    lan.run_for(3)
+    assert wait.park(lambda: woken.append(True))
+    bob.join("A")
+    lan.run_for(1)
+    assert (woken, machine.groups) == ([True], {bob.uuid: set()})
+    assert not wait.park(woken.clear), "the thread must process the event before it waits again"
+    with suppress(KeyboardInterrupt):
+        try:
+            if is_interrupted:
+                raise KeyboardInterrupt
+        finally:
+            wait.unpark(woken.clear)
+    lan.run_for(1)
+    assert machine.groups == {bob.uuid: {"A"} if is_interrupted else set()}
 
 
 def test_a_message_that_makes_a_service_fail_is_ignored(lan, caplog):

@@ -218,6 +218,8 @@ def test_a_restarted_node_is_a_new_peer(same_identity):
     again = network.restart(other, Witness(), same_identity=same_identity)
     assert (again.peer == other.peer) is same_identity
     assert (again.name, other.is_running, network.members) == ("other", False, [one, again])
+    network.run_for(0)
+    assert one.service.calls == [], "a crash is not noticed at once"
     network.run_for(1)
     calls = [("exited", "other"), ("entered", "other")]
     assert sorted(one.service.calls) == sorted(calls)
@@ -266,6 +268,7 @@ def test_messages_keep_their_order_and_losses_are_told_to_both():
 def test_a_cut_is_noticed_by_both_and_loses_messages():
     network, one, other = pair()
     whisper(one, other, b"lost")
+    network.join(one, "LOST")
     network.cut(one, other)
     late = network.add(Witness(), "late")
     network.cut([one], [late])
@@ -275,14 +278,18 @@ def test_a_cut_is_noticed_by_both_and_loses_messages():
     network.heal()
     network.run_for(1)
     assert sorted(one.service.take_calls()) == [("entered", "late"), ("entered", "other")]
-    assert other.service.take_calls() == [("entered", "one")]
+    assert other.service.take_calls() == [("entered", "one", "LOST")]
 
 
 def test_a_cut_that_nobody_notices_for_a_while():
     network, one, other = pair()
+    whisper(one, other, b"on its way")
+    network.join(one, "A")
     network.cut(one, other, unnoticed=10)
+    network.leave(one, "A")
     whisper(one, other, b"lost")
     network.run_for(5)
+    assert other.service.calls == []
     network.heal()
     network.run_for(20)
     assert (one.service.take_calls(), other.service.take_calls()) == ([("lost", "other")], [("lost", "one")])
@@ -313,8 +320,14 @@ def test_a_computer_sleeps():
     network.run_for(2)
     (kind, late), message = sorted(one.service.take_calls(), reverse=True)
     assert (kind, round(late), message) == ("timeout", 4, ("message", "other", b"hello"))
+    assert not one.is_asleep
+    network.pause(one, 10)
+    network.run_for(11)
+    assert one.service.calls == other.service.calls == []
     network.pause(one, 50)
-    network.run_for(60)
+    network.run_for(9.9)
+    assert (one.is_asleep, other.service.calls) == (True, [])
+    network.run_for(50)
     assert one.service.calls == [("lost", "other")]
     assert other.service.calls == [("silent", "one"), ("entered", "one")]
 
@@ -356,7 +369,9 @@ def test_calls_after_the_service_and_calls_of_the_test():
     network.run_for(2)
     assert not seen
     times.clear()
-    network.run_for(2)
+    network.run_for(1)
+    assert network.messages == 1, "a call at the very end is made"
+    network.run_for(1)
     assert seen == [(one, other, (b"later",))]
     assert times
     assert other.service.calls == [("message", "one", b"later")]

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import zyre
+from tests.services.test_runner import Greeter
 from tests.support.nodes import until
 from zyre.core.timers import NEVER
+from zyre.services.runner import Runner
 from zyre.services.sending import send_to
 from zyre.services.work_thread import WorkThread
 from zyre.wire.services import MARK
@@ -30,6 +32,26 @@ def test_a_wake_up_before_the_end_of_the_thread_is_not_lost(monkeypatch):
         until(lambda: len(calls) == 2 and not thread._exists, "the second call, and the end of the thread")
         thread.wake()
         until(lambda: len(calls) == 3, "a new thread")
+
+
+def test_the_thread_works_when_its_timer_is_due_and_sends_the_messages(lan):
+    alice, bob, sender, receiver = lan.node("alice"), lan.node("bob"), Greeter(), Greeter()
+    Runner(bob._host, receiver)
+    lan.run_for(3)
+    now = alice._host.unadjusted_time
+    due = [NEVER, now() + 1]
+
+    def advance():
+        sender.send(bob.uuid, b"%d" % len(due))
+        thread.send(sender)
+        return due.pop()
+
+    thread = WorkThread(alice._host, advance, now)
+    thread.wake()
+    lan.run_for(0.9)
+    assert receiver.heard == [(alice.uuid, b"2")]
+    lan.run_for(0.2)
+    assert receiver.heard[1:] == [(alice.uuid, b"1")]
 
 
 def test_messages_to_peers_that_are_gone_are_no_losses_of_the_program(lan):
