@@ -13,6 +13,8 @@ from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import meeting, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.services import content_file, record_file
+from zyre.state.file_format import encode_change, read_damaged
+from zyre.state.replica import Replica
 from zyre.state.values import Change
 
 
@@ -168,6 +170,18 @@ def test_damage_costs_a_part_of_a_large_state(path, caplog):
     assert str(path) in caplog.text
     with alone(path) as show:
         assert 850 < len(show) < 1001
+
+
+def test_a_damaged_change_leaves_the_earlier_writes_with_their_writer():
+    """Otherwise they would seem to be new, and keys that other members have deleted would return."""
+    replica, entries = Replica(5, "stage"), []
+    for time, key in enumerate(("before", "damaged", "after"), 1):
+        replica.write({("", key): b"1"}, time)
+        entries.append(encode_change(replica, [replica.updates.pop()], [5]))
+    stored, rescued = read_damaged(entries[:1], entries[2:])
+    assert (list(stored.sections[""]), stored.known) == (["before"], {5: 1})
+    assert [list(items) for _, items in rescued.sections] == [["after"]]
+    assert rescued.writers[0].life != 5, "other members must send the damaged write"
 
 
 def test_a_store_that_was_emptied_is_reported(path, caplog):

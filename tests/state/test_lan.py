@@ -77,6 +77,7 @@ def test_changes_begin_with_the_content(lan, pair):
     show["scene"] = 2
     show.counter("visitors").add(2)
     lan.run_for(1)
+    other["note"] = 1
     other["scene"] = 3
     del other["note"]
     assert read(changes) == [Change("scene", 3, "bob"), Change("note", None, "bob", deleted=True)]
@@ -187,6 +188,22 @@ def test_sync_tells_how_many_members_agree(lan, pair):
     assert other["scene"] == 5
 
 
+def test_a_member_sends_its_last_writes_when_it_closes_the_state(lan):
+    alice, bob = lan.node("alice"), lan.node("bob")
+    show = alice.state("SHOW")
+    lan.run_for(3)
+
+    def visit(node):
+        with node.state("SHOW") as state:
+            state["scene"] = 3
+        state.close()
+
+    task = lan.spawn(visit, bob)
+    lan.run_for(1)
+    assert task.finished
+    assert (show.copy(), show.sync(timeout=1), bob.groups) == ({"scene": 3}, 0, frozenset())
+
+
 def test_sync_needs_no_wait_after_the_start(lan):
     alice, bob = lan.node("alice"), lan.node("bob")
     show = alice.state("SHOW")
@@ -225,6 +242,16 @@ def test_what_cannot_be_stored_is_refused_at_once(pair, key, value, message):
     assert show.copy() == {}
 
 
+def test_the_longest_keys_values_and_names_arrive(lan, pair):
+    show, other = pair
+    show.map("n" * 253)["k" * 1024] = "v" * 65_534  # and two quotes
+    lan.run_for(1)
+    assert other.maps["n" * 253].copy() == {"k" * 1024: "v" * 65_534}
+    for name in ("", "n" * 254):
+        with pytest.raises(StateError, match="has 1 to 253 bytes"):
+            show.counter(name)
+
+
 def test_a_full_state_accepts_no_more(pair, monkeypatch):
     show, _ = pair
     monkeypatch.setattr("zyre.state.content._MOST_KEYS", 2)
@@ -247,7 +274,8 @@ def test_a_long_state_is_summarized(pair):
         assert len(show) == 1000
         show["key 5"] = 5
     assert (len(show), repr(show)) == (1001, "<State SHOW with 1,001 keys>")
-    assert repr(show.map("votes")) == "<StateMap votes {}>"
+    show.map("votes").update(dict.fromkeys(map(str, range(100)), 1))
+    assert repr(show.map("votes")).startswith("<StateMap votes {'0': 1, ")
     with pytest.raises(StateError, match=r"until= is a time of node\.clock in seconds, not 'soon'"):
         show.map("votes", until="soon")
 

@@ -9,7 +9,8 @@ import pytest
 from tests.state.network import GROUP, StateNetwork
 from tests.support.seeds import seeds
 from zyre.state import counters, replica
-from zyre.state.wire import Changes, Flag, Head, encode_body, encode_head
+from zyre.state.file_format import read_content
+from zyre.state.wire import Changes, Flag, Have, Head, encode_body, encode_head
 
 KEYS = [("" if number < 4 else f"={number}", f"key {number}") for number in range(8)]  # some are in maps
 DAY = 86_400
@@ -100,7 +101,6 @@ def test_a_year_of_status_values_takes_no_more_than_the_last_ones():
     assert network.bytes < 100_000
 
 
-@pytest.mark.slow
 def test_a_new_member_gets_the_content_once():
     network = StateNetwork(writers=10)
     network.writers[0].put({("", f"key {number}"): network.random.randbytes(100) for number in range(1000)})
@@ -125,6 +125,44 @@ def test_a_write_is_sent_once_and_nothing_at_rest():
     alice.put({KEYS[0]: b"2"})
     network.run_for(100)
     assert network.messages == 9
+
+
+def test_a_busy_writer_sends_its_first_write_at_once_and_the_others_together():
+    network = StateNetwork(writers=2)
+    alice, bob = network.writers
+    network.run_for(1)
+    network.messages = 0
+    for number in range(100):
+        alice.put({KEYS[0]: b"%d" % number})
+        assert len(alice.outbox) == 1
+    network.run_for(1)
+    assert (network.messages, bob.replica.get(KEYS[0]).value) == (2, b"99")
+
+
+def test_a_member_is_sent_only_the_writers_and_writes_that_it_lacks():
+    network = StateNetwork(writers=3)
+    for writer in network.writers:
+        writer.put({("", writer.member.name): b"1"})
+        network.run_for(1)
+    _, bob, carol = (writer.replica for writer in network.writers)
+    changes = carol.changes_since(carol.known | {bob.life: 0}, Flag(0))
+    assert [writer.life for writer in changes.writers] == [carol.life, bob.life], "the sender is always the first"
+    assert [list(items) for _, items in changes.sections] == [["node 2"]]
+
+
+def test_a_store_counts_as_agreed_when_the_members_have_its_writes():
+    network = StateNetwork(writers=2)
+    alice, bob = network.writers
+    network.separate(alice)
+    alice.put({KEYS[0]: b"1"})
+    alice = network.begin_again(alice, alice.store())
+    lacking = Have(bob.replica.life, {}, Flag.REPORT)
+    alice.sync.receive(bob.member.peer, lacking, Head(GROUP, 0), alice.member.now())
+    assert alice.sync.agreeing == 0
+    network.rest()
+    alice.sync.request_reports(alice.member.now())
+    network.run_for(1)
+    assert (alice.sync.agreeing, bob.replica.get(KEYS[0]).value) == (1, b"1")
 
 
 # -- deletions ---------------------------------------------------------------------------------------------------------
@@ -162,6 +200,18 @@ def test_thousands_of_keys_are_deleted_at_once():
     assert (alice.replica.size, bob.replica.size) == (0, 0)
 
 
+def test_a_store_deletes_keys_that_an_outdated_member_has_sent(monkeypatch):
+    network = StateNetwork(writers=2)
+    alice, bob = network.writers
+    alice.put({KEYS[0]: b"1", KEYS[1]: b"1"})
+    network.run_for(1)
+    network.separate(alice)
+    monkeypatch.setattr(replica, "_LEAST_DELETED", 0)
+    alice.put(dict.fromkeys(KEYS[1:3]))  # only the record of the second deletion is kept
+    bob.sync.restore(read_content(alice.store()), bob.member.now())
+    assert bob.content() == alice.content()
+
+
 def test_writers_without_content_are_forgotten_when_they_are_many(monkeypatch):
     monkeypatch.setattr(replica, "_MOST_SILENT", 20)
     network = StateNetwork(writers=3)
@@ -172,7 +222,7 @@ def test_writers_without_content_are_forgotten_when_they_are_many(monkeypatch):
         network.run_for(0.2)
     network.rest()
     network.check()
-    assert len(network.writers[0].replica.known) <= 26
+    assert 20 <= len(network.writers[0].replica.known) <= 26, "only the oldest ones are forgotten"
 
 
 # -- clocks ------------------------------------------------------------------------------------------------------------
@@ -190,6 +240,7 @@ def test_a_clock_that_is_wrong_by_years_does_not_win():
     network.heal()
     network.run_for(60)
     assert bob.replica.get(("", "only")) is None
+    assert network.messages < 500, "the exchange is tried once in a second"
     assert round(bob.wrong_clocks[alice.member.peer]) == alice.ahead
     assert round(alice.wrong_clocks[bob.member.peer]) == -alice.ahead, "both sides are told"
     alice.ahead = 0
@@ -200,6 +251,28 @@ def test_a_clock_that_is_wrong_by_years_does_not_win():
     assert not alice.wrong_clocks
     carol.put({("", "scene"): b"2"})
     assert carol.replica.latest < carol._time() + 1000, "no time of 2099 is left"
+
+
+@pytest.mark.parametrize(("ahead", "is_refused"), [(60, False), (61, True), (-60, False), (-61, True)])
+def test_clocks_may_differ_by_a_minute(ahead, is_refused):
+    network = StateNetwork(writers=2, delay=0)
+    alice, bob = network.writers
+    alice.ahead = ahead
+    alice.put({KEYS[0]: b"1"})
+    network.run_for(0)
+    assert (bob.replica.get(KEYS[0]) is None, bool(bob.wrong_clocks)) == (is_refused, is_refused)
+
+
+@pytest.mark.parametrize(("ahead", "is_corrected"), [(7200, False), (7201, True)])
+def test_a_write_keeps_a_time_that_is_up_to_two_hours_ahead(ahead, is_corrected):
+    network = StateNetwork(writers=2, delay=0)
+    alice, bob = network.writers
+    alice.ahead = ahead
+    alice.put({KEYS[0]: b"1"})
+    alice.outbox.clear()
+    alice.ahead = 0
+    network.run_for(0)
+    assert bob.replica.get(KEYS[0]).time == (bob.clock() + (0 if is_corrected else ahead)) * 1e6
 
 
 def test_a_whole_cluster_corrects_its_clocks():

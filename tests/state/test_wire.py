@@ -14,6 +14,8 @@ BODIES = [
     Have(5, {5: 7, 6: 8}),
     Changes(9, [Writer(5, 0, 9, "alice"), Writer(6, 1, 8, "b\u00f6b")], [("", ITEMS), ("+x", {})], Flag.ANSWER),
     Changes(9, [Writer(5, 0, 9, "alice")], [("", {str(time): Item(time, 5, b"x" * 9) for time in range(99)})]),
+    Changes(9, [Writer(life, 0, 9, "") for life in range(9)], []),
+    Changes(9, [], [("", {})]),
     Listing({5: 7}, (1, 2, 3), Flag.ANSWER),
 ]
 

@@ -74,9 +74,10 @@ def encode_value(key: str, value: object) -> bytes:
             encoded = _json.encode(value)
         except (TypeError, ValueError, RecursionError, InvalidPayload) as error:
             raise StateError(
-                key, f"{error or type(error).__name__}; a value is bytes, or what JSON can express: None, True, False, "
-                "numbers, text, lists, and dicts with text as keys"
-            ) from None  # fmt: skip
+                key,
+                f"{error}; a value is bytes, or what JSON can express: None, True, False, numbers, text, lists, and "
+                "dicts with text as keys",
+            ) from None
     if len(encoded) > _LONGEST_VALUE:
         raise StateError(
             key,
