@@ -77,6 +77,14 @@ def test_the_error_of_a_service_does_not_mention_that_opentelemetry_is_missing(m
     assert caught.value.__context__ is None
 
 
+def test_an_error_without_a_text_is_not_replaced(spans):
+    """The span asked for the text, and the caller got the error that this had raised."""
+    request = Request(zyre.PeerId.parse("1" * 32), "alice", "order", None, (), 0.0, lambda: 0.0)
+    with pytest.raises(KeyError), serving(request, {}):
+        raise KeyError(10**5000)
+    assert spans.get_finished_spans()[0].status.description.startswith("KeyError: (the text cannot be shown")
+
+
 def test_failures_are_in_the_spans(lan, spans):
     alice, bob = lan.node("alice"), lan.node("bob")
     bob.service("fail")(lambda request: 1 / 0)
@@ -87,6 +95,7 @@ def test_failures_are_in_the_spans(lan, spans):
     for kind in (SpanKind.CLIENT, SpanKind.SERVER):
         assert by_kind[kind].status.status_code is StatusCode.ERROR
         assert "division by zero" in by_kind[kind].status.description
+        assert [event.name for event in by_kind[kind].events] == ["exception"]
     spans.clear()
     with pytest.raises(zyre.RequestTimeout):
         alice.request(bob, "fail", timeout=0)

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
+
+from zyre.support.plain_text import text_of
 
 if TYPE_CHECKING:
     from zyre.calls.pending import Inquiry
@@ -62,7 +64,8 @@ class RequestSpan:
             if inquiry.replies:
                 span.set_attribute("zyre.peer", inquiry.replies[0].name)
             else:
-                _fail(span, next(iter(inquiry.errors.values()), None))
+                error = next(iter(inquiry.errors.values()), None)
+                _fail(span, error, "no answer" if error is None else str(error))
         span.end()
 
     def __del__(self) -> None:
@@ -70,12 +73,13 @@ class RequestSpan:
             self._span.end()
 
 
-def _fail(span: Any, error: Exception | None) -> None:
+def _fail(span: Any, error: Exception | None, description: str) -> None:
     from opentelemetry.trace import StatusCode
 
     if error is not None:
-        span.record_exception(error)
-    span.set_status(StatusCode.ERROR, "no answer" if error is None else str(error))
+        with suppress(Exception):  # it calls ``str(error)``, which may raise, and would then hide the error
+            span.record_exception(error)
+    span.set_status(StatusCode.ERROR, description)
 
 
 def begin_request(service: str, group: str | None) -> RequestSpan | None:
@@ -101,10 +105,21 @@ def _serving(request: Request, headers: Mapping[str, str]) -> Iterator[None]:
     else:
         attributes = {"rpc.system": _SYSTEM, "rpc.method": request.service, "zyre.peer": request.name}
         token = context.attach(propagate.extract(headers))  # also has the caller's baggage
-        span = _tracer().start_as_current_span(request.service, kind=trace.SpanKind.SERVER, attributes=attributes)
+        span = _tracer().start_as_current_span(
+            request.service,
+            kind=trace.SpanKind.SERVER,
+            attributes=attributes,
+            record_exception=False,
+            set_status_on_exception=False,
+        )
     try:
-        with span:  # not inside the block above: it would appear in the traceback of a service that fails
-            yield
+        with span as current:  # not inside the block above: it would appear in the traceback of a service that fails
+            try:
+                yield
+            except Exception as error:
+                if current is not None:
+                    _fail(current, error, f"{type(error).__name__}: {text_of(error)}")
+                raise
     finally:
         if token is not None:
             context.detach(token)
