@@ -6,8 +6,13 @@ import pytest
 
 from tests.clock.clocks import Clocks
 from tests.support.seeds import seeds
+from zyre.clock.barriers import Barriers
+from zyre.clock.wire import CODEC, Broken, Ready, Start
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
 
 KEY = ("WALL", "scene 3")
+A, B, C = (PeerId(letter * 32) for letter in "ABC")
 
 
 class Stage:
@@ -97,6 +102,53 @@ def test_a_node_that_died_while_it_waited_does_not_count():
     assert stage.starts() != {float("inf")}
 
 
+@pytest.fixture
+def barriers():
+    """The barriers of the node A, in a group with B and C. ``sent`` has its messages."""
+    barriers = Barriers(A, lambda peer, frame: barriers.sent.append((peer, CODEC.decode(frame))), lambda group: [B, C])
+    barriers.sent = []
+    return barriers
+
+
+def test_a_waiting_node_reminds_the_members_in_turn(barriers):
+    wait = barriers.enter(KEY, 3, 100)
+    for moment in (100.25, 100.5, 100.75):
+        assert barriers.next_moment == moment
+        barriers.handle_time(moment)
+    assert [peer for peer, _ in barriers.sent[2:]] == [B, C, B]
+    barriers.receive(B, Start(102, *KEY, {A: 99, B: 101, C: 101.5}), 101)
+    assert wait.start == NEVER, "this start is that of an earlier wait"
+    barriers.receive(B, Start(102, *KEY, {A: 100, B: 101, C: 101.5}), 101)
+    barriers.handle_time(101)
+    assert (wait.start, wait.is_over, len(barriers.sent), barriers.next_moment) == (102, False, 5, 101.2)
+    barriers.handle_time(101.2)
+    assert wait.is_over
+
+
+@pytest.mark.parametrize(("size", "answer"), [(2, Start), (3, Broken)])
+def test_a_node_that_has_missed_the_result_gets_it_for_a_minute(barriers, size, answer):
+    barriers.enter(KEY, size, 100)
+    barriers.receive(B, Ready(0, *KEY, {B: 101}), 101)
+    barriers.handle_time(101.25)
+    barriers.leave(KEY, 101.25)
+    for time, kinds in [(160, [answer]), (230, [])]:
+        barriers.sent.clear()
+        assert barriers.next_moment < NEVER
+        barriers.handle_time(time)
+        barriers.receive(B, Ready(0, *KEY, {B: 101}), time)
+        assert [type(message) for _, message in barriers.sent] == kinds
+    assert barriers.next_moment == NEVER
+
+
+def test_arrivals_at_an_earlier_use_do_not_count_even_if_the_clock_stands_still(barriers):
+    barriers.enter(KEY, 2, 100)
+    barriers.receive(B, Ready(0, *KEY, {B: 100}), 100)
+    barriers.leave(KEY, 100)
+    wait = barriers.enter(KEY, 3, 100)
+    barriers.receive(C, Ready(0, *KEY, {B: 100, C: 101}), 101)
+    assert (wait.arrived > 100, wait.arrivals.keys()) == (True, {A, C})
+
+
 def history(seed):
     """Nodes arrive, and some die before, while or after the others learn the start."""
     stage = Stage(seed, count := 3 + seed % 4)
@@ -112,8 +164,7 @@ def history(seed):
     assert len(stage.starts()) == 1, (seed, stage.starts())
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("first", seeds(range(0, 10_000, 50), quick=2))
+@pytest.mark.parametrize("first", seeds(range(0, 10_000, 50)))
 def test_deaths_leave_one_start_or_none(first):
     for seed in range(first, first + 50):
         history(seed)

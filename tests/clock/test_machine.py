@@ -71,8 +71,7 @@ def agree(net):
     return only
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("count", [1, 2, 10])
+@pytest.mark.parametrize("count", [1, 2, pytest.param(10, marks=pytest.mark.slow)])
 def test_clocks_agree_soon_after_the_start(count):
     net = Clocks(1)
     watch = Watch(net)
@@ -150,7 +149,6 @@ def test_the_error_is_true_where_one_direction_is_slow():
     assert max(host.service.reading.error(host.now()) for host in (one, other)) > 0.039
 
 
-@pytest.mark.slow
 def test_a_settled_clock_sends_little():
     net = Clocks(6)
     for number in range(10):
@@ -214,15 +212,13 @@ def history(seed):
     assert net.messages < 10 * len(net.started) * (net.now + 10), "messages"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1672, 1803, 6536])
 def test_nodes_that_do_not_all_see_each_other_do_not_run_in_circles(seed):
     """Each named another one as the reference, and the next node asked that one at once, without end."""
     history(seed)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("first", seeds(range(0, 2_000, 50), quick=4))
+@pytest.mark.parametrize("first", seeds(range(0, 2_000, 50)))
 def test_random_histories_end_in_agreement(first):
     for seed in range(first, first + 50):
         history(seed)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import zyre
-from tests.support.nodes import in_threads, meeting, until
+from tests.support.nodes import drain, in_threads, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.clock import Jumped
 
@@ -14,14 +14,27 @@ def test_a_lone_node_has_a_clock_of_its_own(lan):
     node = lan.node("alice")
     assert not node.clock.settled
     assert node.clock.error == float("inf")
+    assert repr(node.clock).endswith(" not synchronized>")
     began = node.clock.wait()
     assert node.clock.reference == node.uuid
     lan.run_for(10)
     assert node.clock.now() - began == pytest.approx(10)
-    assert node.clock.error < 1e-5
+    assert (node.clock.age, node.clock.error < 1e-5) == (pytest.approx(12, abs=0.1), True)
+    node.clock.sleep_until(began + 10.01)
+    assert node.clock.now() - began == pytest.approx(10.01, abs=1e-4)
 
 
-@pytest.mark.slow
+def test_the_lead_time_is_that_of_the_slowest_member(lan):
+    alice, bob = (lan.node(name, groups=["WALL"]) for name in ("alice", "bob"))
+    lan.run_for(3)
+    alone, unknown = alice.clock.lead_time("EMPTY"), alice.clock.lead_time("WALL")
+    bob.clock.wait()
+    alice.clock.lead_time("WALL")
+    lan.run_for(10)
+    (peer,) = alice.clock.peers
+    assert 0 < alone < alice.clock.lead_time("WALL") == alone + peer.round_trip < unknown
+
+
 def test_simulated_nodes_share_the_time_when_the_reference_is_killed(lan):
     nodes = [lan.node(f"n{number}") for number in range(4)]
     lan.run_for(3)
@@ -37,7 +50,6 @@ def test_simulated_nodes_share_the_time_when_the_reference_is_killed(lan):
         lan.kill(dead)
 
 
-@pytest.mark.slow
 def test_a_computer_that_slept_has_the_right_time_again(lan):
     """Its clock stopped for a minute. The other nodes must not follow it, although it was their reference."""
     nodes = [lan.node(f"n{number}") for number in range(3)]
@@ -55,12 +67,7 @@ def test_a_computer_that_slept_has_the_right_time_again(lan):
 
 
 def events_of(node, kind):
-    events = []
-    try:
-        while True:
-            events.append(node.recv_nowait())
-    except zyre.WouldBlock:
-        return [event for event in events if isinstance(event, kind)]
+    return [event for event in drain(node) if isinstance(event, kind)]
 
 
 @pytest.mark.slow

@@ -5,12 +5,14 @@ from __future__ import annotations
 import math
 import sys
 import time
+from types import SimpleNamespace
 
 import pytest
 
 import zyre
 from tests.clock.clocks import Clocks
 from tests.clock.test_machine import Watch
+from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.support.seeds import seeds
 from zyre.clock.machine import SYSTEM
@@ -54,7 +56,6 @@ class TrueWatch(Watch):
                 assert off <= machine.reading.error(local), (self.net.now, host.name, off)
 
 
-@pytest.mark.slow
 def test_all_nodes_follow_those_with_a_synchronised_clock():
     net = Clocks(1)
     watch = TrueWatch(net)
@@ -138,6 +139,26 @@ def test_linux_reports_the_state_of_its_clock():
     assert 0 <= kernel.error <= 16.1
     if not kernel.synchronised:
         assert kernel.error > 0
+
+
+@pytest.mark.parametrize(("result", "status", "kernel"), [(0, 1, (True, 0.5)), (5, 0x40, (False, 0.5)), (-1, 0, None)])
+def test_the_answer_of_linux_is_read_as_its_manual_says(monkeypatch, result, status, kernel):
+    def adjtimex(timex):
+        timex._obj.status, timex._obj.maxerror = status, 500_000
+        return result
+
+    monkeypatch.setattr("zyre.clock.system_time.sys", SimpleNamespace(platform="linux"))
+    monkeypatch.setattr("ctypes.CDLL", lambda name: SimpleNamespace(adjtimex=adjtimex))
+    assert read_kernel() == kernel
+
+
+def test_a_node_warns_once_and_follows_the_system_clock_when_it_is_synchronised(monkeypatch, caplog):
+    measurements = [(-0.01, 0.01), None, None]
+    monkeypatch.setattr("zyre.clock.service._MEASURE", 0.01)
+    monkeypatch.setattr(SystemTime, "measure", lambda system: measurements.pop() if measurements else None)
+    with zyre.Node("alice", interface="lo", port=0, config=zyre.NodeConfig(clock="system")) as node:
+        until(lambda: node.clock.timescale == SYSTEM.hex())
+    assert caplog.text.count("not synchronised") == 1
 
 
 @pytest.mark.slow

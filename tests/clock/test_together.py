@@ -10,9 +10,10 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support import loops
 from tests.support.loops import LOOPS
-from tests.support.nodes import expect, in_threads, meeting
+from tests.support.nodes import drain, expect, in_threads, meeting
 from tests.support.patience import PATIENCE
 from zyre.clock.machine import Reading
+from zyre.clock.schedule import Schedule, Timed
 
 
 def received(node):
@@ -52,8 +53,29 @@ def test_programs_without_a_clock_and_plain_peers_get_it_then_too(lan):
     for peer in (bob, plain):
         assert alice.whisper(peer.uuid, "now", at=alice.clock.now() + 1)
         lan.run_for(0.9)
-        assert not [event for event in events_of(peer) if isinstance(event, zyre.Whisper)]
+        assert not [event for event in drain(peer) if isinstance(event, zyre.Whisper)]
         assert expect(peer, zyre.Whisper).content == (b"now",)
+    assert alice.clock.dropped == 0
+
+
+def test_a_node_that_stops_waits_for_a_moment_that_is_near(lan):
+    alice, plain = lan.node("alice"), lan.node("plain", extensions=())
+    ready(lan, alice)
+    alice.whisper(plain.uuid, "now", at=alice.clock.now() + 0.1)
+    began = lan.now
+    alice.stop()
+    assert (expect(plain, zyre.Whisper).text, lan.now - began) == ("now", pytest.approx(0.15, abs=0.06))
+
+
+def test_waiting_messages_are_limited_and_leave_at_their_moments(monkeypatch):
+    monkeypatch.setattr("zyre.clock.schedule.MOST_MESSAGES", 3)
+    monkeypatch.setattr("zyre.clock.schedule.MOST_BYTES", 10)
+    schedule, peer = Schedule(), zyre.PeerId("A" * 32)
+    schedule.ahead = 1
+    messages = [Timed(5, peer, "bob", "", (bytes(size),), is_ours=size == 6) for size in (6, 5, 4, 0, 0)]
+    assert ([schedule.add(message) for message in messages], schedule.dropped) == ([1, 0, 1, 1, 0], 2)
+    schedule.move_own(2)
+    assert [schedule.take(time) for time in (4, 6, 7)] == [messages[2:4], [], [messages[0]._replace(moment=7)]]
 
 
 def test_a_message_that_arrives_too_late_says_so(lan):
@@ -72,9 +94,9 @@ def test_a_message_waits_although_its_sender_dies(lan):
     lan.run_for(0.1)
     lan.kill(alice)
     lan.run_for(19)
-    assert not [event for event in events_of(bob) if isinstance(event, zyre.Shout)]
+    assert not [event for event in drain(bob) if isinstance(event, zyre.Shout)]
     lan.run_for(1.5)
-    assert [event.content for event in events_of(bob) if isinstance(event, zyre.Shout)] == [(b"play",)]
+    assert [event.content for event in drain(bob) if isinstance(event, zyre.Shout)] == [(b"play",)]
 
 
 @pytest.mark.parametrize("ahead", [0, 3600])
@@ -95,9 +117,9 @@ def test_a_program_meets_a_clock_and_sends_a_message_for_a_moment_and_ends(lan, 
     program = lan.spawn(command, lan.node("alice", groups=["WALL"]))
     film = bob.timeline("film")
     lan.run_for(4.9)
-    assert not [event for event in events_of(bob) if isinstance(event, zyre.Shout)]
+    assert not [event for event in drain(bob) if isinstance(event, zyre.Shout)]
     lan.run_for(3)
-    assert [event.content for event in events_of(bob) if isinstance(event, zyre.Shout)] == [(b"play",)]
+    assert [event.content for event in drain(bob) if isinstance(event, zyre.Shout)] == [(b"play",)]
     assert film.position == pytest.approx(100 + lan.now - program.result, abs=1)
 
 
@@ -108,9 +130,9 @@ def test_a_peer_whose_clock_starts_ahead_gets_no_message_early(lan):
     assert alice.whisper(bob.uuid, "now", at=alice.clock.now() + 10)
     set_ahead(bob.clock._machine, 3600)
     lan.run_for(9.9)
-    assert not [event for event in events_of(bob) if isinstance(event, zyre.Whisper)]
+    assert not [event for event in drain(bob) if isinstance(event, zyre.Whisper)]
     lan.run_for(0.5)
-    assert [event.content for event in events_of(bob) if isinstance(event, zyre.Whisper)] == [(b"now",)]
+    assert [event.content for event in drain(bob) if isinstance(event, zyre.Whisper)] == [(b"now",)]
 
 
 def set_ahead(machine, seconds):
@@ -121,15 +143,6 @@ def set_ahead(machine, seconds):
         tuple(part._replace(value=part.value + seconds) for part in segments),
         bounds._replace(low=bounds.low + seconds, high=bounds.high + seconds),
     )
-
-
-def events_of(node):
-    events = []
-    try:
-        while True:
-            events.append(node.recv_nowait())
-    except zyre.WouldBlock:
-        return events
 
 
 def test_modes_and_impossible_moments_are_refused(lan):
@@ -165,7 +178,7 @@ def test_a_broken_barrier_names_the_missing(lan):
         return caught.value
 
     programs = [lan.spawn(program, node) for node in nodes[:2]]
-    lan.run_for(10)
+    lan.run_for(5.1)
     for task in programs:
         assert task.result.missing == ("carol",)
         assert "2 of 3 nodes arrived" in str(task.result)
@@ -224,7 +237,7 @@ def reading(way, node):
 def selected(node):
     """Wait at the node's descriptor for the next Shout."""
     while select.select([node], [], [], PATIENCE)[0]:
-        for event in events_of(node):
+        for event in drain(node):
             if isinstance(event, zyre.Shout):
                 return event
     raise AssertionError("no Shout")
@@ -266,9 +279,10 @@ def test_tasks_wait_for_the_moment_and_get_other_messages_meanwhile(loop):
     loop.run(main)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("loop", LOOPS)
-def test_tasks_start_together(loop):
+def test_tasks_start_together(loop, monkeypatch):
+    monkeypatch.setattr("zyre.clock.machine._SETTLING", 0.01)
+
     async def main():
         async with zyre.AsyncNode("alice", interface="lo", port=0) as node:
             start = await node.group("WALL").barrier("start", size=1, timeout=PATIENCE)
