@@ -150,7 +150,7 @@ def test_a_full_disk_is_reported_and_nothing_is_lost(use, tmp_path, monkeypatch,
         assert len(list(tmp_path.rglob("*"))) <= files + 1, "each attempt left a file"
     until(lambda: not user.file.failure)
     user.close()
-    assert "cannot be written" in caplog.text
+    assert 0 < caplog.text.count("cannot be written") < 3, "not for each attempt"
     assert "can be written again" in caplog.text
     caplog.clear()
     assert opened(use, tmp_path) == WORDS

@@ -275,6 +275,27 @@ def test_a_write_keeps_a_time_that_is_up_to_two_hours_ahead(ahead, is_corrected)
     assert bob.replica.get(KEYS[0]).time == (bob.clock() + (0 if is_corrected else ahead)) * 1e6
 
 
+def test_the_sum_with_more_increments_stays_whatever_the_times_say():
+    """A member that was away when the writer's clock was set back has an old sum with a later time."""
+    old, new = replica.Replica(1, "old"), replica.Replica(2, "new")
+    old.write(counters.add(old, "visitors", 1), 2000)
+    new.write(counters.add(old, "visitors", 1), 1000)
+    for one, other in [(old, new), (new, old)]:
+        one.merge(other.changes_since({}, Flag(0)), 0)
+    assert counters.total(old, "visitors") == counters.total(new, "visitors") == 2
+
+
+def test_a_new_member_gets_a_deleted_key_as_deleted_and_each_write_once():
+    alice, bob = replica.Replica(1, "alice"), replica.Replica(2, "bob")
+    alice.write({KEYS[0]: b"1", KEYS[1]: None}, 1000)
+    changes = alice.changes_since({}, Flag(0))
+    bob.merge(changes, 0)
+    assert (bob.sections, bob.deleted) == (alice.sections, alice.deleted)
+    bob.drop_deleted(alice.known, [])
+    bob.merge(changes, 0)
+    assert bob.sections == {}
+
+
 def test_a_whole_cluster_corrects_its_clocks():
     network = StateNetwork(writers=4)
     for writer in network.writers[:3]:
