@@ -2,7 +2,7 @@
 
 import json
 
-from zyre.events import Enter, Exit, Join, Leave, Shout, Whisper
+from zyre.events import Enter, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.web.encoder import Encoder
@@ -31,9 +31,6 @@ class FakeGuest:
     def join(self, group):
         self.calls.append(("join", group))
 
-    def leave(self, group):
-        self.calls.append(("leave", group))
-
     def set_header(self, name, value):
         self.calls.append(("header", name, value))
 
@@ -44,9 +41,6 @@ class FakeGuest:
     def shout(self, group, *frames):
         self.calls.append(("shout", group, *frames))
         return 1
-
-    def remove(self):
-        self.calls.append(("remove",))
 
 
 class Rig:
@@ -68,10 +62,10 @@ class Rig:
             self.seen = 0
         return welcome
 
-    def read(self, most=1_000_000):
+    def read(self):
         """Read the frames that are there."""
         frames = []
-        while len(frames) < most and (frame := self.session.next_frame(self.now)) is not None:
+        while (frame := self.session.next_frame(self.now)) is not None:
             record = json.loads(frame)
             frames.append(record)
             self.seen += record["type"] != "ack"
@@ -80,8 +74,13 @@ class Rig:
     def send(self, type, **fields):
         self.session.receive(json.dumps({"type": type, **fields}), self.now)
 
-    def confirm(self):
-        self.send("ack", seen=self.seen)
+    def read_all(self):
+        """Read and confirm frames until none is left."""
+        frames = []
+        while more := self.read():
+            frames += more
+            self.send("ack", seen=self.seen)
+        return frames
 
 
 def shout(text, sender=BEN, group="CLASS"):
@@ -94,8 +93,3 @@ def whisper(*frames, sender=BEN):
 
 def enter(uuid, name, *groups):
     return Enter(uuid, name, "tcp://10.0.0.1:1", {}, frozenset(groups))
-
-
-__all__ = [
-    "BEN", "EVE", "GATEWAY", "ME", "Exit", "FakeGuest", "Join", "Leave", "Rig", "enter", "peer", "shout", "whisper",
-]  # fmt: skip

@@ -69,9 +69,10 @@ async def test_pages_and_nodes_edit_one_document(node, port):
                 await until(lambda: len(others) == len(one) == len(two))
 
 
-async def test_a_link_decides_which_documents_a_page_may_edit(node):
+async def test_a_link_decides_which_documents_a_page_may_edit(node, monkeypatch):
+    monkeypatch.setattr("zyre.web.documents._REFUSAL", 0.0)
     notes = node.document("notes", initial="a")["text"]
-    with serve(node, documents=["notes"]) as site:
+    with serve(node, documents=["notes"], guests=1) as site:
         for name, key, reason in [
             ("notes", "wrong", "This link is not valid. Scan the code again."),
             ("diary", None, "This link does not include the document diary."),
@@ -89,11 +90,12 @@ async def test_a_link_decides_which_documents_a_page_may_edit(node):
             notes += "c"
             await until(lambda: "c" in str(text) and "c" in str(other))
             assert str(other) == str(notes) == "abc"
+            async with link(site, "notes") as one_too_many:
+                assert await end(one_too_many) == 4003
 
 
-@pytest.mark.slow
 async def test_a_page_whose_link_expires_is_disconnected(node):
-    with serve(node, documents=["*"], seconds=0.5) as site:
+    with serve(node, documents=["*"], seconds=0.3) as site:
         async with link(site, "notes") as connection:
             assert await end(connection) == 4003
 

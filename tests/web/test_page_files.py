@@ -1,8 +1,10 @@
 """Uploads in pieces, and downloads in ranges."""
 
 import os
+import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from unittest.mock import Mock
 from urllib.parse import quote
 
 import httpx
@@ -11,6 +13,8 @@ import pytest
 from tests.web.page_client import PageClient
 from zyre.errors import InvalidConfig
 from zyre.web import WebLimits, serve
+from zyre.web.arrivals import Arrivals
+from zyre.web.page_files import SharedFolder
 
 ID = "0123456789abcdef"
 
@@ -34,7 +38,7 @@ class Pages:
 @pytest.fixture
 def pages(node, tmp_path):
     with (
-        serve(node, files=tmp_path, limits=WebLimits(upload=10_000_000)) as site,
+        serve(node, files=tmp_path, limits=WebLimits(upload=3_000_000)) as site,
         PageClient(site) as page,
         httpx.Client(base_url=f"http://127.0.0.1:{site.port}/", trust_env=False, timeout=60) as client,
     ):
@@ -49,7 +53,7 @@ def test_an_interrupted_upload_continues_where_it_stopped(pages, tmp_path):
     assert (repeated.status_code, repeated.json()) == (409, {"have": 1_500_000})
     assert pages.get("").json() == []
     for _ in range(2):  # the last answer may be lost, too
-        done = pages.put("film.mp4", film[1_500_000:], 1_500_000, len(film))
+        done = pages.put("film.mp4", film[1_500_000:] + b"too much", 1_500_000, len(film))
         assert (done.status_code, done.json()) == (201, {"have": len(film), "name": "film.mp4"})
     assert (tmp_path / "film.mp4").read_bytes() == film
     assert [file["name"] for file in pages.get("").json()] == ["film.mp4"]
@@ -80,6 +84,14 @@ def test_nothing_is_written_under_the_mount_point_of_a_missing_drive(pages, tmp_
     answer = pages.put("a.txt", b"x", 0, 1)
     assert (answer.status_code, "drive was taken out" in answer.text) == (507, True)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_an_upload_is_forgotten_after_a_week(pages, tmp_path):
+    for days in (6, 8):
+        pages.put("a.txt", b"x", 0, 2, id=f"{days:016}")
+        os.utime(tmp_path / ".zyre-uploads" / f"{days:016}", (time.time() - days * 86400,) * 2)
+    SharedFolder(tmp_path, WebLimits())  # the server starts again
+    assert [pages.put("a.txt", b"", 0, 2, id=f"{days:016}").json()["have"] for days in (6, 8)] == [1, 0]
 
 
 def test_nothing_is_overwritten(pages, tmp_path):
@@ -116,7 +128,7 @@ def test_an_uploaded_page_is_never_run_as_part_of_the_site(pages):
         ("letter.txt~", 1, ID, 400),
         ("..%2Fabove", 1, ID, 404),
         ("a.txt", 1, "../a", 400),
-        ("a.txt", 99_000_000, ID, 413),
+        ("a.txt", 3_000_001, ID, 413),
     ],
 )
 def test_invalid_uploads_are_refused(pages, name, size, id, status):
@@ -137,7 +149,9 @@ def test_names_that_no_upload_may_have_do_not_hide_the_other_files(pages, tmp_pa
     (tmp_path / long).write_text("long")
     with open(os.fsencode(tmp_path) + b"/caf\xe9.txt", "w"):  # from a system with another encoding
         pass
+    (tmp_path / ".env").touch()
     assert [file["name"] for file in pages.get("").json()] == [long]
+    assert [pages.get(name).status_code for name in (".env", "missing.txt")] == [404, 404]
     assert pages.get(quote(long)).text == "long"
 
 
@@ -152,3 +166,19 @@ def test_only_guests_know_the_address_and_read_only_ones_cannot_add_files(node, 
         welcome = page.read("welcome")
     assert "files" in welcome
     assert "upload" not in welcome
+
+
+def test_a_file_of_another_program_is_announced_when_it_has_stopped_growing(tmp_path):
+    node, shouts = Mock(), []
+
+    def pause(seconds):
+        shouts.append(node.shout.call_count)
+        if len(shouts) <= 2:
+            (tmp_path / "film.mp4").write_bytes(bytes(len(shouts)))
+        return len(shouts) == 5
+
+    arrivals = Arrivals(node, "PHOTOS", str(tmp_path))
+    arrivals._end.wait = pause
+    arrivals._watch()
+    assert shouts == [0, 0, 0, 1, 1]
+    node.shout.assert_called_with("PHOTOS", {"file": "film.mp4"}, codec="json")

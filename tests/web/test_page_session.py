@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from tests.web.fakes import BEN, EVE, GATEWAY, Exit, Join, Leave, Rig, enter, shout, whisper
-from zyre.calls.wire import Answer, Ask, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
+from tests.web.fakes import BEN, EVE, GATEWAY, FakeGuest, Rig, enter, peer, shout, whisper
+from zyre.calls.wire import Answer, Ask, Fault, Reason, decode, encode_answer, encode_ask, encode_cancel, encode_fault
 from zyre.errors import DecodeError
-from zyre.events import ReliableShout, ReliableWhisper, Updated
+from zyre.events import Exit, Join, Leave, ReliableShout, ReliableWhisper, Updated
 from zyre.identity import PeerId
 from zyre.web.limits import WebLimits
 
@@ -34,16 +34,14 @@ def test_a_new_page_gets_the_gateway_and_the_peers_in_its_groups():
 
 def test_a_peer_appears_when_it_joins_a_group_of_the_link_and_not_before():
     rig = ready()
-    rig.session.on_event(enter(EVE, "Eve", "SECRET"))
-    rig.session.on_event(Join(EVE, "Eve", "OTHER"))
+    for event in (enter(EVE, "Eve", "SECRET"), Join(BEN, "Ben", "OTHER"), Leave(BEN, "Ben", "SECRET")):
+        rig.session.on_event(event)
     assert rig.read() == []
-    rig.session.on_event(Join(EVE, "Eve", "CLASS"))
-    rig.session.on_event(Leave(EVE, "Eve", "SECRET"))
-    assert [frame["type"] for frame in rig.read()] == []  # the roster of this test does not have her in CLASS
-    rig.session.on_event(enter(EVE, "Eve", "CLASS"))
-    rig.session.on_event(Join(EVE, "Eve", "CLASS"))
+    rig.guest.peers = FakeGuest(peer(EVE, "Eve", "CLASS")).peers
+    for kind in (Join, Join, Leave, Join):
+        rig.session.on_event(kind(EVE, "Eve", "CLASS"))
     rig.session.on_event(Exit(EVE, "Eve", "left"))
-    assert [frame["type"] for frame in rig.read()] == ["enter", "exit"]
+    assert [frame["type"] for frame in rig.read()] == ["enter", "leave", "join", "exit"]
 
 
 def test_a_peer_that_returns_with_another_name_is_shown_with_it():
@@ -69,16 +67,17 @@ def binary(head, content):
     return len(head).to_bytes(4, "big") + head.encode() + content
 
 
-def test_a_page_sends_bytes():
-    rig = ready()
-    rig.session.receive(binary('{"type":"shout","group":"CLASS","sizes":[2,0,4]}', b"\xff\x00text"), rig.now)
-    assert rig.guest.calls == [("shout", "CLASS", b"\xff\x00", b"", b"text")]
+def test_a_page_sends_up_to_64_frames_of_bytes_or_text():
+    rig, head = ready(), json.dumps({"type": "shout", "group": "CLASS", "sizes": [2, *[0] * 62, 4]})
+    rig.session.receive(binary(head, b"\xff\x00text"), rig.now)
+    rig.send("shout", group="CLASS", content=["x"] * 64)
+    assert [call[2:] for call in rig.guest.calls] == [(b"\xff\x00", *[b""] * 62, b"text"), (b"x",) * 64]
 
 
 def test_a_page_learns_new_headers_of_the_peers_that_it_sees():
     rig = ready()
-    for peer in (BEN, EVE):
-        rig.session.on_event(Updated(peer, "name", {"color": "red"}, frozenset()))
+    for uuid in (BEN, EVE):
+        rig.session.on_event(Updated(uuid, "name", {"color": "red"}, frozenset()))
     assert [(frame["type"], frame["peer"]) for frame in rig.read()] == [("updated", BEN)]
 
 
@@ -115,19 +114,12 @@ def test_a_page_disconnected_before_its_first_frame_loses_nothing():
     assert texts(rig.read()) == ["early"]
 
 
-def test_a_session_ends_after_two_minutes_without_its_page():
+@pytest.mark.parametrize(("last_frame", "seconds"), [("ack", 120), ("bye", 5)])
+def test_a_session_ends_two_minutes_after_its_page_was_lost_and_soon_after_it_was_closed(last_frame, seconds):
     rig = ready()
+    rig.send(last_frame, seen=0)
     rig.session.disconnect(rig.now)
-    rig.now += 120
-    assert rig.session.is_over(rig.now)
-
-
-def test_a_closed_page_is_gone_after_a_few_seconds():
-    rig = ready()
-    rig.send("bye")
-    rig.session.disconnect(rig.now)
-    rig.now += 6
-    assert rig.session.is_over(rig.now)
+    assert [rig.session.is_over(rig.now + later) for later in (seconds - 0.1, seconds)] == [False, True]
 
 
 def test_a_page_that_was_loaded_again_gets_the_whole_state():
@@ -166,11 +158,7 @@ def test_a_slow_page_loses_the_oldest_messages_and_is_told_how_many():
     rig = ready(limits=SMALL)
     for number in range(1000):
         rig.session.on_event(shout(str(number)))
-    got = []
-    while frames := rig.read():
-        got += frames
-        rig.confirm()
-    gap = got[0]
+    gap, *got = rig.read_all()
     assert gap["type"] == "gap"
     assert texts(got) == [str(number) for number in range(gap["missed"], 1000)]
 
@@ -178,8 +166,7 @@ def test_a_slow_page_loses_the_oldest_messages_and_is_told_how_many():
 def test_a_page_gets_a_message_and_an_answer_above_the_limit():
     rig = ready(limits=SMALL)
     rig.session.on_event(shout("x" * 20_000))
-    assert texts(rig.read()) == ["x" * 20_000]
-    rig.confirm()
+    assert texts(rig.read_all()) == ["x" * 20_000]
     ask(rig)
     rig.session.on_event(whisper(encode_answer(7), b"y" * 20_000, sender=GATEWAY))
     assert not rig.session.is_overrun
@@ -194,11 +181,7 @@ def test_several_large_answers_and_requests_reach_a_slow_page():
         rig.session.on_event(whisper(encode_answer(id), b"y" * 20_000, sender=GATEWAY))
         rig.session.on_event(whisper(encode_ask(Ask(id, 5.0, "show")), b"z" * 20_000))
     assert not rig.session.is_overrun
-    got = []
-    while frames := rig.read():
-        got += [frame["type"] for frame in frames if frame["type"] != "ack"]
-        rig.confirm()
-    assert got == ["answer", "request"] * 5
+    assert [frame["type"] for frame in rig.read_all() if frame["type"] != "ack"] == ["answer", "request"] * 5
 
 
 def test_a_page_that_reads_no_answers_cannot_ask_for_more():
@@ -208,6 +191,8 @@ def test_a_page_that_reads_no_answers_cannot_ask_for_more():
         rig.session.on_event(whisper(encode_answer(id), b"y", sender=GATEWAY))
     rig.send("request", id=7, peer="teacher", service="score", content=["now"])
     assert rig.guest.calls == []
+    rig.read_all()
+    ask(rig)
 
 
 def test_a_page_that_confirms_nothing_gets_no_more_than_the_window():
@@ -225,7 +210,7 @@ def test_of_a_group_of_states_a_slow_page_gets_the_newest_of_each_sender():
     for number in range(1000):
         rig.session.on_event(shout(f"ben {number}"))
         rig.session.on_event(shout(f"eve {number}", EVE))
-    assert texts(rig.read()) == ["ben 999", "eve 999"]
+    assert [frame.get("content") for frame in rig.read()] == [["ben 999"], ["eve 999"]], "and no gap"
 
 
 def test_a_page_that_misses_changes_of_peers_gets_the_whole_state():
@@ -289,6 +274,9 @@ def test_a_page_sends_by_name_and_to_its_groups():
         ("shout", "CLASS", b"all"),
         ("header", "color", "red"),
     ]
+    rig.guest.accepts = False
+    rig.send("whisper", peer="Ben")
+    assert [frame.get("why") for frame in rig.read()] == ["'Ben' is not here, or reads too slowly", None]
 
 
 def test_a_page_that_sends_too_much_has_to_wait():
@@ -305,6 +293,7 @@ def test_a_page_that_sends_too_much_has_to_wait():
     "frame",
     [
         *("", "[]", "{}", '{"type":"dance"}', '{"type":"ack","seen":99}', b"\0", b"\0\0\0\xff{"),
+        *(json.dumps({"type": "shout", "group": "CLASS", "content": wrong}) for wrong in ("x", [1], [""] * 65)),
         *(
             binary(f'{{"type":"shout","group":"CLASS","sizes":{sizes}}}', b"xyz")
             for sizes in ("3", "[2]", "[4]", "[4,-1]", "[true,2]", [0] * 64 + [3])
@@ -348,6 +337,7 @@ def test_a_page_gets_the_answer_to_its_request():
 def test_a_request_without_answer_fails(end, error):
     rig = ready()
     ask(rig)
+    rig.session.on_time(rig.now + 9.9)
     end(rig)
     assert error in [frame.get("error") for frame in rig.read()]
 
@@ -357,6 +347,8 @@ def test_a_peer_gets_the_answer_of_a_page():
     rig.session.on_event(whisper(encode_ask(Ask(9, 5.0, "color")), b"now"))
     (request,) = rig.read()
     assert (request["service"], request["content"], request["name"]) == ("color", ["now"], "Ben")
+    for unrelated in (Exit(EVE, "Eve", "left"), whisper(encode_cancel(8)), whisper(encode_cancel(9), sender=EVE)):
+        rig.session.on_event(unrelated)
     rig.send("answer", id=request["id"], content=["red"])
     rig.send("answer", id=request["id"], content=["twice"])
     ((_, target, frame, content),) = rig.guest.calls

@@ -1,7 +1,6 @@
 """Sites of real nodes: guests are peers, and strangers stay outside."""
 
 import asyncio
-import json
 import socket
 import ssl
 import threading
@@ -23,10 +22,8 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient
 from zyre.cli import cli
-from zyre.web import Invitation, WebLimits, serve
+from zyre.web import WebLimits, serve
 from zyre.web.app import PAGES
-from zyre.web.gateway import Gateway
-from zyre.web.sessions import read_hello
 
 
 def new_client(**options):
@@ -41,7 +38,8 @@ def test_a_page_is_a_peer_for_the_whole_cluster(node, port):
         PageClient(site) as page,
     ):
         assert expect(office, zyre.Enter, name="Mia").via == node.uuid
-        assert page.read("enter")["name"] == "teacher"
+        assert (gateway := page.read("enter"))["name"] == "teacher"
+        assert "via" not in gateway
         page.send("shout", group="CLASS", content=["hello"])
         for program in (node, office):
             assert expect(program, zyre.Shout, name="Mia").text == "hello"
@@ -118,22 +116,14 @@ def test_a_page_is_not_admitted_without_a_valid_link(node, more, reason):
         assert reason in closed.value.rcvd.reason
 
 
-def test_further_links_have_their_own_rights(node):
-    with serve(node, groups=["CLASS"]) as site:
-        link = site.invite(["NEWS"], read_only=True)
-        with PageClient(site, key=link.url.partition("#")[2]) as page:
-            welcome = page.read("welcome")
-            assert (welcome["groups"], welcome["read_only"]) == (["NEWS"], True)
-
-
 def test_a_page_that_opens_another_link_gets_the_rights_of_that_link(node):
-    with serve(node, groups=["CLASS"], read_only=True) as site:
-        key = site.invite(["NEWS"]).url.partition("#")[2]
+    with serve(node, groups=["CLASS"]) as site:
+        key = site.invite(["NEWS"], read_only=True).url.partition("#")[2]
         with PageClient(site) as page:
             first = page.read("welcome")
         with PageClient(site, guest=page.guest, key=key, page="2") as page:
             second = page.read("welcome")
-        assert [(one["groups"], one["read_only"]) for one in (first, second)] == [(["CLASS"], True), (["NEWS"], False)]
+        assert [(one["groups"], one["read_only"]) for one in (first, second)] == [(["CLASS"], False), (["NEWS"], True)]
         assert [peer.groups for peer in node.peers] == [{"NEWS"}]
 
 
@@ -173,6 +163,7 @@ def test_pages_are_served_only_under_our_own_names(node, headers, status):
 
 def test_a_code_needs_the_address_of_a_page(node):
     with serve(node) as site, new_client() as client:
+        client.headers["Host"] = "localhost"  # phones cannot use this name
         answers = [client.post(f"http://127.0.0.1:{site.port}/zyre.qr", content=url) for url in ("/#key", "http://[x")]
     assert [answer.status_code for answer in answers] == [200, 400]
     assert answers[0].json()["url"] == site.url.partition("#")[0] + "#key"
@@ -184,10 +175,11 @@ def test_a_foreign_page_cannot_open_a_socket(node):
 
 
 def test_a_further_name_is_served_and_stands_in_the_link(node):
-    with serve(node, PAGES / "chat", hosts=["party.example"]) as site, new_client() as client:
-        assert site.url.startswith("http://party.example:")
+    with serve(node, PAGES / "chat", hosts=["party.example", "127.0.0.1"]) as site, new_client() as client:
+        assert [url.split(":")[1] for url in site.urls] == ["//party.example", "//127.0.0.1"], "each one once"
         answer = client.get(f"http://127.0.0.1:{site.port}/zyre.js", headers={"Host": "party.example"})
         assert answer.headers["content-type"].startswith("text/javascript")
+        assert answer.headers["x-content-type-options"] == "nosniff"
 
 
 @pytest.mark.parametrize("address", ["::1", "::"])
@@ -197,31 +189,21 @@ def test_pages_are_served_by_ipv6(node, address):
             assert client.get(url.partition("#")[0] + "zyre.js").status_code == 200
 
 
-def test_an_address_of_this_computer_is_in_one_link_only(node):
-    with serve(node, PAGES / "chat", hosts=["127.0.0.1"]) as site:
-        assert site.urls == (site.url,)
-
-
 @pytest.mark.parametrize("argument", ["groups", "documents", "hosts", "latest"])
 def test_a_text_is_no_collection_of_names(node, argument):
     with pytest.raises(zyre.InvalidConfig, match=rf"write {argument}=\['CLASS'\]"):
         serve(node, PAGES / "chat", **{argument: "CLASS"})
 
 
-@pytest.mark.parametrize("wrong", [{"key": 1234}, {"port": 80_000}])
+@pytest.mark.parametrize("wrong", [{"key": 1234}, {"port": 65_536}, {"seconds": 0}, {"guests": 0}])
 def test_wrong_arguments_are_explained(node, wrong):
-    with pytest.raises(zyre.InvalidConfig, match=r"is a text|is a number"):
+    with pytest.raises(zyre.InvalidConfig, match=r"is a text|is a number|at least one guest"):
         serve(node, PAGES / "chat", **wrong)
 
 
 def test_a_port_that_is_in_use_is_an_error(node):
-    with serve(node) as site, pytest.raises(zyre.AddressInUse, match=f":{site.port}"):
+    with serve(node, port=0) as site, pytest.raises(zyre.AddressInUse, match=f":{site.port}"):
         serve(node, port=site.port)
-
-
-def test_files_outside_of_the_folder_are_not_served(node):
-    with serve(node, PAGES / "chat") as site, new_client() as client:
-        assert client.get(f"http://127.0.0.1:{site.port}/%2e%2e/%2e%2e/app.py").status_code == 404
 
 
 @contextmanager
@@ -305,24 +287,6 @@ def test_a_wrong_certificate_is_explained(node, tmp_path):
             serve(node, tls=site, tls_key=key)
     with pytest.raises(zyre.InvalidConfig, match="cannot be read: No such file"):
         serve(node, tls=tmp_path / "missing.pem")
-
-
-def test_an_old_connection_neither_takes_nor_gives_messages(node):
-    """A phone that wakes up opens a new connection, while the old one still has frames on their way."""
-
-    async def main():
-        gateway = Gateway(node, [Invitation("key", frozenset({"CLASS"}))], WebLimits())
-        hello = read_hello({"type": "hello", "guest": "0" * 32, "page": "1", "key": "key", "name": "Mia"})
-        visit, old, _ = gateway.connect(hello)
-        _, new, _ = gateway.connect(hello)
-        for connection, text in ((old, "repeated on the new connection"), (new, "once")):
-            gateway.receive(visit, connection, json.dumps({"type": "shout", "group": "CLASS", "content": [text]}))
-        assert gateway.next_frame(visit, old) is None
-        assert gateway.next_frame(visit, new) is not None
-        gateway.close()
-
-    asyncio.run(main())
-    assert expect(node, zyre.Shout).text == "once"
 
 
 def test_a_link_with_a_chosen_key_stays_valid_after_a_restart(node):

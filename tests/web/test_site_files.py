@@ -91,8 +91,9 @@ def test_a_shared_folder_within_the_site_is_only_for_guests(node, tmp_path):
         assert httpx.get(f"{url}inbox/photo.html", trust_env=False).status_code == 404
 
 
-@pytest.mark.parametrize("name", ["x" * 5000, "%00", "%ff", "..%2f..%2fetc%2fpasswd"])
-def test_names_that_no_file_can_have_are_not_found(get, name):
+@pytest.mark.parametrize("name", ["x" * 5000, "%00", "%ff", "..%2f..%2fetc%2fpasswd", "%2e%2e/outside.txt"])
+def test_names_that_no_file_in_the_folder_can_have_are_not_found(get, tmp_path, name):
+    write(tmp_path.parent, "outside.txt")
     assert get(name).status_code == 404
 
 
