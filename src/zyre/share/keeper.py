@@ -311,21 +311,15 @@ class Keeper:
 
     # -- records of peers -----------------------------------------------------------------------------------------
 
-    def learn(self, page: Page) -> bool:
-        """Process records from a peer, which tell what it knows of each file. Returns whether any of this was new."""
+    def learn(self, page: Page) -> None:
+        """Process records from a peer, which tell what it knows of each file."""
         forgotten = (time.time() - MEMORY) * 1e6
         with self._guard:
-            is_new = sum(
-                self.replica.merge(path, record)
-                for path, record in page.records
-                # Otherwise, nodes would remind each other of old deletions without end.
-                if record.versions
-                or path in self.replica.records
-                or max(record.context.values(), default=0) > forgotten
-            )
-            if is_new:
-                self.is_outdated = True
-        return is_new > 0
+            for path, record in page.records:
+                # Skip old deletions of unknown files. Otherwise, nodes would remind each other of them without end.
+                is_recent = max(record.context.values(), default=0) > forgotten
+                if (record.versions or path in self.replica.records or is_recent) and self.replica.merge(path, record):
+                    self.is_outdated = True
 
     # -- tasks: changes that this folder still needs --------------------------------------------------------------
 

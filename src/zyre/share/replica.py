@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from zyre.share.mass_deletion import is_mass_deletion
@@ -304,8 +304,6 @@ class Replica:
     @property
     def lacking(self) -> list[str]:
         """Files that are not up to date, because no connected peer has their new content."""
-        if not self._absent:
-            return []
         return [path for path in sorted(self._open) if self._is_lacking(path)]
 
     def _is_lacking(self, path: str) -> bool:
@@ -327,11 +325,6 @@ class Replica:
                 self._learn(task.path, without(record, before.digest))
         self._edited.discard(task.path)
         self._place(task.path, file)
-
-    @property
-    def conflicts(self) -> Iterable[str]:
-        """Files that several nodes have changed without knowing of each other's change."""
-        return [path for path, record in self.records.items() if len(record.versions) > 1]
 
 
 def _copy_of(version: Version) -> Version:
