@@ -1,11 +1,15 @@
-from contextlib import ExitStack
-
 import pytest
 
-from tests.share.hall import Hall
+from tests.share.hall import Hall, SteppedHall
+
+
+def pytest_generate_tests(metafunc):
+    """Run each quick test with a ``hall`` step by step, and again as a slow test with the threads of the folders."""
+    if "hall" in metafunc.fixturenames and not metafunc.definition.get_closest_marker("slow"):
+        metafunc.parametrize("hall", ["stepped", pytest.param("threads", marks=pytest.mark.slow)], indirect=True)
 
 
 @pytest.fixture
-def hall(tmp_path):
-    with ExitStack() as stack:
-        yield Hall(stack, tmp_path)
+def hall(request, tmp_path, monkeypatch):
+    with SteppedHall(tmp_path, monkeypatch) if getattr(request, "param", "") == "stepped" else Hall(tmp_path) as hall:
+        yield hall

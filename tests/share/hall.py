@@ -1,36 +1,75 @@
 """Nodes that share a folder, for tests."""
 
 import os
-from contextlib import suppress
+from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 
 import zyre
-from tests.peers.harness import unused_port
+from tests.support.nodes import until, unused_port
 from zyre.share import SharedFolder
+from zyre.share.changed_files import Survey
 from zyre.share.ignored_files import CONTROL
 
 MIB = 1 << 20
 
 
-class Hall:
+class Hall(ExitStack):
     """Starts nodes that share a folder named "photos"."""
 
-    def __init__(self, stack, root):
-        self._stack, self._root, self._port = stack, root, unused_port()
+    def __init__(self, root):
+        super().__init__()
+        self._root, self._port = root, unused_port()
         self.folders = []
 
-    def node(self, name):
-        return self._stack.enter_context(zyre.Node(name, port=self._port, interface="lo"))
+    def node(self, name, port=None):
+        return self.enter_context(zyre.Node(name, port=self._port if port is None else port, interface="lo"))
 
-    def share(self, name, files=None, **options):
+    def share(self, name, files=None, port=None, **options):
         """Share a folder, which contains these ``files`` before, and return its path."""
-        (self._root / name).mkdir(exist_ok=True)
-        for path, data in (files or {}).items():
-            (self._root / name / path).parent.mkdir(parents=True, exist_ok=True)
-            (self._root / name / path).write_bytes(data)
-        folder = self._stack.enter_context(SharedFolder(self.node(name), self._root / name, "photos", **options))
-        self.folders.append(folder)
+        fill(self._root / name, files or {})
+        folder = SharedFolder(self.node(name, port), self._root / name, "photos", **options)
+        self.folders.append(self.enter_context(folder))
         return self._root / name
+
+    def until(self, condition):
+        until(lambda: self._step() or condition())
+
+    def _step(self):
+        """Do nothing: the folders have threads."""
+
+
+class SteppedHall(Hall):
+    """Its folders scan and exchange changes only within ``until``. They never see half a change, so they need not wait
+    for files to settle. Peers are polled only at the start, so each change must be announced."""
+
+    def __init__(self, root, monkeypatch):
+        super().__init__(root)
+        monkeypatch.setattr(SharedFolder, "_scan", lambda folder: None)
+        monkeypatch.setattr(SharedFolder, "_exchange", _poll)
+        monkeypatch.setattr("zyre.share.watching.Watcher.start", lambda watcher: None)
+        monkeypatch.setattr("zyre.share.keeper.Survey", partial(Survey, 0.0))
+
+    def _step(self):
+        for folder in self.folders:
+            if not folder._closed.is_set():
+                folder._keeper.scan()
+                with suppress(OSError):  # the drive is gone
+                    folder._turn()
+
+
+def _poll(folder):
+    folder._news.update([peer.uuid for peer in folder._members.peers])
+
+
+def fill(folder, files, time=None):
+    """Write files, given by their paths, and create their folders. ``time`` is their time in seconds since 1970."""
+    folder.mkdir(exist_ok=True)
+    for path, data in files.items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_bytes(data)
+        if time is not None:
+            os.utime(folder / path, (time, time))
 
 
 def content(folder):

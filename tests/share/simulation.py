@@ -151,7 +151,6 @@ class World:
         self.machines = []
         for number in range(machines):
             self.machines.append(Machine(self, number))
-        self.log = []
         for _ in range(steps):
             self.now += self.chance.choice((0.001, 1.0, 100.0))
             self.step(self.chance.choice(self.machines))
@@ -184,9 +183,6 @@ class World:
             case "plug":
                 machine.plugged = not machine.plugged
 
-    def note(self, machine, text):
-        self.log.append(f"{self.now:.3f} n{machine.number} {text}")
-
     def write(self, machine, path):
         if machine.plugged and machine.is_free(path):
             self.contents += 1
@@ -196,20 +192,16 @@ class World:
             self.written.add(digest)
             age = self.chance.choice((0, 0, 0, 1000))  # a copied file may be old
             machine.disk[path] = Present(digest, 4, int((self.now - age) * 1e9), self.chance.random() < 0.2)
-            self.note(machine, f"writes {digest} to {path}")
 
     def remove(self, machine, path):
         if machine.plugged:
-            self.retired.add(machine.disk[path].digest)
-            self.note(machine, f"deletes {machine.disk.pop(path).digest} at {path}")
+            self.retired.add(machine.disk.pop(path).digest)
 
     def move(self, machine, path, to):
         if machine.plugged and path != to and to not in machine.disk and machine.is_free(to):
             machine.disk[to] = machine.disk.pop(path)
             if not machine.is_free(to):
                 machine.disk[path] = machine.disk.pop(to)
-                return
-            self.note(machine, f"moves {machine.disk[to].digest} from {path} to {to}")
 
     def rest(self):
         """End all faults, and let everybody meet until nothing changes."""
@@ -255,7 +247,6 @@ def play(seed, *, machines=3, steps=60):
     world = World(seed, machines=machines, steps=steps)
     world.rest()
     world.check()
-    return world
 
 
 def main():

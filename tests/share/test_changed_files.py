@@ -1,7 +1,10 @@
 """Changes are reported once they are stable."""
 
+from unittest.mock import Mock
+
 from zyre.share.changed_files import Look, Survey
 from zyre.share.versions import Present
+from zyre.share.watching import Watcher
 
 OLD = Present("0", 1, 1, False, 1)
 
@@ -42,3 +45,16 @@ def test_a_missing_file_does_not_wait_for_ever():
     ]
     assert [list(found) for found in reported[:10]] == [[]] * 10
     assert list(reported[10]) == ["0"]
+
+
+def test_a_watch_begins_with_one_scan_and_leaves_out_the_control_folder(tmp_path, monkeypatch):
+    def watch(folder, watch_filter, stop_event, **options):
+        assert (stop_event.is_set(), stop_event.is_set(), scan.call_count) == (False, False, 1)
+        assert [watch_filter(None, str(folder / name / "index")) for name in ("trip", ".zyre-share")] == [True, False]
+        watcher.stop()
+        return ()
+
+    monkeypatch.setattr("watchfiles.watch", watch)
+    scan = Mock()
+    watcher = Watcher(tmp_path, scan)
+    watcher._run()

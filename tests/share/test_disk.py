@@ -6,6 +6,7 @@ import stat
 
 import pytest
 
+from tests.share.hall import fill
 from tests.support.disk import files_up_to, needs_file_limit
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.share.disk import Disk, Moved
@@ -14,11 +15,10 @@ from zyre.share.local_names import Places
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version
 from zyre.share.walk import label
-from zyre.share.wire import is_valid_path
 
 
 def make_disk(root, *, windows=False, folds=False):
-    (root / CONTROL).mkdir()
+    (root / CONTROL).mkdir(parents=True)
     return Disk(root, Places(root, windows=windows, folds=folds), Rules(root), "photos")
 
 
@@ -59,6 +59,7 @@ def test_a_drive_without_permissions_changes_no_executable_bit(tmp_path, monkeyp
     disk = make_disk(tmp_path)
     file = put(disk, "script")
     assert disk.scan({"script": file})["script"] == file[1:]
+    assert disk.scan({})["script"][2:] == (False, 0), "a new file is not executable, and inodes do not last"
 
 
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no time that programs cannot set")
@@ -97,16 +98,9 @@ def test_a_file_that_somebody_has_just_changed_stays(tmp_path, disk):
     assert (tmp_path / "a").read_bytes() == b"mine, too"
 
 
-@pytest.mark.parametrize("path", ["../a", "/a", "a//b", "a/./b", "", "a\0", "e\u0301", 5])
-def test_paths_that_leave_the_folder_are_invalid(path):
-    assert not is_valid_path(path)
-
-
 def test_nothing_is_read_or_written_through_a_symbolic_link(tmp_path):
-    (tmp_path / "outside").mkdir()
-    (tmp_path / "outside" / "secret").write_bytes(b"1")
+    fill(tmp_path / "outside", {"secret": b"1"})
     root = tmp_path / "root"
-    root.mkdir()
     disk = make_disk(root)
     (root / "link").symlink_to(tmp_path / "outside")
     (root / "file").symlink_to(tmp_path / "outside" / "secret")
@@ -158,9 +152,7 @@ def test_two_unicode_forms_of_a_name_are_one_file(tmp_path, disk):
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
 def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encoding):
     (tmp_path / IGNORE_FILE).write_bytes("# große\r\n*.tmp\r\n/übung/\r\n!keep.tmp\r\n".encode(encoding))
-    for name in ("a.tmp", "keep.tmp", "b/c.tmp", "übung/d", "b/übung/e", "Thumbs.db"):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_bytes(b"")
+    fill(tmp_path, dict.fromkeys(("a.tmp", "keep.tmp", "b/c.tmp", "übung/d", "b/übung/e", "Thumbs.db"), b""))
     assert disk.rules.refresh()
     assert disk.scan({}).keys() == {IGNORE_FILE, "keep.tmp", "b/übung/e"}
     assert disk.rules.ignores("übung/x/y")
@@ -176,7 +168,6 @@ def test_patterns_without_their_package_are_an_error_that_helps(tmp_path, monkey
 
 def test_a_drive_that_goes_during_a_scan_deletes_nothing(tmp_path, monkeypatch):
     drive = tmp_path / "drive"
-    drive.mkdir()
     disk = make_disk(drive)
     put(disk, "a")
     put(disk, "b/c")

@@ -7,9 +7,10 @@ import pytest
 from tests.share.hall import MIB, content
 from tests.support.nodes import until
 
-pytestmark = [pytest.mark.lan, pytest.mark.slow]
+pytestmark = pytest.mark.lan
 
 
+@pytest.mark.slow
 def test_large_files_have_connections_of_their_own_and_survive_broken_ones(hall):
     a, b = hall.share("a"), hall.share("b")
     server = hall.folders[0]._files._data_server
@@ -25,5 +26,5 @@ def test_a_node_with_an_earlier_release_sends_its_large_files_as_messages(hall):
     a, b = hall.share("a"), hall.share("b")
     hall.folders[0]._files.folders.clear()
     (a / "film").write_bytes(os.urandom(3 * MIB + 1))
-    until(lambda: content(a) == content(b))
+    hall.until(lambda: content(a) == content(b))
     assert hall.folders[1]._fetcher._remote._earlier == {hall.folders[0]._members._node.uuid}

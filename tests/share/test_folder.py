@@ -6,16 +6,18 @@ import os
 import shutil
 import urllib.request
 from collections import namedtuple
+from contextlib import suppress
 
 import pytest
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.share.hall import MIB, content
+from tests.share.hall import MIB, Hall, content, fill
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.files.wire import ENDED, Message
 from zyre.share import SharedFolder, fetching
+from zyre.share.changed_files import Survey
 from zyre.share.ignored_files import CONTROL
 from zyre.share.own_node import Members
 from zyre.share.wire import PIECE, Question
@@ -25,27 +27,24 @@ pytestmark = pytest.mark.lan
 Usage = namedtuple("Usage", "total used free")
 
 
-def test_files_appear_change_and_vanish_on_all_nodes(hall, tmp_path):
-    (tmp_path / "a" / "trip").mkdir(parents=True)
-    (tmp_path / "a" / "trip" / "größe.jpg").write_bytes(b"1")
-    (tmp_path / "a" / "film").write_bytes(os.urandom(3 * MIB + 1))
-    a, b, c = (hall.share(name) for name in "abc")
-    until(lambda: len(content(a)) == 2 and content(a) == content(b) == content(c))
+def test_files_appear_change_and_vanish_on_all_nodes(hall):
+    a, b, c = hall.share("a", {"trip/größe.jpg": b"1", "film": os.urandom(3 * MIB + 1)}), *map(hall.share, "bc")
+    hall.until(lambda: len(content(a)) == 2 and content(a) == content(b) == content(c))
     (b / "trip" / "größe.jpg").write_bytes(b"two")
     (c / "new").write_bytes(b"")
-    until(lambda: content(a).get("trip/größe.jpg") == b"two" and content(a) == content(b) == content(c))
+    hall.until(lambda: content(a).get("trip/größe.jpg") == b"two" and content(a) == content(b) == content(c))
     (a / "trip" / "größe.jpg").unlink()
-    until(lambda: not (b / "trip").exists() and not (c / "trip").exists())
+    hall.until(lambda: not (b / "trip").exists() and not (c / "trip").exists())
     assert content(c).keys() == {"film", "new"}
 
 
 def test_only_members_of_the_group_can_read_a_folder(hall):
     """The certificate of a peer may not permit this group."""
     hall.share("a", {"film": b"film"})
-    until(lambda: hall.folders[0].status.files)
+    hall.until(lambda: hall.folders[0].status.files)
     digest = hall.folders[0]._keeper.replica.present["film"].digest
     stranger = hall.node("stranger")
-    until(lambda: stranger.peers)
+    hall.until(lambda: stranger.peers)
     (peer,) = stranger.peers
     members = Members(stranger, "photos", print, print)
     questions = Question("changes", "photos"), Question("small", "photos", digests=(digest,))
@@ -53,35 +52,28 @@ def test_only_members_of_the_group_can_read_a_folder(hall):
     assert [members.request(peer.uuid, question, PATIENCE) for question in questions] == [(), ()]
     assert stranger.files.own_node.request(peer.uuid, read, PATIENCE)[0] == ENDED
     stranger.join(members.group)
-    until(lambda: members.request(peer.uuid, questions[1], PATIENCE) == (b"film",))
+    hall.until(lambda: members.request(peer.uuid, questions[1], PATIENCE) == (b"film",))
     assert stranger.files.own_node.request(peer.uuid, read, PATIENCE)[1] == b"film"
 
 
-@pytest.mark.slow
 def test_a_conflict_gives_one_copy_that_is_the_same_everywhere(hall, tmp_path):
     """Syncthing issue 2584 reports thousands of copies, also where only one side had written."""
-    for name, text in (("a", b"old"), ("b", b"new")):
-        (tmp_path / name).mkdir()
-        (tmp_path / name / "plan.txt").write_bytes(text)
-        (tmp_path / name / "same.txt").write_bytes(b"same")
-        os.utime(tmp_path / name / "plan.txt", (1_777_637_000 + len(name) * (text == b"new"),) * 2)
+    fill(tmp_path / "a", {"plan.txt": b"old", "same.txt": b"same"}, 1_777_637_000)
+    fill(tmp_path / "b", {"plan.txt": b"new", "same.txt": b"same"}, 1_777_637_001)
     a, b, c = (hall.share(name) for name in "abc")
     wanted = {"plan.txt": b"new", "plan (a, 2026-05-01 12.03).txt": b"old", "same.txt": b"same"}
-    until(lambda: content(a) == content(b) == content(c) == wanted)
+    hall.until(lambda: content(a) == content(b) == content(c) == wanted)
     (a / "plan.txt").write_bytes(b"one side")
-    until(lambda: content(a) == content(b) == content(c) == wanted | {"plan.txt": b"one side"})
+    hall.until(lambda: content(a) == content(b) == content(c) == wanted | {"plan.txt": b"one side"})
 
 
-@pytest.mark.slow
 def test_a_copied_folder_does_not_replace_changes_of_the_original(hall, tmp_path):
     """A copy from a USB stick numbered its changes like the original. The older change was lost without a trace."""
 
     def change(name, text):
-        (tmp_path / name).mkdir(exist_ok=True)
-        (tmp_path / name / "plan").write_bytes(text)
-        hall.share(name)
+        hall.share(name, {"plan": text})
         present = hall.folders[-1]._keeper.replica.present
-        until(lambda: "plan" in present and present["plan"].size == len(text))
+        hall.until(lambda: "plan" in present and present["plan"].size == len(text))
         hall.folders[-1].close()
 
     change("a", b"plan")
@@ -89,78 +81,70 @@ def test_a_copied_folder_does_not_replace_changes_of_the_original(hall, tmp_path
     change("a", b"by a, first")
     change("b", b"by b, later")
     a, b = hall.share("a"), hall.share("b")
-    until(lambda: content(a) == content(b) and len(content(a)) == 2)
+    hall.until(lambda: content(a) == content(b) and len(content(a)) == 2)
     assert sorted(content(a).values()) == [b"by a, first", b"by b, later"]
 
 
-@pytest.mark.slow
 def test_an_unplugged_drive_deletes_nothing_elsewhere(hall, tmp_path):
     """Syncthing issue 1496: all other nodes delete."""
-    (tmp_path / "a").mkdir()
-    for number in range(3):
-        (tmp_path / "a" / str(number)).write_bytes(b"%d" % number)
-    a, b = hall.share("a"), hall.share("b")
-    until(lambda: len(content(b)) == 3)
+    a, b = hall.share("a", {str(number): b"%d" % number for number in range(3)}), hall.share("b")
+    hall.until(lambda: len(content(b)) == 3)
     a.rename(tmp_path / "drive")
     a.mkdir()  # the mount point
     hall.folders[0].scan()
-    until(lambda: "is its drive connected?" in hall.folders[0].status.held)
+    hall.until(lambda: "is its drive connected?" in hall.folders[0].status.held)
     (b / "new").write_bytes(b"")
-    until(lambda: hall.folders[1].status.files == 4)
+    hall.until(lambda: hall.folders[1].status.files == 4)
     assert list(a.iterdir()) == []
     a.rmdir()
     (tmp_path / "drive").rename(a)
-    until(lambda: len(content(a)) == 4 and not hall.folders[0].status.held)
+    hall.until(lambda: len(content(a)) == 4 and not hall.folders[0].status.held)
     assert content(b) == content(a)
 
 
-@pytest.mark.slow
 def test_a_mistake_that_deletes_most_files_is_held_until_it_is_confirmed(hall, tmp_path):
-    (tmp_path / "a" / "photos").mkdir(parents=True)
-    for number in range(30):
-        (tmp_path / "a" / "photos" / str(number)).write_bytes(b"%d" % number)
-    a, b = hall.share("a"), hall.share("b")
-    until(lambda: len(content(b)) == 30)
+    a, b = hall.share("a", {f"photos/{number}": b"%d" % number for number in range(30)}), hall.share("b")
+    hall.until(lambda: len(content(b)) == 30)
     (a / "photos").rename(tmp_path / "elsewhere")
-    until(lambda: hall.folders[0].status.held == "30 of 30 files vanished at once")
+    hall.until(lambda: hall.folders[0].status.held == "30 of 30 files vanished at once")
     assert len(content(b)) == 30
+    assert not hall.folders[0].status.in_step
     hall.folders[0].confirm()
-    until(lambda: not content(b))
+    hall.until(lambda: not content(b) and hall.folders[0].status.in_step)
 
 
-@pytest.mark.slow
 def test_a_deletion_made_while_another_node_is_away_reaches_it_later(hall):
     a, b = hall.share("a", {"old": b"old", "kept": b""}), hall.share("b")
-    until(lambda: len(content(b)) == 2)
+    hall.until(lambda: len(content(b)) == 2)
     hall.folders[1].close()
     (a / "old").unlink()
-    until(lambda: hall.folders[0].status.files == 1)
+    hall.until(lambda: hall.folders[0].status.files == 1)
     hall.share("b")
-    until(lambda: content(b).keys() == {"kept"})
+    hall.until(lambda: content(b).keys() == {"kept"})
     assert content(a) == content(b)
 
 
-@pytest.mark.slow
 def test_a_lost_index_deletes_nothing(hall):
     a, b = hall.share("a", {"file": b"1"}), hall.share("b")
-    until(lambda: content(b))
+    hall.until(lambda: content(b))
     hall.folders[0].close()
     (a / CONTROL / "index").write_bytes(b"nonsense")
     (b / "new").write_bytes(b"2")
     hall.share("a")
-    until(lambda: content(a) == content(b) == {"file": b"1", "new": b"2"})
+    hall.until(lambda: content(a) == content(b) == {"file": b"1", "new": b"2"})
 
 
-def test_one_folder_is_not_shared_twice(hall, tmp_path):
-    a = hall.share("a")
-    with pytest.raises(zyre.UsageError, match="is shared already"):
-        SharedFolder(hall.node("b"), a, "photos")
-    with pytest.raises(zyre.InvalidConfig, match="has an empty path"):  # such as "$FOLDER" without a value
-        SharedFolder(hall.node("b"), "", "photos")
-    for folder, message in (("none", "does not exist"), ("file", "is a file")):
-        (tmp_path / "file").write_bytes(b"")
-        with pytest.raises(zyre.UsageError, match=message):
-            SharedFolder(hall.node("c"), tmp_path / folder, "photos")
+def test_one_folder_is_not_shared_twice(hall):
+    a, other = hall.share("a", {"file": b""}), hall.node("b")
+    for folder, name, message in (
+        (a, "photos", "is shared already"),
+        (a, " ", "needs a name"),
+        ("", "photos", "has an empty path"),  # such as "$FOLDER" without a value
+        (a / "none", "photos", "does not exist"),
+        (a / "file", "photos", "is a file"),
+    ):
+        with pytest.raises(zyre.InvalidConfig, match=message):
+            SharedFolder(other, folder, name)
 
 
 def test_a_second_close_does_not_end_another_folder(hall, tmp_path):
@@ -174,32 +158,29 @@ def test_a_second_close_does_not_end_another_folder(hall, tmp_path):
         assert "zyre.share/photos" in node.groups
 
 
-def test_a_folder_is_free_again_when_its_node_has_stopped(hall):
+def test_a_folder_is_free_again_when_its_node_has_stopped(tmp_path):
     """Without ``close``, the lock file and the index stayed open."""
-    a = hall.share("a")
-    hall.folders[0]._members._node.stop()
 
     def is_free():
-        try:
-            SharedFolder(again, a, "photos").close()
-        except zyre.UsageError:
-            return False
-        return True
+        with suppress(zyre.UsageError), SharedFolder(again, a, "photos"):
+            return True
 
-    again = hall.node("again")
-    until(is_free)
+    with Hall(tmp_path) as hall:
+        a, again = hall.share("a"), hall.node("again")
+        hall.folders[0]._members._node.stop()
+        until(is_free)
 
 
-@pytest.mark.slow
 def test_names_that_programs_can_follow(hall):
     a, b = hall.share("a"), hall.share("b")
-    until(lambda: hall.folders[1].status.peers == ("a",))
+    hall.until(lambda: hall.folders[1].status.peers == ("a",))
     (a / "x").write_bytes(b"1")
-    change = hall.folders[1].next(float("inf"))
-    assert change == ("x", "added", "a", False)
+    hall.until((b / "x").exists)
+    assert hall.folders[1].next(float("inf")) == ("x", "added", "a", False)
     assert hall.folders[0].next() == ("x", "added", "a", True)
     assert (b / "x").read_bytes() == b"1"
     hall.folders[1].close()
+    assert hall.folders[1].next() is None
     assert list(hall.folders[1].changes()) == []
 
 
@@ -208,7 +189,7 @@ def test_a_film_can_be_watched_before_it_has_arrived(hall):
     a, b = hall.share("a"), hall.share("b", direction="send")  # never gets the file itself
     data = os.urandom(3 * MIB)
     (a / "film.mp4").write_bytes(data)
-    until(lambda: "film.mp4" in hall.folders[1]._keeper.replica.records)
+    hall.until(lambda: hall.folders[1].knows("film.mp4"))
     url = hall.folders[1].url("film.mp4")
     request = urllib.request.Request(url, headers={"Range": "bytes=-1000"})
     with urllib.request.urlopen(request, timeout=PATIENCE) as response:
@@ -231,13 +212,10 @@ def test_a_film_waits_for_a_node_that_has_it(hall):
     hall.folders[0].close()
     until(lambda: not hall.folders[1].status.peers)
     with urllib.request.urlopen(url, timeout=PATIENCE) as response:
-        (a.parent / "c").mkdir()
-        (a.parent / "c" / "film.mp4").write_bytes(data)
-        hall.share("c")
+        hall.share("c", {"film.mp4": data})
         assert response.read() == data
 
 
-@pytest.mark.slow
 def test_a_full_disk_pauses_and_goes_on_by_itself(hall, monkeypatch):
     """In LocalSend issue 2440 the transfer never continues."""
     write, is_full = fetching.write_at, True
@@ -251,13 +229,12 @@ def test_a_full_disk_pauses_and_goes_on_by_itself(hall, monkeypatch):
     monkeypatch.setattr(fetching, "_DISK_RETRY", 0.05)
     a, b = hall.share("a"), hall.share("b")
     (a / "film").write_bytes(os.urandom(MIB))
-    until(lambda: hall.folders[1].status.problems == {".": "the disk is full"})
+    hall.until(lambda: hall.folders[1].status.problems == {".": "the disk is full"})
     is_full = False
-    until(lambda: content(a) == content(b))
+    hall.until(lambda: content(a) == content(b))
     assert not hall.folders[1].status.problems
 
 
-@pytest.mark.slow
 def test_a_file_that_does_not_fit_leaves_room_for_the_index(hall, monkeypatch):
     """It filled the disk, also after it was deleted everywhere. After a restart, the folder could not be shared."""
     monkeypatch.setattr(shutil, "disk_usage", lambda path: Usage(20 * MIB, 18 * MIB, 2 * MIB))
@@ -266,59 +243,49 @@ def test_a_file_that_does_not_fit_leaves_room_for_the_index(hall, monkeypatch):
     (a / "film").write_bytes(os.urandom(MIB))
     (a / "notes").write_bytes(b"small")
     reason = f"the disk is full: the next file needs {MIB:,} bytes"
-    until(lambda: hall.folders[1].status.problems == {".": reason})
-    until(lambda: (b / "notes").exists())
+    hall.until(lambda: hall.folders[1].status.problems == {".": reason})
+    hall.until(lambda: (b / "notes").exists())
     (a / "film").unlink()
-    until(lambda: not hall.folders[1].status.problems)
+    hall.until(lambda: not hall.folders[1].status.problems)
     assert not list((b / ".zyre-share").glob("*.part"))
 
 
 @pytest.mark.slow
 def test_thousands_of_small_files_arrive_in_seconds(hall, tmp_path):
     """In Syncthing issue 9273, 6,311 files with 18 MB take an hour. LocalSend issue 1657: each file is slower."""
-    for number in range(2000):
-        path = tmp_path / "a" / str(number % 20) / f"{number}.jpg"
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(b"%d" % number * 100)
+    fill(tmp_path / "a", {f"{number % 20}/{number}.jpg": b"%d" % number * 100 for number in range(2000)})
     a, b = hall.share("a"), hall.share("b")
     until(lambda: hall.folders[1].status.files == 2000)
     assert content(a) == content(b)
     assert hall.folders[1].status.received == sum(map(len, content(a).values())), "each byte came once"
 
 
-def test_of_a_large_file_only_the_changed_pieces_travel(hall, tmp_path):
+def test_of_a_large_file_only_the_changed_pieces_travel(hall):
     data = bytearray(os.urandom(8 * MIB))
-    for name in ("a", "b"):
-        (tmp_path / name).mkdir()
-        (tmp_path / name / "image").write_bytes(data)
-    a, b = hall.share("a"), hall.share("b")
-    until(lambda: hall.folders[1].status.peers and hall.folders[1].status.files == 1)
+    a, b = hall.share("a", {"image": data}), hall.share("b", {"image": data})
+    hall.until(lambda: hall.folders[1].status.peers and hall.folders[1].status.files == 1)
     data[5 * MIB] ^= 1
     with (a / "image").open("r+b") as image:  # write_bytes would begin with an empty file, which may be shared, too
         image.seek(5 * MIB)
         image.write(data[5 * MIB : 5 * MIB + 1])
-    until(lambda: (b / "image").read_bytes() == data)
+    hall.until(lambda: (b / "image").read_bytes() == data)
     assert hall.folders[1].status.received == PIECE
 
 
-@pytest.mark.slow
 def test_a_file_that_the_disk_refuses_is_reported_and_does_not_travel_again(hall, tmp_path):
     a, b = hall.share("a"), hall.share("b")
     (tmp_path / "outside").mkdir()
     (b / "link").symlink_to(tmp_path / "outside")
-    (a / "link").mkdir()
-    (a / "link" / "x").write_bytes(b"1")
-    (a / "other").write_bytes(b"22")
-    until(lambda: "link/x" in hall.folders[1].status.problems and (b / "other").exists())
+    fill(a, {"link/x": b"1", "other": b"22"})
+    hall.until(lambda: "link/x" in hall.folders[1].status.problems and (b / "other").exists())
     assert "symbolic link" in hall.folders[1].status.problems["link/x"]
     (a / "last").write_bytes(b"333")
-    until((b / "last").exists)
+    hall.until((b / "last").exists)
     assert hall.folders[1].status.received == 5
     assert not list((tmp_path / "outside").iterdir())
 
 
-@pytest.mark.slow
-def test_nodes_of_asyncio_share_folders_too(tmp_path):
+def test_nodes_of_asyncio_share_folders_too(tmp_path, monkeypatch):
     async def main():
         port = unused_port()
         async with (
@@ -329,37 +296,26 @@ def test_nodes_of_asyncio_share_folders_too(tmp_path):
                 change = await asyncio.to_thread(folder.next, PATIENCE)
                 assert change == ("file", "added", "a", False)
 
-    for name in "ab":
-        (tmp_path / name).mkdir()
-    (tmp_path / "a" / "file").write_bytes(b"1")
+    monkeypatch.setattr("zyre.share.keeper.Survey", lambda: Survey(0.0))
+    fill(tmp_path / "a", {"file": b"1"})
+    fill(tmp_path / "b", {})
     asyncio.run(main())
 
 
-@pytest.mark.slow
-def test_a_node_between_two_others_passes_changes_on_at_once(tmp_path, monkeypatch):
+def test_a_node_between_two_others_passes_changes_on_at_once(hall, monkeypatch):
     """The far node heard of new files only at its next regular request, up to 30 s later."""
     monkeypatch.setattr("zyre.share.folder._POLL", 3600.0)
-    port = unused_port()
-    for name in ("phone", "laptop", "cloud"):
-        (tmp_path / name).mkdir()
-    with (
-        zyre.Node("phone", interface="lo", port=port) as phone,
-        zyre.Node("laptop", interface="lo", port=port) as laptop,
-        zyre.Node("cloud", interface="lo", port=0) as cloud,
-        phone.files.share(tmp_path / "phone", "photos"),
-        laptop.files.share(tmp_path / "laptop", "photos") as middle,
-        cloud.files.share(tmp_path / "cloud", "photos"),
-    ):
-        laptop.connect(cloud.endpoint)
-        until(lambda: middle.status.peers == ("cloud", "phone"))
-        assert [peer.name for peer in cloud.peers] == ["laptop"]
-        (tmp_path / "phone" / "beach").write_bytes(os.urandom(2 * MIB))
-        until(lambda: content(tmp_path / "cloud") == content(tmp_path / "phone"))
-        (tmp_path / "phone" / "beach").unlink()
-        until(lambda: content(tmp_path / "cloud") == {})
+    phone, _, cloud = hall.share("phone"), hall.share("laptop"), hall.share("cloud", port=0)
+    laptop, far = (folder._members._node for folder in hall.folders[1:])
+    laptop.connect(far.endpoint)
+    hall.until(lambda: hall.folders[1].status.peers == ("cloud", "phone"))
+    (phone / "beach").write_bytes(os.urandom(2 * MIB))
+    hall.until(lambda: content(cloud) == content(phone))
+    (phone / "beach").unlink()
+    hall.until(lambda: content(cloud) == {})
+    assert [peer.name for peer in far.peers] == ["laptop"]
 
 
-@pytest.mark.slow
 def test_a_drive_that_returns_gets_its_file_at_once(hall, monkeypatch):
     """Regression test: the file counted as one that no peer has, and was asked for again only after up to a minute."""
     monkeypatch.setattr("zyre.share.folder._POLL", 3600.0)
@@ -373,7 +329,7 @@ def test_a_drive_that_returns_gets_its_file_at_once(hall, monkeypatch):
 
     monkeypatch.setattr(fetching.Fetcher, "_assemble", fail_once)
     a, b = hall.share("a"), hall.share("b")
-    until(lambda: hall.folders[1].status.peers == ("a",))
+    hall.until(lambda: hall.folders[1].status.peers == ("a",))
     (a / "film").write_bytes(os.urandom(2 * MIB))
-    until(lambda: content(b) == content(a))
+    hall.until(lambda: content(b) == content(a))
     assert not failures

@@ -46,7 +46,7 @@ def test_a_copy_has_a_writer_of_its_own(index, tmp_path):
     copy = Index(tmp_path / "copy")
     copy.path.write_bytes(index.path.read_bytes())
     assert [one.path for one in copy.load()] == ["a", "größe \udcff", "b"]
-    assert copy.writer != index.writer
+    assert (copy.is_copy, copy.writer != index.writer) == (True, True)
 
 
 @pytest.mark.parametrize("way", ["in place", "replaced", "after a new start of the computer"])
@@ -73,6 +73,7 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
     restored = Index(index.path)
     assert len(restored.load()) == 3
     assert restored.writer not in (index.writer, again.writer)
+    assert restored.is_copy != way.startswith("after")
 
 
 def test_the_last_line_of_earlier_releases_is_understood(index):
@@ -82,7 +83,7 @@ def test_the_last_line_of_earlier_releases_is_understood(index):
 
 
 def test_the_age_of_an_index_does_not_depend_on_the_clock(index, monkeypatch):
-    index._age = 1000
+    index._opened -= 1000  # the folder was shared for this long
     index.close()
     monkeypatch.setattr("time.time", lambda: 0.0)
     again = Index(index.path)
@@ -105,12 +106,13 @@ def test_another_format_counts_as_no_index_and_is_kept(index, damage, caplog):
         assert str(index.path) in caplog.text
 
 
-def test_a_damaged_line_makes_the_whole_index_worthless(index):
+def test_a_damaged_line_makes_the_whole_index_worthless(index, caplog):
     """An older line for the same file would make its old content look new."""
     data = bytearray(index.path.read_bytes())
-    data[data.index(b"\n", 200) - 3] ^= 1
+    data[data.index(b"\n", 200) - 3] ^= 1  # the first line is shorter
     index.path.write_bytes(data)
     assert Index(index.path).load() == []
+    assert "line 2 of the index" in caplog.text
 
 
 @needs_file_limit
@@ -118,7 +120,7 @@ def test_a_full_disk_does_not_damage_the_index(index):
     """A part of a line stayed in the middle of the file. At the next start, deleted files came back."""
     with files_up_to(index.path.stat().st_size + 20), pytest.raises(OSError, match="too large"):
         index.append([entry("c")], 3)
-    index.append([entry("d")], 3)
+    assert not index.append([entry("d")], 3), "a short index needs no rewriting"
     assert [one.path for one in Index(index.path).load()] == ["a", "größe \udcff", "b", "d"]
 
 

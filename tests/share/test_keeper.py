@@ -6,28 +6,31 @@ import re
 import shutil
 import time
 from collections import defaultdict
-from zlib import crc32
+from unittest.mock import Mock
 
 import pytest
 
+from tests.share.hall import fill
 from zyre.share.changed_files import Look, Survey
 from zyre.share.disk import Disk
 from zyre.share.ignored_files import CONTROL, IGNORE_FILE, Rules
-from zyre.share.index import Index
+from zyre.share.index import Index, _sealed
 from zyre.share.keeper import MEMORY, Keeper
 from zyre.share.local_names import Places
 from zyre.share.replica import Replica, Task
-from zyre.share.versions import Present, Version
+from zyre.share.versions import Present, Record, Version
 from zyre.share.wire import Page
 
 FILE = Present("0" * 64, 1, 1)
 
 
-def open_keeper(root):
+def open_keeper(root, on_change=lambda change: None):
+    """Return a keeper that reports changed files at the first scan."""
     (root / CONTROL).mkdir(exist_ok=True)
     index = Index(root / CONTROL / "index")
     entries = index.load()
-    keeper = Keeper(Disk(root, Places(root), Rules(root)), index, Replica(index.writer, "desk"), lambda change: None)
+    keeper = Keeper(Disk(root, Places(root), Rules(root)), index, Replica(index.writer, "desk"), on_change)
+    keeper._survey = Survey(0.0)
     keeper.load(entries)
     return keeper
 
@@ -55,15 +58,14 @@ def test_a_start_with_a_wrong_clock_forgets_no_deletion(tmp_path, monkeypatch, d
 @pytest.mark.parametrize("days", [400, -400])
 def test_a_start_with_a_wrong_clock_keeps_what_has_arrived_of_a_film(tmp_path, monkeypatch, days):
     open_keeper(tmp_path).close()
-    for name in ("film.part", "film.pieces"):
-        (tmp_path / CONTROL / name).write_bytes(b"")
+    fill(tmp_path / CONTROL, dict.fromkeys(("film.part", "film.pieces", "photo.part", "photo.copy"), b""))
     now = time.time() + days * 86400
     monkeypatch.setattr(time, "time", lambda: now)
     open_keeper(tmp_path).close()
     os.utime(tmp_path / CONTROL / "index", (now, now))
     monkeypatch.undo()
     open_keeper(tmp_path).close()
-    assert (tmp_path / CONTROL / "film.part").exists()
+    assert {path.name for path in (tmp_path / CONTROL).glob("*.*")} == {"film.part", "film.pieces"}
 
 
 def test_a_deletion_is_remembered_for_a_year_in_which_the_folder_was_shared(tmp_path):
@@ -76,61 +78,63 @@ def test_a_deletion_is_remembered_for_a_year_in_which_the_folder_was_shared(tmp_
         assert keeper.replica.records.keys() == paths
     keeper.learn(page)
     assert keeper.replica.records.keys() == {"kept"}, "a peer must not remind this node"
+    keeper.learn(Page("other", 2, [("recent", Record({"w": time.time_ns() // 1000}, ()))]))
+    assert keeper.replica.records.keys() == {"kept", "recent"}
+
+
+def test_the_program_hears_of_changes_but_not_of_files_that_were_there_before(tmp_path):
+    fill(tmp_path, {"changed": b"1", "deleted": b"2"})
+    changes = []
+    keeper = open_keeper(tmp_path, changes.append)
+    keeper.scan()
+    fill(tmp_path, {"changed": b"longer", "added": b"3"})
+    (tmp_path / "deleted").unlink()
+    keeper.scan()
+    assert sorted(changes) == [(kind, kind, "desk", True) for kind in ("added", "changed", "deleted")]
 
 
 def test_a_copy_of_the_control_folder_deletes_nothing(tmp_path):
     """Copying a folder was interrupted. The files that had not been copied were deleted on all other computers."""
-    (tmp_path / "a").mkdir()
-    for name in "12":
-        (tmp_path / "a" / name).write_bytes(b"")
+    fill(tmp_path / "a", {"1": b"", "2": b""})
     keeper = open_keeper(tmp_path / "a")
-    keeper.replica.report({path: keeper.disk.digest(path, look) for path, look in keeper.disk.scan({}).items()}, 1.0)
+    keeper.scan()
     keeper.close()
     shutil.copytree(tmp_path / "a", tmp_path / "b")
     for folder, deleted in (("a", {"1"}), ("b", set())):
         (tmp_path / folder / "1").unlink()
         keeper = open_keeper(tmp_path / folder)
-        keeper._survey = Survey(0.0)
         keeper.scan()
         keeper.scan()
         assert keeper.replica.present.keys() == {"2"}
         assert {path for path, record in keeper.replica.records.items() if not record.versions} == deleted
 
 
-def share_once(root, monkeypatch):
+def share_once(root):
     """Share a folder until it has been scanned. Returns the files that were read."""
-    read = []
-    digest = Disk.digest
-    monkeypatch.setattr(Disk, "digest", lambda disk, path, look: read.append(path) or digest(disk, path, look))
     keeper = open_keeper(root)
-    keeper._survey = Survey(0.0)
+    digest = keeper.disk.digest = Mock(wraps=keeper.disk.digest)
     keeper.scan()
     keeper.close()
-    monkeypatch.undo()
-    return read
+    return [call.args[0] for call in digest.mock_calls]
 
 
-def test_files_are_not_read_again_if_only_their_inodes_change(tmp_path, monkeypatch):
+def test_files_are_not_read_again_if_only_their_inodes_change(tmp_path):
     """On Linux, files on FAT get new inodes each time the drive is connected. All of them were read again."""
     (tmp_path / "film").write_bytes(b"1")
-    assert share_once(tmp_path, monkeypatch) == ["film"]
-    assert share_once(tmp_path, monkeypatch) == []
+    assert share_once(tmp_path) == ["film"]
+    assert share_once(tmp_path) == []
     for path in (tmp_path / "film", tmp_path / CONTROL / "index"):
         shutil.copy2(path, tmp_path / "new")
         (tmp_path / "new").replace(path)
-    assert share_once(tmp_path, monkeypatch) == []
+    assert share_once(tmp_path) == []
     index = tmp_path / CONTROL / "index"
     inode = (tmp_path / "film").stat().st_ino
-    text = re.sub(r"\d{25,}", str(inode), index.read_text())  # as eb1b977c has written it
-    index.write_text("\n".join([text.partition("\n")[0], *map(checked, text.splitlines()[1:]), ""]))
-    assert share_once(tmp_path, monkeypatch) == []
+    head, *lines = re.sub(r"\d{25,}", str(inode), index.read_text()).splitlines()  # as eb1b977c has written it
+    index.write_bytes(f"{head}\n".encode() + b"".join(_sealed(line[9:]) for line in lines))
+    assert share_once(tmp_path) == []
     shutil.copy2(tmp_path / "film", tmp_path / "new")
     (tmp_path / "new").replace(tmp_path / "film")
-    assert share_once(tmp_path, monkeypatch) == ["film"], "only this file is another one"
-
-
-def checked(line):
-    return f"{crc32(line[9:].encode()):08x} {line[9:]}"
+    assert share_once(tmp_path) == ["film"], "only this file is another one"
 
 
 def conflict(keeper, number):
@@ -160,14 +164,15 @@ def test_a_file_that_is_rewritten_all_the_time_gets_few_conflict_copies(tmp_path
 def test_a_file_arrives_when_its_folder_has_become_writable(tmp_path, monkeypatch):
     """The next attempt followed up to an hour later."""
     keeper = open_keeper(tmp_path)
-    is_writable = False
-    monkeypatch.setattr(os, "access", lambda path, mode: is_writable)
-    keeper._refuse("sea.jpg", PermissionError(13, "Permission denied"))
-    task = Task("sea.jpg", Version(*FILE[:4], "hall", "w", 1), None)
+    (tmp_path / "trip").mkdir()
+    writable = {str(tmp_path)}
+    monkeypatch.setattr(os, "access", lambda path, mode: path in writable)
+    keeper._refuse("trip/new/sea.jpg", PermissionError(13, "Permission denied"))
+    task = Task("trip/new/sea.jpg", Version(*FILE[:4], "hall", "w", 1), None)
     waiting = defaultdict(list)
     keeper._begin(task, waiting)
     assert not waiting
-    is_writable = True
+    writable.add(str(tmp_path / "trip"))
     keeper._begin(task, waiting)
     assert waiting
 
@@ -175,11 +180,8 @@ def test_a_file_arrives_when_its_folder_has_become_writable(tmp_path, monkeypatc
 @pytest.mark.skipif(not hasattr(errno, "ENOKEY"), reason="only Linux encrypts single folders in this way")
 def test_an_encrypted_folder_without_its_key_deletes_nothing(tmp_path, monkeypatch):
     """Then its files have encrypted names, and cannot be read."""
-    for name in ("letter", "private/a/diary", "private/b"):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_bytes(name.encode())
+    fill(tmp_path, {name: name.encode() for name in ("letter", "private/a/diary", "private/b")})
     keeper = open_keeper(tmp_path)
-    keeper._survey = Survey(0.0)
     keeper.scan()
     (tmp_path / "private" / "a").rename(tmp_path / "private" / "Xy,Q")
     (tmp_path / "private" / "Xy,Q" / "diary").rename(tmp_path / "private" / "Xy,Q" / "Zt+7")
@@ -201,11 +203,7 @@ def test_an_encrypted_folder_without_its_key_deletes_nothing(tmp_path, monkeypat
 
 def test_an_index_on_a_disk_that_became_read_only_is_named(tmp_path, monkeypatch):
     keeper = open_keeper(tmp_path)
-
-    def refuse(index):
-        raise OSError(errno.EROFS, os.strerror(errno.EROFS))
-
-    monkeypatch.setattr(Index, "_open", refuse)
+    monkeypatch.setattr(Index, "_open", Mock(side_effect=OSError(errno.EROFS, os.strerror(errno.EROFS))))
     keeper.scan()
     assert keeper.held == f"{tmp_path / CONTROL / 'index'} cannot be written: Read-only file system"
 

@@ -3,14 +3,15 @@
 import errno
 import os
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from tests.share.test_disk import make_disk, put
 from tests.share.test_keeper import open_keeper
 from zyre.share import mounted_disks
-from zyre.share.changed_files import Survey
 from zyre.share.disk import Disk
 
 FILES = ("music/1", "music/2", "letter")
@@ -18,9 +19,7 @@ FILES = ("music/1", "music/2", "letter")
 
 @pytest.fixture
 def disk(tmp_path):
-    root = tmp_path / "root"
-    root.mkdir()
-    disk = make_disk(root)
+    disk = make_disk(tmp_path / "root")
     for path in FILES:
         put(disk, path)
     return disk
@@ -122,11 +121,13 @@ def test_files_arrive_on_a_mounted_disk(disk, monkeypatch):
 
 def test_mount_points_may_have_spaces(disk, mounts):
     put(disk, "my films/1")
+    put(disk, "my films 2/1")
     mounts("my films")
     before = known(disk)
     mounts()
     (disk.root / "my films" / "1").unlink()
-    assert "my films/1" in disk.scan(before)
+    (disk.root / "my films 2" / "1").unlink()
+    assert disk.scan(before).keys() == {*FILES, "my films/1"}
 
 
 def test_a_damaged_list_of_disks_is_kept(disk, caplog):
@@ -145,22 +146,12 @@ def test_what_cannot_be_read_now_is_not_deleted(disk, monkeypatch, number, call)
     error = OSError(number, os.strerror(number))
     scandir, stat = os.scandir, os.stat
 
-    class Broken:
-        def __enter__(self):
-            return self._items()
-
-        def __exit__(self, *_): ...
-
-        def _items(self):
-            raise error
-            yield
-
     def list_music(path):
         if Path(path).name != "music":
             return scandir(path)
         if call == "scandir":
             raise error
-        return Broken()
+        return nullcontext(iter(Mock(side_effect=error), None))
 
     def stat_music(path, **options):
         if Path(path).parent.name == "music":
@@ -222,7 +213,6 @@ def test_one_changed_byte_in_the_list_of_disks_deletes_nothing(disk, mounts):
 
 def test_files_that_another_disk_lacks_are_fetched(disk, mounts):
     keeper = open_keeper(disk.root)
-    keeper._survey = Survey(0.0)
     keeper.scan()
     (disk.root / "music").rename(disk.root.parent / "hidden by the mount")
     (disk.root / "music").mkdir()

@@ -15,6 +15,11 @@ def full(count, **options):
     return replica
 
 
+def learn(replica, other):
+    for path, record in other.records.items():
+        replica.merge(path, record)
+
+
 def test_vanished_files_are_deleted_elsewhere_unless_most_of_them_vanish():
     replica = full(2 * MOST_LOST)
     some = {str(number): None for number in range(MOST_LOST - 1)}
@@ -43,10 +48,17 @@ def test_a_touched_file_is_no_change():
     assert replica.report({"0": file("0", mtime_ns=5)}, 2.0) == []
 
 
+def test_changes_are_numbered_in_order_while_the_clock_stands_still():
+    replica, peer = full(1), Replica("v", "peer")
+    for number in range(1100):  # enough to compact the list of changes
+        replica.report({"1": file(f"change {number}")}, 1.0)
+        learn(peer, replica)
+    assert replica.changes(0, 10)[1] == list(peer.records.items())
+
+
 def test_a_folder_that_only_receives_undoes_changes_and_keeps_their_content():
     source, mirror = full(2), Replica("v", "mirror", sends=False)
-    for path, record in source.records.items():
-        mirror.merge(path, record)
+    learn(mirror, source)
     for task in mirror.tasks():
         mirror.done(task, file(task.path))
     assert mirror.report({"0": None, "1": file("mine"), "2": file("extra")}, 2.0) == []
@@ -58,8 +70,7 @@ def test_a_folder_that_only_receives_undoes_changes_and_keeps_their_content():
 def test_a_folder_that_only_sends_is_never_changed():
     source, other = full(1, receives=False), full(1)
     other.report({"0": None, "1": file("1")}, 2.0)
-    for path, record in other.records.items():
-        source.merge(path, record)
+    learn(source, other)
     assert list(source.tasks()) == []
 
 

@@ -5,12 +5,14 @@ import os
 import shutil
 import sys
 import threading
-from types import SimpleNamespace
+import time
+from contextlib import contextmanager
+from unittest.mock import Mock
 
 import pytest
 import watchfiles
 
-from tests.share.hall import MIB, content
+from tests.share.hall import MIB, content, fill
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import RequestTimeout
@@ -20,9 +22,9 @@ from zyre.share.disk import Disk
 from zyre.share.fetching_pieces import Pieces
 from zyre.share.ignored_files import CONTROL
 from zyre.share.own_node import Members
-from zyre.share.wire import PIECE, SERVICE, piece_digest
+from zyre.share.wire import SERVICE
 
-pytestmark = [pytest.mark.lan, pytest.mark.slow]
+pytestmark = pytest.mark.lan
 
 
 def equal(*folders):
@@ -32,84 +34,74 @@ def equal(*folders):
 
 def test_a_file_becomes_a_folder_and_a_folder_a_file(hall):
     a, b = hall.share("a", {"trip/1.jpg": b"1", "notes": b"file"}), hall.share("b")
-    until(lambda: len(content(b)) == 2)
+    hall.until(lambda: len(content(b)) == 2)
     (a / "notes").unlink()
-    (a / "notes").mkdir()
-    (a / "notes" / "may.txt").write_bytes(b"may")
-    (a / "trip" / "1.jpg").unlink()
-    (a / "trip").rmdir()
-    (a / "trip").write_bytes(b"file now")
-    until(lambda: content(b) == {"notes/may.txt": b"may", "trip": b"file now"})
-    (b / "notes" / "may.txt").unlink()
-    (b / "notes").rmdir()
+    shutil.rmtree(a / "trip")
+    fill(a, {"notes/may.txt": b"may", "trip": b"file now"})
+    hall.until(lambda: content(b) == {"notes/may.txt": b"may", "trip": b"file now"})
+    shutil.rmtree(b / "notes")
     (b / "notes").write_bytes(b"again")
-    until(lambda: content(a) == content(b) == {"notes": b"again", "trip": b"file now"})
+    hall.until(lambda: content(a) == content(b) == {"notes": b"again", "trip": b"file now"})
 
 
-def test_a_renamed_folder_does_not_travel_again(hall, tmp_path):
-    (tmp_path / "a" / "old" / "deep").mkdir(parents=True)
-    for number in range(60):
-        (tmp_path / "a" / "old" / "deep" / str(number)).write_bytes(b"%d" % number * 100)
-    (tmp_path / "a" / "old" / "film").write_bytes(os.urandom(2 * MIB))
-    a, b = hall.share("a"), hall.share("b")
-    until(lambda: equal(a, b))
+def test_a_renamed_folder_does_not_travel_again(hall):
+    files = {f"old/deep/{number}": b"%d" % number * 100 for number in range(60)}
+    a, b = hall.share("a", files | {"old/film": os.urandom(2 * MIB)}), hall.share("b")
+    hall.until(lambda: equal(a, b))
     received, inode = hall.folders[1].status.received, (b / "old" / "film").stat().st_ino
     (a / "old").rename(a / "new")
-    until(lambda: equal(a, b) and not (b / "old").exists())
+    hall.until(lambda: equal(a, b) and not (b / "old").exists())
     assert hall.folders[1].status.received == received
     assert (b / "new" / "film").stat().st_ino == inode, "it was copied"
 
 
-def test_a_name_changes_only_its_case(hall):
-    a, b = hall.share("a", {"Plan.txt": b"1"}), hall.share("b")
-    until(lambda: equal(a, b))
-    (a / "Plan.txt").rename(a / "plan.txt")
-    until(lambda: content(b) == {"plan.txt": b"1"})
-
-
 def test_a_later_change_wins_although_its_clock_is_hours_behind(hall, tmp_path):
-    (tmp_path / "a").mkdir()
-    (tmp_path / "a" / "plan").write_bytes(b"from the future")
-    ahead = (tmp_path / "a" / "plan").stat().st_mtime + 5 * 3600
-    os.utime(tmp_path / "a" / "plan", (ahead, ahead))
+    fill(tmp_path / "a", {"plan": b"from the future"}, time.time() + 5 * 3600)
     a, b = hall.share("a"), hall.share("b")
-    until(lambda: content(b))
-    (b / "plan").write_bytes(b"changed later")
-    os.utime(b / "plan", (ahead - 9 * 3600,) * 2)
-    until(lambda: content(a) == {"plan": b"changed later"})
+    hall.until(lambda: content(b))
+    fill(b, {"plan": b"changed later"}, time.time() - 4 * 3600)
+    hall.until(lambda: content(a) == {"plan": b"changed later"})
     assert content(b) == content(a)
 
 
 def test_editors_that_replace_a_file_by_rename_cause_no_conflict(hall):
     a, b = hall.share("a", {"plan": b"0"}), hall.share("b")
-    until(lambda: equal(a, b))
+    hall.until(lambda: equal(a, b))
     for number in range(1, 6):
         here, there = (a, b) if number % 2 else (b, a)
         (here / ".plan.new").write_bytes(b"%d" % number)
         (here / "plan").rename(here / "plan~")
         (here / ".plan.new").rename(here / "plan")
         (here / "plan~").unlink()
-        until(lambda there=there, number=number: content(there) == {"plan": b"%d" % number})
+        hall.until(lambda there=there, number=number: content(there) == {"plan": b"%d" % number})
 
 
-def test_a_file_that_changes_all_the_time_does_not_hold_up_others(hall):
-    a, b = hall.share("a"), hall.share("b")
+@contextmanager
+def growing(path, data, interval):
+    """Append ``data`` to a file every ``interval`` seconds, until the block ends."""
     stop = threading.Event()
 
     def write():
-        with open(a / "log", "wb", buffering=0) as log:
-            while not stop.wait(0.02):
-                log.write(b"line\n" * 1000)
+        with open(path, "ab", buffering=0) as file:
+            while not stop.wait(interval):
+                file.write(data)
 
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        until((a / "log").exists)
-        (a / "other").write_bytes(b"1")
-        until((b / "other").exists)
+        yield
     finally:
         stop.set()
         writer.join()
+
+
+@pytest.mark.slow
+def test_a_file_that_changes_all_the_time_does_not_hold_up_others(hall):
+    a, b = hall.share("a"), hall.share("b")
+    with growing(a / "log", b"line\n" * 1000, 0.02):
+        until((a / "log").exists)
+        (a / "other").write_bytes(b"1")
+        until((b / "other").exists)
     until(lambda: equal(a, b))
 
 
@@ -121,6 +113,7 @@ def size_of(path):
         return 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unplugged", [0, 1])
 def test_a_drive_is_unplugged_during_a_transfer(hall, tmp_path, monkeypatch, unplugged):
     write, is_unplugged = fetching.write_at, threading.Event()
@@ -146,6 +139,7 @@ def test_a_drive_is_unplugged_during_a_transfer(hall, tmp_path, monkeypatch, unp
     assert content(a).keys() == {"film", "small"}
 
 
+@pytest.mark.slow
 def test_a_file_that_returns_while_it_is_missed_is_fetched_at_once(hall, monkeypatch):
     """A peer had no piece of a film, because its drive was gone. It told of its return before this answer was used. The
     film then counted as missing for half a minute."""
@@ -168,6 +162,7 @@ def test_a_file_that_returns_while_it_is_missed_is_fetched_at_once(hall, monkeyp
     until(lambda: equal(a, b))
 
 
+@pytest.mark.slow
 def test_a_drive_that_was_connected_again_is_watched_again(hall, tmp_path, monkeypatch):
     """The system reported changes only of the former drive, so they were found up to a minute later."""
     monkeypatch.setattr(folder_module, "_SCAN_WATCHED", 100 * PATIENCE)
@@ -182,6 +177,7 @@ def test_a_drive_that_was_connected_again_is_watched_again(hall, tmp_path, monke
     until(lambda: content(b) == {"new": b"new"})
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems refuse such names")
 def test_a_name_in_an_old_encoding_delays_no_other_file(hall, monkeypatch):
     """The system's reports ended, so all files arrived half a minute later."""
@@ -196,6 +192,7 @@ def test_a_name_in_an_old_encoding_delays_no_other_file(hall, monkeypatch):
         until(lambda: hall.folders[0]._watcher.is_watching)
 
 
+@pytest.mark.slow
 def test_a_change_before_the_folder_is_watched_is_found_soon(hall, monkeypatch):
     """The first scan was over, and the system did not report changes yet. So the file was found a minute later."""
     watch, is_changed = watchfiles.watch, threading.Event()
@@ -218,38 +215,36 @@ def test_names_that_one_system_forbids_return_unchanged(hall, monkeypatch):
     monkeypatch.setattr(folder_module, "forbids_characters", lambda folder: True)
     monkeypatch.setattr(folder_module, "_folds", lambda path: True)
     b = hall.share("b")
-    (a / "trip").mkdir()
-    (a / "trip" / "12:30.txt").write_bytes(b"1")
-    (a / "File").write_bytes(b"2")
-    (a / "file").write_bytes(b"3")
-    until(lambda: len(content(b)) == 3)
+    fill(a, {"trip/12:30.txt": b"1", "File": b"2", "file": b"3"})
+    hall.until(lambda: len(content(b)) == 3)
     assert content(b)["trip/12%3A30.txt"] == b"1"
     (b / "trip" / "12%3A30.txt").write_bytes(b"changed")
-    until(lambda: content(a)["trip/12:30.txt"] == b"changed")
+    hall.until(lambda: content(a)["trip/12:30.txt"] == b"changed")
     assert len(content(a)) == len(content(b)) == 3
 
 
-def test_a_change_of_case_passes_disks_that_ignore_case(hall, monkeypatch):
+@pytest.mark.parametrize("ignores_case", [False, True])
+def test_a_name_changes_only_its_case(hall, monkeypatch, ignores_case):
     a = hall.share("a", {"Plan.txt": b"1"})
-    monkeypatch.setattr(folder_module, "_folds", lambda path: True)
+    monkeypatch.setattr(folder_module, "_folds", lambda path: ignores_case)
     b = hall.share("b")
-    until(lambda: equal(a, b))
+    hall.until(lambda: equal(a, b))
     (a / "Plan.txt").rename(a / "plan.txt")
-    until(lambda: content(b) == {"plan.txt": b"1"})
+    hall.until(lambda: content(b) == {"plan.txt": b"1"})
     (b / "plan.txt").rename(b / "PLAN.txt")
-    until(lambda: content(a) == {"PLAN.txt": b"1"})
+    hall.until(lambda: content(a) == {"PLAN.txt": b"1"})
     assert content(a) == content(b)
 
 
 def test_a_name_that_is_no_text_may_be_in_a_conflict(hall, tmp_path):
     name = os.fsdecode(b"caf\xe9.txt")
     for number, node in enumerate("ab"):
-        (tmp_path / node).mkdir()
-        (tmp_path / node / name).write_bytes(node.encode())
-        os.utime(tmp_path / node / name, (1_777_637_000 + number,) * 2)
+        fill(tmp_path / node, {name: node.encode()}, 1_777_637_000 + number)
     a, b = hall.share("a"), hall.share("b")
-    until(lambda: equal(a, b) and len(content(a)) == 2)
+    hall.until(lambda: equal(a, b) and len(content(a)) == 2)
     assert content(a)[name] == b"b"
+    assert hall.folders[0].next(PATIENCE) == (f"{name[:-4]} (a, 2026-05-01 12.03).txt", "conflict", "a", True)
+    assert hall.folders[0].next(PATIENCE) == (name, "changed", "b", False)
 
 
 def test_a_drive_that_is_connected_after_the_start_deletes_nothing(hall, tmp_path):
@@ -257,20 +252,20 @@ def test_a_drive_that_is_connected_after_the_start_deletes_nothing(hall, tmp_pat
     the files that it lacked were deleted everywhere."""
     a, b = hall.share("a"), hall.share("b")
     (a / "old").write_bytes(b"1")
-    until(lambda: equal(a, b))
+    hall.until(lambda: equal(a, b))
     hall.folders[0].close()
     a.rename(tmp_path / "drive")
     (b / "new").write_bytes(b"2")
     hall.share("a")
-    until(lambda: content(a).keys() == {"old", "new"})
+    hall.until(lambda: content(a).keys() == {"old", "new"})
     a.rename(tmp_path / "mount point")
     (tmp_path / "drive").rename(a)
     hall.folders[2].scan()
-    until(lambda: "not the folder that was shared" in hall.folders[2].status.held)
+    hall.until(lambda: "not the folder that was shared" in hall.folders[2].status.held)
     assert content(b).keys() == {"old", "new"}
     hall.folders[2].close()
     hall.share("a")
-    until(lambda: content(a).keys() == {"old", "new"})
+    hall.until(lambda: content(a).keys() == {"old", "new"})
 
 
 def test_a_link_with_the_name_of_a_file_is_reported_and_nothing_is_fetched(hall):
@@ -278,27 +273,19 @@ def test_a_link_with_the_name_of_a_file_is_reported_and_nothing_is_fetched(hall)
     a, b = hall.share("a"), hall.share("b")
     (b / "latest").symlink_to("nowhere")
     (a / "latest").write_bytes(b"1")
-    until(lambda: "a symbolic link" in hall.folders[1].status.problems.get("latest", ""))
+    hall.until(lambda: "a symbolic link" in hall.folders[1].status.problems.get("latest", ""))
     assert not hall.folders[1].status.received
     (b / "latest").unlink()
-    until(lambda: equal(a, b) and not hall.folders[1].status.problems)
+    hall.until(lambda: equal(a, b) and not hall.folders[1].status.problems)
 
 
+@pytest.mark.slow
 def test_a_file_that_is_being_written_is_not_fetched_in_vain(hall):
     """While a program wrote a file on one node, the version of the other node travelled several times a second."""
     a, b = hall.share("a"), hall.share("b")
     (a / "disk.img").write_bytes(b"first")
     until(lambda: equal(a, b))
-    stop = threading.Event()
-
-    def write():
-        with open(b / "disk.img", "ab", buffering=0) as image:
-            while not stop.wait(0.1):
-                image.write(b"b")
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
+    with growing(b / "disk.img", b"b", 0.1):
         (a / "disk.img").write_bytes(b"second")
         (a / "other").write_bytes(b"")
         until((b / "other").exists)
@@ -306,12 +293,10 @@ def test_a_file_that_is_being_written_is_not_fetched_in_vain(hall):
         (a / "last").write_bytes(b"")
         until((b / "last").exists)
         assert hall.folders[1].status.received == received
-    finally:
-        stop.set()
-        writer.join()
     until(lambda: len(content(a)) == 4 and equal(a, b))
 
 
+@pytest.mark.slow
 def test_of_a_file_that_changes_during_its_transfer_nothing_stays(hall, monkeypatch):
     """The parts of all its earlier versions filled the disk."""
     fetch, begun, changed = Pieces.fetch, threading.Event(), threading.Event()
@@ -337,18 +322,12 @@ def test_of_a_file_that_changes_during_its_transfer_nothing_stays(hall, monkeypa
 
 def test_a_disk_with_room_for_one_of_two_equal_files_gets_one(hall, monkeypatch):
     """The content was fetched without end, and none of the two files arrived."""
-
-    def copy(*_):
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-
-    monkeypatch.setattr(Disk, "copy", copy)
-    monkeypatch.setattr(Disk, "duplicate", copy)
-    a = hall.share("a")
-    for name in ("1", "2"):
-        (a / name).write_bytes(b"same")
-    until(lambda: hall.folders[0].status.files == 2)
+    for method in ("copy", "duplicate"):
+        monkeypatch.setattr(Disk, method, Mock(side_effect=OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))))
+    a = hall.share("a", {"1": b"same", "2": b"same"})
+    hall.until(lambda: hall.folders[0].status.files == 2)
     b = hall.share("b")
-    until(lambda: len(content(b)) == 1 and len(hall.folders[1].status.problems) == 1)
+    hall.until(lambda: len(content(b)) == 1 and len(hall.folders[1].status.problems) == 1)
     assert len(content(a)) == 2
 
 
@@ -363,9 +342,8 @@ def test_small_files_arrive_over_a_slow_link(hall, monkeypatch):
 
     monkeypatch.setattr(Members, "request", request_slowly)
     a, b = hall.share("a"), hall.share("b")
-    for number in range(20):
-        (a / str(number)).write_bytes(os.urandom(50_000))
-    until(lambda: len(content(b)) == 20 and equal(a, b))
+    fill(a, {str(number): os.urandom(50_000) for number in range(20)})
+    hall.until(lambda: len(content(b)) == 20 and equal(a, b))
 
 
 @pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
@@ -384,21 +362,6 @@ def test_a_byte_that_changes_before_a_film_is_complete_is_fetched_again(hall, tm
     monkeypatch.setattr(fetching, "write_at", write_at)
     a, b = hall.share("a"), hall.share("b")
     (a / "film").write_bytes(os.urandom(4 * MIB))
-    until(lambda: (b / "film").exists())
+    hall.until(lambda: (b / "film").exists())
     assert changed
     assert (b / "film").read_bytes() == (a / "film").read_bytes()
-
-
-def test_every_piece_of_an_interrupted_film_is_compared(tmp_path):
-    """Only the last ones were."""
-    data = os.urandom(100 * PIECE)
-    pieces = [data[begin : begin + PIECE] for begin in range(0, len(data), PIECE)]
-    part, journal = tmp_path / "part", tmp_path / "pieces"
-    journal.write_bytes(b"".join(map(piece_digest, pieces)))
-    part.write_bytes(data)
-    fetcher = SimpleNamespace(_closed=False)
-    assert fetching.Fetcher._resume(fetcher, part, journal) == list(map(piece_digest, pieces))
-    with open(part, "r+b") as file:
-        file.seek(5 * PIECE + 1)
-        file.write(b"changed")
-    assert fetching.Fetcher._resume(fetcher, part, journal) == list(map(piece_digest, pieces[:5]))

@@ -38,6 +38,7 @@ def test_equal_contents_are_no_conflict():
     [
         ("plan.txt", "plan (desk, 2026-05-01 12.03).txt"),
         ("a.b/c/plan", "a.b/c/plan (desk, 2026-05-01 12.03)"),
+        ("a.sixteen_letters_", "a (desk, 2026-05-01 12.03).sixteen_letters_"),
         (".bashrc", ".bashrc (desk, 2026-05-01 12.03)"),
         ("plan (hall, 2026-04-01 11.11).txt", "plan (desk, 2026-05-01 12.03).txt"),
     ],
@@ -52,7 +53,7 @@ def test_the_copy_of_a_conflict_names_node_and_time(path, copy):
 def test_the_name_of_a_copy_is_never_too_long_and_has_no_slash():
     lost = Version("1", 1, 1 << 80, False, "a/b\0" * 99, "w", 1)
     name = conflict_name("ü" * 127 + ".txt", lost, marked=True)
-    assert len(name.encode()) <= 255
+    assert len(name.encode()) <= 255 == len(conflict_name("a" * 255, lost))
     assert "/" not in name
     assert name.endswith(".txt")
 

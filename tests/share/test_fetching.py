@@ -1,0 +1,82 @@
+"""The requests for the contents that a shared folder lacks. The tests do the work of the fetcher's threads."""
+
+import os
+from unittest.mock import Mock
+
+import pytest
+
+from zyre.errors import NoSuchService, RequestTimeout
+from zyre.share import fetching
+from zyre.share.fetching_pieces import Pieces
+from zyre.share.versions import Version
+from zyre.share.wire import SMALL, digest_of, piece_digest
+
+PIECES = [os.urandom(1000) for _ in range(130)]
+FILM = Version(digest_of(map(piece_digest, PIECES)), 130_000, 1, False, "a", "w", 1)
+
+
+@pytest.fixture
+def fetcher(tmp_path, monkeypatch):
+    monkeypatch.setattr(fetching, "PIECE", 1000)
+    monkeypatch.setattr(fetching.Fetcher, "_run", Mock())
+    made = fetching.Fetcher(Mock(peers=[Mock(uuid="a"), Mock(uuid="b")]), Mock(), tmp_path, Mock(), lambda *_: None)
+    yield made
+    made.close()
+
+
+def fetch_film(fetcher, available):
+    """Fetch the film, of which only peer "b" has pieces, and only the first ones. Returns the numbers of those sent."""
+    pieces = {("b", number): (piece_digest(data), data) for number, data in enumerate(PIECES[:available])}
+    fetch = fetcher._remote.fetch = Mock(side_effect=lambda peer, version, number: pieces.get((peer, number)))
+    fetcher.want([FILM])
+    fetcher._fetch_large()
+    return sorted(call.kwargs["number"] for call in fetch.call_args_list if call.args == ("b",))
+
+
+@pytest.mark.parametrize(("size", "count"), [(2, 256), (SMALL, 15)])
+def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(fetcher, size, count):
+    contents = [number.to_bytes(size) for number in range(count + 1)]
+    digests = [piece_digest(data).hex() for data in contents]
+    fetcher._members.request.side_effect = [contents[2:count], [contents[1], b"unwanted"]]
+    fetcher.want([FILM, *(FILM._replace(digest=digest, size=size) for digest in digests)])
+    fetcher._fetch_small()
+    assert [list(call.args[1].digests) for call in fetcher._members.request.mock_calls] == [digests[:-1], digests[:2]]
+    assert fetcher.left == (3, FILM.size + 2 * size)
+    assert fetcher.take() == (digests[1:-1], {digests[0]})
+
+
+@pytest.mark.parametrize(("damaged", "first"), [(None, 100), (5001, 5)])
+def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damaged, first):
+    """Only the last pieces were compared."""
+    fetch_film(fetcher, 100)
+    assert fetcher.left == (1, 30_000)
+    assert [fetcher.read(FILM, number) for number in (99, 100)] == [PIECES[99], b""]
+    assert fetcher.take() == ([], {FILM.digest})
+    if damaged:
+        with fetcher.path(FILM.digest).open("r+b") as file:
+            file.seek(damaged)
+            file.write(b"changed")
+    assert fetch_film(fetcher, 130) == list(range(first, 130))
+    assert fetcher.take() == ([FILM.digest], set())
+    assert fetcher.path(FILM.digest).read_bytes() == b"".join(PIECES)
+
+
+@pytest.mark.parametrize(("free", "ready"), [(40_000, [FILM.digest]), (39_999, [])])
+def test_the_rest_of_a_film_must_leave_a_tenth_of_a_small_disk_free(fetcher, monkeypatch, free, ready):
+    fetch_film(fetcher, 100)
+    fetcher.take()
+    monkeypatch.setattr("shutil.disk_usage", lambda path: Mock(total=100_000, free=free))
+    fetcher._wait_for_disk = Mock(side_effect=fetching._Unwanted)
+    fetch_film(fetcher, 130)
+    assert fetcher.take()[0] == ready
+
+
+def test_a_request_for_a_piece_is_sent_four_times_and_a_wrong_piece_is_refused():
+    members = Mock(request=Mock(return_value=(piece_digest(b"right"), b"wrong")))
+    pieces = Pieces(members, Mock(has_messages=lambda: False))
+    exchange = pieces._connections.exchange = Mock(side_effect=RequestTimeout("share", "a", 1.0))
+    with pytest.raises(RequestTimeout):
+        pieces.fetch("a", FILM._replace(size=5), 0)
+    assert exchange.call_count == 4
+    exchange.side_effect = NoSuchService("share", "a")
+    assert pieces.fetch("a", FILM._replace(size=5), 0) is None
