@@ -4,12 +4,14 @@ import os
 import signal
 import subprocess
 import sys
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
 from tests.support.nodes import meeting, until, unused_port
 from tests.support.patience import PATIENCE
+from zyre.calls.silent_peers import SilentPeers
 
 PROGRAM = """
 import ctypes, sys, zyre
@@ -28,6 +30,26 @@ with node:
     for event in node:
         pass
 """
+
+
+def test_a_request_ends_only_when_the_process_of_its_silent_peer_is_known_to_be_gone(monkeypatch):
+    threads, gone, awaited = [], [], {"busy", "dead", "back", "hidden"}
+    addresses = dict.fromkeys({"busy", "dead", "back", "idle"}, "tcp://127.0.0.1:1")
+    host = Mock(ask=lambda question: question(None), spawn=lambda work: threads.append(work) or True)
+    host.machine.directory.vanished_address = addresses.get
+
+    def check(silent, roster):
+        peers.discard("back")
+        awaited.clear()
+        return {peer: peer == "busy" for peer in silent}
+
+    monkeypatch.setattr("zyre.calls.silent_peers.NodeHost", Mock)
+    monkeypatch.setattr("zyre.calls.silent_peers.ProcessChecks", lambda: Mock(run=check))
+    peers = SilentPeers(host, awaited.__contains__, gone.append)
+    assert [peers.add(peer) for peer in ("idle", "hidden", "busy", "dead", "back")] == [False, False, True, True, True]
+    (work,) = threads
+    work()
+    assert gone == ["dead"]
 
 
 @pytest.mark.slow

@@ -130,6 +130,7 @@ def test_a_group_and_tasks(spans):
         ("CLIENT", "load", "INTERNAL"),
         ("SERVER", "load", "CLIENT"),
     }
+    assert {span.attributes.get("zyre.group") for span in spans.get_finished_spans()} == {None, "CREW"}
 
 
 def test_the_trace_is_an_addition_that_old_peers_skip():

@@ -140,6 +140,14 @@ def test_a_node_that_has_missed_the_result_gets_it_for_a_minute(barriers, size, 
     assert barriers.next_moment == NEVER
 
 
+def test_the_arrival_of_a_node_that_has_died_counts_only_if_the_start_was_decided(barriers):
+    waits = [barriers.enter(("WALL", name), size, 100) for name, size in [("pair", 2), ("trio", 3)]]
+    for name in ("pair", "trio"):
+        barriers.receive(B, Ready(0, "WALL", name, {B: 100}), 100)
+    barriers.peer_exited(B)
+    assert [wait.arrivals.keys() for wait in waits] == [{A, B}, {A}]
+
+
 def test_arrivals_at_an_earlier_use_do_not_count_even_if_the_clock_stands_still(barriers):
     barriers.enter(KEY, 2, 100)
     barriers.receive(B, Ready(0, *KEY, {B: 100}), 100)

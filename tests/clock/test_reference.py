@@ -116,6 +116,24 @@ def test_a_synchronised_clock_leaves_its_equals_alone_and_claims_all_others(time
     assert (clock.source, [type(message) for _, message in clock.sent]) == (None, kinds)
 
 
+@pytest.mark.parametrize(("seconds", "is_told"), [(20, True), (40, False)])
+def test_a_reference_that_gives_way_tells_those_that_have_asked_it_recently(seconds, is_told):
+    clock = Clock()
+    clock.receive(LOW, [CODEC.encode(Ask(clock.of(OWN), 0))], clock.local)
+    clock.run_for(seconds)
+    clock.follow(HIGH)
+    assert any(to == LOW and message.standing.reference == HIGH for to, message in clock.sent) is is_told
+
+
+def test_a_message_for_a_moment_is_handed_over_when_its_receiver_has_the_same_time():
+    clock = Clock()
+    clock.send = lambda peer, frame, *content: clock.sent.append((peer, *content))
+    clock.send_timed([(LOW, "low"), (HIGH, "high")], "", (b"play",), 2000)
+    clock.hear(HIGH, timescale=b"another!")
+    clock.hear(LOW, reference=OWN)
+    assert [message for message in clock.sent if b"play" in message] == [(LOW, b"play")]
+
+
 def test_a_reference_asks_all_peers_in_turn():
     clock = Clock()
     clock.running.add(HIGH)

@@ -78,6 +78,27 @@ def test_waiting_messages_are_limited_and_leave_at_their_moments(monkeypatch):
     assert [schedule.take(time) for time in (4, 6, 7)] == [messages[2:4], [], [messages[0]._replace(moment=7)]]
 
 
+def test_guests_get_a_shout_at_its_moment(lan):
+    """Shouts with a moment were lost for all guests, although they counted as accepted."""
+    teacher, member = (lan.node(name, groups=["CLASS"]) for name in ("teacher", "member"))
+    other = lan.node("other")
+    lan.run_for(2)
+    for node in (teacher, member, other):
+        node.clock.wait()
+    heard = []
+    for node in (teacher, member, other):
+        for seat in "ab":
+            node.guests.add(f"{node.name} {seat}", groups=["CLASS"], on_event=heard.append)
+    lan.run_for(1)
+    assert teacher.shout("CLASS", "now", at=teacher.clock.now() + 2) == 7
+    lan.run_for(1.9)
+    assert not [event for event in heard if type(event) is zyre.Shout]
+    lan.run_for(0.5)
+    assert [event.text for event in heard if type(event) is zyre.Shout] == ["now"] * 6
+    assert [event.text for event in drain(member) if type(event) is zyre.Shout] == ["now"]
+    assert not [event for event in (*drain(teacher), *drain(other)) if type(event) is zyre.Shout]
+
+
 def test_a_message_that_arrives_too_late_says_so(lan):
     alice, bob = lan.node("alice"), lan.node("bob")
     ready(lan, alice, bob)
@@ -168,20 +189,23 @@ def test_simulated_nodes_start_together(lan):
     assert start > 0
 
 
-def test_a_broken_barrier_names_the_missing(lan):
+@pytest.mark.parametrize(("size", "notes"), [(3, []), (4, ["refused"])])
+def test_a_broken_barrier_names_the_missing(lan, monkeypatch, size, notes):
+    """A refused node is mentioned only if the group has too few members."""
+    monkeypatch.setattr("zyre.services.absence.why_absent", lambda violations: "refused")
     nodes = [lan.node(name, groups=["WALL"]) for name in ("alice", "bob", "carol")]
     lan.settle()
 
     def program(node):
         with pytest.raises(zyre.BarrierBroken) as caught:
-            node.group("WALL").barrier("scene 3", size=3, timeout=5)
+            node.group("WALL").barrier("scene 3", size=size, timeout=5)
         return caught.value
 
     programs = [lan.spawn(program, node) for node in nodes[:2]]
     lan.run_for(5.1)
     for task in programs:
-        assert task.result.missing == ("carol",)
-        assert "2 of 3 nodes arrived" in str(task.result)
+        assert (task.result.missing, getattr(task.result, "__notes__", [])) == (("carol",), notes)
+        assert f"2 of {size} nodes arrived" in str(task.result)
 
 
 def test_a_node_whose_time_is_over_after_the_last_arrival_starts_with_the_others(lan):

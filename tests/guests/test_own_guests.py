@@ -70,24 +70,3 @@ def test_messages_of_the_gateway_do_not_wait_for_the_network(lan):
     assert node.shout("CLASS", "two") == 1
     lan.run_for(0)
     assert [event.text for event in events] == ["one", "two"]
-
-
-def test_guests_get_a_shout_at_its_moment(lan):
-    """Shouts with a moment were lost for all guests, although they counted as accepted."""
-    teacher, member = (lan.node(name, groups=["CLASS"]) for name in ("teacher", "member"))
-    other = lan.node("other")
-    lan.run_for(2)
-    for node in (teacher, member, other):
-        node.clock.wait()
-    heard = []
-    for node in (teacher, member, other):
-        for seat in "ab":
-            node.guests.add(f"{node.name} {seat}", groups=["CLASS"], on_event=heard.append)
-    lan.run_for(1)
-    assert teacher.shout("CLASS", "now", at=teacher.clock.now() + 2) == 7
-    lan.run_for(1.9)
-    assert not [event for event in heard if type(event) is Shout]
-    lan.run_for(0.5)
-    assert [event.text for event in heard if type(event) is Shout] == ["now"] * 6
-    assert [event.text for event in events_of(member) if type(event) is Shout] == ["now"]
-    assert not [event for event in (*events_of(teacher), *events_of(other)) if type(event) is Shout]
