@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
 from rich.cells import cell_len
 
 from zyre.cli.output import safe
-from zyre.errors import WouldBlock
-from zyre.identity import PeerId
+from zyre.errors import RecvTimeout, WouldBlock
+from zyre.events import Exit, Silent
+from zyre.identity import GuestId, PeerId
 from zyre.overview import Entry, Overview
 from zyre.overview.columns import groups_of
 from zyre.overview.entries import duration, short, size
@@ -21,15 +24,8 @@ from zyre.vitals import PeerLink, Vitals
 
 def entry(number, name, *groups, headers=None, vitals=None, **fields):
     identity = PeerId.parse(number.to_bytes(16, "big"))
-    peer = Peer(
-        identity,
-        name,
-        f"tcp://10.0.0.{number}:49152",
-        headers or {},
-        frozenset(groups),
-        "beacon",
-        frozenset(["services"]),
-    )
+    address = f"tcp://10.0.0.{number}:49152"
+    peer = Peer(identity, name, address, headers or {}, frozenset(groups), "beacon", frozenset(["services"]))
     return Entry(peer, vitals, safe, **fields)
 
 
@@ -38,11 +34,16 @@ NODES = [
     entry(2, "cam2", "CAMERAS", vitals=Vitals(250.0, 5.0, losses={"mailbox_full": 7}, unread=30), is_losing=True),
     entry(3, "hall", "ROOM", headers={"role": "light"}),
 ]
+GUEST = GuestId(NODES[2].uuid, NODES[0].uuid)
 
 
 def overview(nodes=NODES, keys=()):
     found = Overview()
     found.update(nodes)
+    return press(found, *keys)
+
+
+def press(found, *keys):
     for key in keys:
         found.press(key)
     return found
@@ -62,21 +63,19 @@ def names(found):
 def test_nodes_are_sorted_by_each_column_in_turn():
     found = overview()
     assert names(found) == ["cam1", "cam2", "hall"]
-    found.press("s")
-    assert names(found) == ["cam2", "cam1", "hall"], "by received messages, nodes without counters last"
+    assert names(press(found, "s")) == ["cam2", "cam1", "hall"], "by received messages, nodes without counters last"
     assert [piece.text.strip() for piece in found.lines(80, 24)[1] if "green" in piece.style] == ["IN/S"]
+    assert names(press(found, "s", "s")) == ["cam1", "cam2", "hall"], "by bytes, which only one node reports"
 
 
 def test_a_filter_is_typed_and_removed():
     found = overview(keys=["/", *"LIGHT"])
     assert names(found) == ["hall"]
-    found.press("q")
-    assert names(found) == []
+    assert names(press(found, "q")) == []
     assert "No node has 'LIGHTq'" in text(found)
-    for key in ("backspace", "enter", "s"):
-        found.press(key)
-    assert names(found) == ["hall"]
-    assert "1 of 3 nodes" in text(found)
+    assert names(press(found, "backspace", "enter", "s")) == ["hall"]
+    assert "1 of 3 nodes, 2 groups, 350 messages/s, 1 MB/s, 7 lost" in text(found)
+    assert "Escape removes it" in text(found)
     found.press("escape")
     assert len(names(found)) == 3
 
@@ -87,6 +86,7 @@ def test_the_selection_stays_with_its_node():
     assert "7 mailbox_full" in text(found)
     found.press("escape")
     assert found.opened is None
+    assert re.search("3 nodes.*/ filter", text(found), re.DOTALL), "the title and the keys of the table"
     found.update([NODES[0], NODES[2]])
     found.press("enter")
     assert found.opened == NODES[0].uuid, "the neighbour of a node that is gone"
@@ -102,11 +102,39 @@ def test_an_opened_node_shows_its_peers_and_stays_when_it_is_gone():
     assert "cam2  (gone)" in text(found)
 
 
+@pytest.mark.parametrize(
+    ("offset", "column", "sentence"),
+    [(None, "-", "-"), (0.5, "same", "equal to"), (2.0, "+2.0 s", "2.0 s ahead of"), (-2.0, "-2.0 s", "2.0 s behind")],
+)
+def test_a_clock_differs_only_beyond_the_error_of_its_measurement(offset, column, sentence):
+    found = overview([entry(1, "cam", vitals=Vitals(clock_offset=offset, clock_error=0.5))])
+    assert f" {column} zeromq" in text(found, 200)
+    assert f"clock      {sentence}" in text(press(found, "enter"))
+
+
+def test_the_page_of_a_node_is_wrapped_at_spaces_and_scrolls_to_its_end():
+    vitals = Vitals(pid=7, memory=5000, version="1")
+    found = overview([entry(1, "cam", "A" * 13, "B" * 13, "C" * 13, "D" * 14, vitals=vitals)], ["enter"])
+    assert re.search(r"groups +A+ B+\n +C+\n +D+\n headers +-\n process +zyre 1, process 7, 5 kB", text(found, 40))
+    page = text(found, 40).split("\n")[1:15]
+    for key, first in (("home", 0), ("down", 1), ("page down", 4), ("end", 10)):
+        assert text(press(found, key), 40, 6).split("\n")[1:5] == page[first : first + 4]
+
+
+@pytest.mark.parametrize(
+    ("peer", "reason"),
+    [({}, "No counters yet"), ({"uuid": GUEST}, "is a guest"), ({"extensions": ()}, "another implementation")],
+)
+def test_a_node_without_counters_tells_the_reason(peer, reason):
+    node = Entry(replace(NODES[2].peer, **peer), None, safe)
+    assert reason in text(overview([node], ["enter"]))
+    assert node.can_answer == (not peer)
+
+
 def test_keys_run_other_commands_for_a_node():
     found = overview(keys=["down", "l"])
     assert found.command == ("logs", NODES[1])
-    for key in ("enter", "d"):
-        found.press(key)
+    press(found, "enter", "d")
     assert found.command == ("doctor", NODES[1])
     assert overview([], ["l"]).command is overview(keys=["g", "l"]).command is None
 
@@ -124,29 +152,24 @@ def test_a_group_leads_to_its_nodes():
         ["CAMERAS", "2", "cam1", "cam1", "cam2"],
         ["ROOM", "2", "-", "cam1", "hall"],
     ]
-    for key in ("down", "enter"):
-        found.press(key)
-    assert names(found) == ["cam1", "hall"]
+    assert names(press(found, "down", "enter")) == ["cam1", "hall"]
 
 
 def test_the_nodes_of_a_group_are_only_its_members():
     """A group was searched for like any text, so the group A had all nodes with this letter."""
     found = overview([entry(1, "beta", "A"), entry(2, "alpha", "LAB"), entry(3, "gamma")], keys=["g", "enter"])
     assert names(found) == ["beta"]
-    found.press("escape")
-    assert names(found) == ["alpha", "beta", "gamma"]
-    for key in ("g", "enter", "/", "l"):
-        found.press(key)
-    assert names(found) == ["alpha"], "now it is a text again"
+    assert names(press(found, "escape")) == ["alpha", "beta", "gamma"]
+    assert names(press(found, "g", "enter", "/", "l")) == ["alpha"], "now it is a text again"
 
 
 def test_the_selected_node_is_always_visible():
     many = [entry(number, f"node{number:03}") for number in range(1, 151)]
     found = overview(many)
     for key, shown in (("end", "node150"), ("up", "node149"), ("page up", "node128"), ("home", "node001")):
-        found.press(key)
-        selected = next(line for line in found.lines(80, 24) if line and line[0].style == "reverse")
+        selected = next(line for line in press(found, key).lines(80, 24) if line and line[0].style == "reverse")
         assert selected[0].text.split() == [shown]
+    assert "node001" in text(press(found, *["down"] * 20)), "the table scrolls only when it must"
 
 
 @pytest.mark.parametrize("width", [20, 40, 79, 80, 81, 120, 250])
@@ -156,9 +179,8 @@ def test_every_size_of_a_terminal_is_used(width, height):
     found = overview([*NODES, strange])
     found.news = "cam9 is gone: crashed" * 9
     for keys in ([], ["/", *"x" * 70], ["escape", "g"], ["g", "end", "enter"], ["end"], ["q"]):
-        for key in keys:
-            found.press(key)
-        assert "\x1b" not in text(found, width, height)
+        assert "\x1b" not in text(press(found, *keys), width, height)
+        assert "cam9" not in text(found, width, height).split("\n")[-1], "the last line has the keys"
     assert found.is_over
     text(overview([]), width, height)
 
@@ -170,23 +192,6 @@ def test_eighty_columns_show_groups_rates_losses_and_round_trips():
     assert second.split() == ["cam2", "CAMERAS", "250", "5", "-", "7", "30", "-", "-"]
 
 
-@pytest.mark.parametrize(
-    ("number", "shown"),
-    [
-        (None, "-"),
-        (0, "0"),
-        (3.5, "3.5"),
-        (99.96, "100"),
-        (999.4, "999"),
-        (999.6, "1k"),
-        (12_345, "12.3k"),
-        (2e15, "2000T"),
-    ],
-)
-def test_numbers_are_short(number, shown):
-    assert short(number) == shown
-
-
 def test_an_empty_table_tells_the_reason():
     found = overview([])
     assert "'zyre doctor' finds the reason" in text(found)
@@ -194,17 +199,28 @@ def test_an_empty_table_tells_the_reason():
     assert "secret" in text(found, 40).split("\n")[4]
 
 
-def test_losses_from_before_the_first_report_are_not_new():
-    reports = [None, Vitals(losses={"lost": 7}), Vitals(losses={"lost": 7}), Vitals(losses={"lost": 8})]
-    node = Mock(peers=[NODES[0].peer], recv_nowait=Mock(side_effect=WouldBlock()))
+def test_silence_is_shown_and_new_losses_and_exits_for_ten_seconds(monkeypatch):
+    """Losses from before the first report are not new."""
+    clock = Mock(return_value=100.0)
+    monkeypatch.setattr("zyre.overview.observer.time", Mock(monotonic=clock))
+    events = [Silent(NODES[0].uuid, "cam1"), Exit(NODES[1].uuid, "cam2", "left"), RecvTimeout(5.0)]
+    node = Mock(peers=[NODES[0].peer], recv=Mock(side_effect=events), recv_nowait=Mock(side_effect=WouldBlock()))
+    reports = [None, *(Vitals(losses={"lost": count}) for count in (7, 7, 8, 8, 8))]
     observer = Observer(node, Mock(vitals=Mock(side_effect=reports)), safe)
-    assert [observer.entries()[0].is_losing for _ in reports] == [False, False, False, True]
+    observer.wait(5.0)
+    node.recv.assert_called_with(5.0)
+    assert [observer.entries()[0].is_losing for _ in range(4)] == [False, False, False, True]
+    for clock.return_value, is_losing, news in ((109.9, True, "cam2 is gone: left"), (110.0, False, "")):
+        (shown,) = observer.entries()
+        assert (shown.is_silent, shown.is_losing, observer.news) == (True, is_losing, news)
 
 
-def test_numbers_have_units():
+def test_numbers_are_short_and_have_units():
+    assert [short(number) for number in (None, 0, 3.5, 99.96, 999.4)] == ["-", "0", "3.5", "100", "999"]
+    assert [short(number) for number in (999.5, 999.6, 12_345, 2e15)] == ["1k", "1k", "12.3k", "2000T"]
     assert [size(number) for number in (None, 12, 1200)] == ["-", "12 B", "1.2 kB"]
     assert [duration(seconds) for seconds in (None, 0.0003, 0.012, 2)] == ["-", "0.3 ms", "12 ms", "2.0 s"]
-    assert duration(-0.5) == "-500 ms"
+    assert [duration(seconds) for seconds in (-0.5, 0.00995, 0.9995)] == ["-500 ms", "10 ms", "1.0 s"]
 
 
 def test_keys_are_recognised_in_any_division():

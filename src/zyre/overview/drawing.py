@@ -36,17 +36,14 @@ class Screen:
         """Write all lines next time, because something else may be on the screen."""
         self._shown = []
 
-    def draw(self, lines: Sequence[Line], width: int) -> int:
-        """Show these lines. Returns the number of lines that were written."""
+    def draw(self, lines: Sequence[Line], width: int) -> None:
         segments: list[Segment] = []
         if len(lines) != len(self._shown) or width != self._width:  # first call, or the size has changed
             segments += [Control.home().segment, Control.clear().segment]
             self._shown, self._width = [()] * len(lines), width
-        written = 0
         for number, (line, before) in enumerate(zip(lines, self._shown, strict=True)):
             if line == before:
                 continue
-            written += 1
             segments.append(Control.move_to(0, number).segment)
             segments += (Segment(piece.text, _style(piece.style)) for piece in line)
             if sum(cell_len(piece.text) for piece in line) < width:
@@ -55,4 +52,3 @@ class Screen:
         if segments:
             self._console.print(Segments(segments), end="", crop=False)
             self._console.file.flush()
-        return written
