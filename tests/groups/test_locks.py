@@ -42,15 +42,13 @@ def test_a_majority_elects_a_leader_and_another_one_after_it_left():
         assert rest[0].group("G").leader(timeout=PATIENCE).token > first.token
 
 
-@pytest.mark.slow
-def test_without_a_majority_there_is_no_leader():
-    with voters("alice", "bob") as (alice, bob):
-        for node in (alice, bob):
-            node.group("G").contest(size=5, lease=LEASE)
-        with pytest.raises(zyre.LockTimeout) as caught:
-            alice.group("G").leader(timeout=1.0)
-        assert (caught.value.group, caught.value.lock) == ("G", "")
-        assert alice.leader("G") is None
+def test_without_a_majority_there_is_no_leader(lan):
+    alice, bob = lan.node("alice"), lan.node("bob")
+    for node in (alice, bob):
+        node.group("G").contest(size=5, lease=LEASE)
+    with pytest.raises(zyre.LockTimeout, match="no leader was elected in the group 'G' within 10 s"):
+        alice.group("G").leader(timeout=10)
+    assert alice.leader("G") is None
 
 
 @pytest.mark.slow
@@ -81,7 +79,6 @@ def test_one_at_a_time_has_the_lock_and_tokens_rise():
     assert len(tokens) == 6
 
 
-@pytest.mark.slow
 def test_a_stopped_node_holds_no_lock():
     with voters("alice", "bob", groups=["G"]) as (alice, bob):
         lock = alice.group("G").lock("door", lease=LEASE)
@@ -178,7 +175,7 @@ def test_a_lock_that_is_taken_is_waited_for_so_long_and_no_longer():
         token = lock.acquire(timeout=PATIENCE)
         assert (lock.held, lock.token) == (True, token)
         waiting = bob.group("G").lock("printer", lease=LEASE)
-        with pytest.raises(zyre.LockTimeout):
+        with pytest.raises(zyre.LockTimeout, match=r"within 0\.2 s"):
             waiting.acquire(timeout=0.2)
         assert not waiting.held
         lock.release()
@@ -191,7 +188,6 @@ def test_a_lock_that_is_taken_is_waited_for_so_long_and_no_longer():
             waiting.acquire()
 
 
-@pytest.mark.slow
 async def test_in_tasks():
     port = unused_port()
     async with zyre.AsyncNode("alice", port=port, interface="lo", groups=["G"]) as alice:
