@@ -28,16 +28,18 @@ with zyre.Node("issuer", port=port, interface="lo", store=store) as node:
 """
 
 #: Writes down each job after it is done, and before it says so. Each line also has the earlier jobs of which the issuer
-#: has not confirmed yet that it knows their results.
+#: has not confirmed yet that it knows their results. These are named by their results, which are their texts: the
+#: numbers of jobs jump when the issuer is restarted.
 WORKER = """
 import os, sys, zyre
+from zyre.jobs.wire import unpack_content
 port, path = int(sys.argv[1]), sys.argv[2]
 log = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 with zyre.Node("worker", port=port, interface="lo") as node:
     jobs = node.jobs("RENDER")
     reports = jobs._group._section.worker._reports
     for job in jobs:
-        unconfirmed = (str(number - 1) for _, number in list(reports))
+        unconfirmed = (unpack_content(report.content)[0].decode() for report in list(reports.values()))
         os.write(log, " ".join((job.text, *unconfirmed)).encode() + b"\\n")
         job.done(job.text)
 """
