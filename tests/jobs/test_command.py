@@ -5,14 +5,12 @@ from __future__ import annotations
 import json
 import threading
 
-import click
 import pytest
 
 import zyre
 from tests.cli.command import Command, run
 from tests.support.nodes import until, unused_port
 from tests.support.patience import PATIENCE
-from zyre.cli.job_results import ResultFiles
 
 #: Does what a render program does: reads its job from the environment and from standard input.
 PROGRAM = """
@@ -48,12 +46,6 @@ def test_work_runs_a_program_for_each_job(room):
         "failed     bad  exit code 1: no such scene",
         "done       $(reboot); \\x1b[31m",
     ]
-
-
-@pytest.mark.slow
-def test_a_name_for_results_needs_a_place_for_the_job():
-    with pytest.raises(click.UsageError, match=r"as in pictures/\{\}.jpg"):
-        ResultFiles("pictures/same.jpg")
 
 
 def test_put_waits_for_results(room, tmp_path):

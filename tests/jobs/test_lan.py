@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
+
 import zyre
+from zyre.jobs import JobFailed
 
 
 def test_a_job_of_a_worker_that_is_cut_off_is_done_by_another_one(lan):
@@ -62,3 +65,32 @@ def test_a_job_for_a_program_that_polls_no_more_goes_to_another_one(lan):
     lan.spawn(second.jobs("RENDER").work, lambda job: second.name)
     lan.run_for(5)
     assert ticket.result(0).text == "second"
+
+
+def test_the_list_of_another_member_is_read_page_by_page_up_to_the_limit(lan, monkeypatch):
+    monkeypatch.setattr("zyre.jobs.all_jobs._MOST_ROWS", 2)
+    issuer = lan.node("issuer").jobs("RENDER")
+    assert not issuer.wait_for_members(1)
+    other = lan.node("other").jobs("RENDER")
+    for text in "abcde":
+        issuer.put(text)
+    assert other.wait_for_members(10)
+    assert ["".join(info.text for info in other.list_all(limit=limit)) for limit in (4, 5)] == ["abcd", "abcde"]
+
+
+def test_a_job_that_waits_for_another_one_keeps_its_timeout(lan):
+    node = lan.node("alone")
+    lan.spawn(node.jobs("RENDER").work, lambda job: node.jobs("PRINT").put().result(2.5))
+    with pytest.raises(JobFailed, match=r"after 2\.5 s: no other node is in the group 'PRINT'; start a worker"):
+        node.jobs("RENDER").put(tries=1).result(2.6)
+
+
+def test_a_job_and_its_result_may_have_8_mib(lan):
+    jobs = lan.node("alone").jobs("RENDER")
+    largest = bytes((8 << 20) - 8)  # the number of frames and the size of this one count, too
+    ticket, job = jobs.put(largest), jobs.get(1)
+    for call in (jobs.put, job.done):
+        with pytest.raises(zyre.InvalidConfig, match="at most 8 MiB"):
+            call(largest + b"!")
+    job.done(*job.content)
+    assert ticket.result(1).content == (largest,)

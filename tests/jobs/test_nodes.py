@@ -65,14 +65,10 @@ def test_a_timeout_says_what_the_job_waits_for(pair):
 
 def test_higher_priority_first_then_the_oldest(pair):
     issuer, worker = pair
-    for text, priority in (("a", 0), ("b", 0), ("c", 5), ("d", -1)):
+    for text, priority in (("a", 0), ("b", 0), ("c", 1_000_000), ("d", -1_000_000)):
         issuer.put(text, priority=priority)
-    order = []
-    for _ in range(4):
-        job = worker.get(PATIENCE)
-        order.append(job.text)
-        job.done()
-    assert order == ["c", "a", "b", "d"]
+    begun = [worker.get(PATIENCE) for _ in range(4)]
+    assert [job.text for job in begun] == ["c", "a", "b", "d"]
 
 
 def test_an_exception_in_the_loop_gives_the_job_back(pair):
@@ -113,7 +109,7 @@ def test_a_forgotten_job_fails_when_the_loop_goes_on_or_drops_it(pair):
 
 def test_cancelled_jobs_are_not_done(pair):
     issuer, worker = pair
-    waiting, running = issuer.put("waiting"), None
+    waiting = issuer.put("waiting")
     assert waiting.cancel()
     assert not waiting.cancel()
     running = issuer.put("running")
@@ -121,6 +117,7 @@ def test_cancelled_jobs_are_not_done(pair):
     assert job.text == "running"
     assert worker.cancel(running.id, PATIENCE)  # any member can cancel a job
     until(lambda: job.cancelled)
+    assert job.ended
     assert not job.done("too late")
     for ticket in (waiting, running):
         with pytest.raises(JobCancelled):
@@ -136,7 +133,7 @@ def test_each_job_goes_to_one_worker_and_a_dead_worker_gives_its_job_back():
         ticket = jobs.put("scene")
         job = first.jobs("RENDER").get(PATIENCE)
         second = new("second").jobs("RENDER")
-        with pytest.raises(zyre.RecvTimeout):
+        with pytest.raises(zyre.RecvTimeout, match=r"0\.1 s"):
             second.get(0.1)
         first.stop()
         again = second.get(PATIENCE)
@@ -168,18 +165,28 @@ def test_work_reports_results_and_exceptions(pair):
         bad.result(PATIENCE)
 
 
-def test_work_goes_on_after_an_exception_without_text(pair):
+@pytest.mark.parametrize(
+    ("error", "reason"),
+    [
+        (SystemExit("usage: render SCENE"), "SystemExit: usage: render SCENE"),
+        (ValueError(10**5000), "the text cannot be shown: ValueError"),  # str() fails for so long a number
+        (OSError("x" * 1991), "OSError: x{1991}$"),
+        (OSError("x" * 1992), "OSError: x{1991}…$"),
+    ],
+    ids=["sys.exit", "no text", "longest text", "cut text"],
+)
+def test_an_exception_of_the_function_ends_only_its_job(pair, error, reason):
+    """One job with wrong arguments ended the first worker with ``sys.exit``, was tried again, and ended all others."""
     issuer, worker = pair
 
     def work(job):
         if job.text == "bad":
-            raise ValueError(10**5000)  # str() raises an exception for so long a number
+            raise error
 
     in_background(worker.work, work)
-    bad, good = issuer.put("bad", tries=1), issuer.put("good")
-    with pytest.raises(JobFailed, match="the text cannot be shown: ValueError"):
-        bad.result(PATIENCE)
-    assert good.result(PATIENCE).content == ()
+    with pytest.raises(JobFailed, match=reason):
+        issuer.put("bad", tries=1).result(PATIENCE)
+    assert issuer.put("good").result(PATIENCE).content == ()
 
 
 def test_work_takes_no_job_for_something_that_cannot_do_it(pair):
@@ -188,7 +195,7 @@ def test_work_takes_no_job_for_something_that_cannot_do_it(pair):
     async def render(job): ...
 
     ticket = issuer.put("scene", tries=1)
-    for wrong, remedy in ((render, "async for"), (None, "function")):
+    for wrong, remedy in ((render, "async for"), (None, "function"), (lambda job: (yield), "with 'return'")):
         with pytest.raises(zyre.UsageError, match=remedy):
             worker.work(wrong)
     in_background(worker.work, lambda job: "picture")
@@ -209,30 +216,41 @@ def test_changes_show_the_latest_state_of_each_job(pair):
 
 @pytest.mark.parametrize("loop", LOOPS)
 def test_tasks(loop):
+    options = {"port": unused_port(), "interface": "lo"}
+
     async def main():
-        async with zyre.AsyncNode("issuer", interface="lo") as one, zyre.AsyncNode("worker", interface="lo") as other:
+        async with zyre.AsyncNode("issuer", **options) as one, zyre.AsyncNode("worker", **options) as other:
+            jobs, worker = one.jobs("RENDER"), other.jobs("RENDER")
 
             async def work():
-                async for job in other.jobs("RENDER"):
+                async for job in worker:
                     job.done(job.text.upper())
                     if job.text == "b":
                         break
 
             async def put():
-                jobs = one.jobs("RENDER")
                 tickets = [jobs.put(text) for text in "ab"]
                 assert [(await ticket).text for ticket in tickets] == ["A", "B"]
 
             await loop.together(work, put)
+            with pytest.raises(zyre.RecvTimeout, match=r"0\.01 s"):
+                await worker.get_async(0.01)
+            spare = jobs.put("c").id
+            assert [await worker.cancel_async(spare, PATIENCE) for _ in range(2)] == [True, False]
+            assert [info.state for info in await worker.list_all_async(timeout=PATIENCE)].count("done") == 2
 
     loop.run(main)
 
 
 def test_a_node_that_stops_tells_which_jobs_are_lost(caplog, tmp_path):
     with zyre.Node("issuer", port=unused_port(), interface="lo") as issuer:
-        issuer.jobs("RENDER").put("kitchen")
-        issuer.jobs("RENDER").put("garden").cancel()
+        jobs = issuer.jobs("RENDER")
+        _, cancelled, lost = [jobs.put(text) for text in ("hall", "garden", "kitchen")]
+        jobs.get(PATIENCE).done()
+        cancelled.cancel()
     assert "its unfinished jobs are lost (1)" in caplog.text
+    with pytest.raises(zyre.NodeStopped):
+        lost.result(PATIENCE)
     caplog.clear()
     with zyre.Node("issuer", port=unused_port(), interface="lo", store=tmp_path / "farm.db") as issuer:
         issuer.jobs("RENDER").put("kitchen")
@@ -276,14 +294,11 @@ def test_a_restarted_issuer_without_a_store_gets_no_results_of_its_former_jobs(t
 
 def test_wrong_calls_are_refused(pair):
     jobs, _ = pair
-    with pytest.raises(zyre.InvalidConfig, match="at most 8 MiB"):
-        jobs.put(bytes(9 << 20))
     with pytest.raises(zyre.InvalidFrame):
         jobs.put(7)
-    with pytest.raises(zyre.InvalidConfig, match="tries="):
-        jobs.put("a", tries=0)
-    with pytest.raises(zyre.InvalidConfig, match="priority="):
-        jobs.put("a", priority="high")
+    for name, wrong in (("tries", 0), ("priority", "high"), ("priority", 1_000_001)):
+        with pytest.raises(zyre.InvalidConfig, match=f"{name}="):
+            jobs.put("a", **{name: wrong})
     with pytest.raises(zyre.InvalidConfig, match="not the id of a job"):
         jobs.cancel("17")
     with pytest.raises(zyre.UsageError, match="choose from: waiting"):
@@ -291,21 +306,6 @@ def test_wrong_calls_are_refused(pair):
     assert jobs.list() == []
     with pytest.raises(zyre.NodeNotStarted):
         zyre.Node("new", interface="lo").jobs("RENDER")
-
-
-def test_a_function_that_calls_sys_exit_ends_only_its_job(pair):
-    """One job with wrong arguments ended the first worker, was tried again, and ended all others."""
-    issuer, worker = pair
-
-    def render(job):
-        if job.text == "wrong":
-            sys.exit("usage: render SCENE")
-        return "picture"
-
-    in_background(worker.work, render)
-    with pytest.raises(JobFailed, match="SystemExit: usage: render SCENE"):
-        issuer.put("wrong", tries=1).result(PATIENCE)
-    assert issuer.put("kitchen").result(PATIENCE).text == "picture"
 
 
 def test_a_signal_still_ends_a_program_that_works(pair):
@@ -376,14 +376,6 @@ def test_a_worker_can_fail_a_job_for_good(pair):
     worker.get(PATIENCE).fail("no such scene", retry=False)
     with pytest.raises(JobFailed, match="no such scene"):
         ticket.result(PATIENCE)
-
-
-def test_a_generator_function_is_refused_before_the_work(pair):
-    def render(job):
-        yield job.text
-
-    with pytest.raises(zyre.UsageError, match="with 'return'"):
-        pair[1].work(render)
 
 
 def film(jobs):

@@ -44,7 +44,14 @@ def test_a_file_that_cannot_be_written_leaves_nothing_and_names_the_remedy(tmp_p
     assert (tmp_path / "a").read_bytes() == b"picture"
 
 
-@pytest.mark.parametrize(("pattern", "words"), [("pictures", r"in the name of the file"), ("none/{}", "no directory")])
+@pytest.mark.parametrize(
+    ("pattern", "words"),
+    [
+        ("pictures", "in the name of the file"),
+        ("pictures/same.jpg", r"as in pictures/\{\}.jpg"),
+        ("none/{}", "no directory"),
+    ],
+)
 def test_a_pattern_without_a_place_for_the_results_is_refused(pattern, words):
     with pytest.raises(click.UsageError, match=words):
         ResultFiles(pattern)

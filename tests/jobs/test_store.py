@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 import threading
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -47,6 +48,12 @@ def test_a_file_of_a_later_version_is_left_as_it_is(tmp_path):
     database.close()
     with pytest.raises(zyre.StoreError, match=r"another version of zyre \(2\)"):
         Book(str(path))
+
+
+def test_a_file_that_is_in_use_is_not_taken_for_a_damaged_one(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.jobs.store._LOCK_TIMEOUT", 0.0)
+    with closing(Book(str(tmp_path / "farm.jobs"))) as stored, pytest.raises(zyre.StoreError, match="locked"):
+        Book(stored.path)
 
 
 def test_a_restored_backup_never_gives_an_old_number_to_a_new_job(tmp_path):
@@ -137,10 +144,9 @@ def test_a_full_disk_refuses_new_jobs_and_loses_no_old_ones(tmp_path):
 
 def test_memory_is_limited_and_old_results_are_removed_first(monkeypatch):
     monkeypatch.setattr("zyre.jobs.store.MOST_IN_MEMORY", 1 << 20)
-    monkeypatch.setattr("zyre.jobs.store.MOST_FINISHED", 50)
+    monkeypatch.setattr("zyre.jobs.store.MOST_FINISHED", 10)
     with maker() as new:
-        node = new("alone")
-        jobs = node.jobs("RENDER")
+        jobs = new("alone").jobs("RENDER")
         while not jobs._group.service.book.is_full:
             jobs.put(bytes(100_000))
         with pytest.raises(zyre.WouldBlock, match="store="):
@@ -148,11 +154,10 @@ def test_memory_is_limited_and_old_results_are_removed_first(monkeypatch):
         assert 8 < jobs.count("waiting") < 15
         for ticket in jobs.list():
             jobs.cancel(ticket.id)
-        for number in range(200):
+        for number in range(30):
             jobs.put(f"{number}")
             jobs.get(PATIENCE).done()
-        assert 40 < len(jobs.list("done")) < 60
-        assert jobs.list("done")[-1].text == "199"
+        assert [int(info.text) for info in jobs.list("done")] == list(range(20, 30))
 
 
 def test_no_result_is_removed_before_the_program_has_it(monkeypatch):
@@ -178,8 +183,11 @@ def test_a_failed_job_can_be_tried_again():
         with pytest.raises(JobFailed):
             ticket.result(PATIENCE)
         assert ticket.retry()
+        assert not ticket.finished
         jobs.get(PATIENCE).done("picture")
+        assert not ticket.retry()
         assert ticket.result(PATIENCE).text == "picture"
+        assert (jobs.ticket(ticket.id), jobs.ticket(f"{ticket.id}0")) == (ticket, None)
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="the system has no fork")

@@ -10,6 +10,7 @@ from tests.jobs.world import GROUP, World
 from zyre.errors import DecodeError
 from zyre.jobs import wire
 from zyre.jobs.wire import pack_content, unpack_content
+from zyre.wire.fields import Cursor
 
 
 def recorded():
@@ -64,6 +65,13 @@ def test_contents_keep_their_values():
         assert unpack_content(pack_content(frames)) == frames
     with pytest.raises(DecodeError):
         unpack_content(pack_content((b"a",)) + b"b")
+
+
+def test_the_longest_lists_that_a_node_sends_are_accepted():
+    longest, _ = wire.batches(range(1, wire.MOST_NUMBERS + 2))
+    assert list(wire.numbers_of(Cursor(wire.pack_numbers(longest)))) == longest
+    first, *contents = wire.encode_jobs(GROUP, 1, b"queue", False, [wire.Assignment(job, 0, b"") for job in longest])
+    assert [job.number for job in wire.decode_jobs(wire.open_message(first)[2], contents)[3]] == longest
 
 
 def test_an_answer_that_is_cut_takes_no_job_from_a_worker():
