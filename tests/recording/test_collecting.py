@@ -1,131 +1,131 @@
 """The flight recorders of all nodes, collected as one timeline."""
 
-import heapq
 import json
-import random
 import threading
 import time
 import zlib
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
 from tests.support.nodes import expect, meeting, until, unused_port
 from tests.support.patience import PATIENCE
-from zyre.engine.receiving.flight_recorder import Segment
+from zyre.engine.receiving.flight_recorder import LargeMessage, Segment
+from zyre.engine.receiving.recent_warnings import LogLine
 from zyre.identity import PeerId
 from zyre.recording import Reader, collect
 from zyre.recording.capture import Capture
-from zyre.recording.collector import Collector
+from zyre.recording.collector import Collector, Source
 from zyre.recording.excerpts import records_of
 from zyre.recording.merged_histories import History, labels_of, merge
 from zyre.recording.records import moment_of
 from zyre.recording.reporter import Reporter
-from zyre.recording.wire import CODEC, Part
+from zyre.recording.wire import CODEC, Ask, Part
+from zyre.services.testing import Network
 
-ME = PeerId("0" * 32)
+A, B = PeerId("A" * 32), PeerId("B" * 32)
 
 
-def transfer(collector, reporters, clocks, chance, loss):
-    """Run the machines over a network with losses, in virtual time. ``clocks`` has the offset of each reporter."""
-    now, flying, number = 0.0, [], 0
-    while not collector.is_over:
-        for source, machine in ((ME, collector), *reporters.items()):
-            messages, machine.outbox[:] = machine.outbox[:], []
-            for target, frames in messages:
-                number += 1
-                if chance.random() >= loss:
-                    heapq.heappush(flying, (now + chance.uniform(0.001, 0.02), number, source, target, frames))
-        now = min(flying[0][0] if flying else 1e9, collector.next_timeout)
-        assert now < 1000, "it never ends"
-        if flying and flying[0][0] <= now:
-            _, _, source, target, frames = heapq.heappop(flying)
-            if target == ME:
-                collector.receive(source, frames, now)
-            elif target in reporters:
-                reporters[target].receive(source, frames, now + clocks[target])
-        else:
-            collector.handle_timeout(now)
-    return now
+def start_collector(network):
+    """Ask all members for the last minute and the next 5 seconds, with a patience of 10 seconds."""
+    peers = [member.peer for member in network.members]
+    return network.add(lambda member: Collector(7, peers, 60.0, 5.0, 10.0, member.now()))
 
 
 def test_answers_arrive_despite_losses_and_clocks_that_differ():
-    chance = random.Random(5)
-    peers = [PeerId(f"{number:032X}") for number in range(1, 5)]
-    data = {peer: chance.randbytes(700_000) for peer in peers[:3]}
-    clocks = dict(zip(peers, (3.0, -200.0, 1e6), strict=False))
-    asked = []
-
-    def begin(peer):
-        return lambda: asked.append(collector.sources[peer].asked_at) or data[peer]
-
-    reporters = {peer: Reporter(lambda asking, last, peer=peer: begin(peer)) for peer in data}
-    collector = Collector(7, peers, 60.0, 5.0, 10.0, 0.0)
-    transfer(collector, reporters, clocks, chance, 0.2)
-    assert min(asked) > 4.9, "the next seconds are included"
-    for peer in data:
-        source = collector.sources[peer]
-        assert bytes(source.data) == data[peer]
-        local, error = source.local_time(clocks[peer] + 2.0)
-        assert abs(local - 2.0) <= error < 0.05
-    assert not collector.sources[peers[3]].has_answered, "a node that never answers is given up"
+    network = Network(seed=5, loss=0.2)
+    data = [network.random.randbytes(700_000) for _ in range(3)]
+    # The next seconds are included: an answer that is finished earlier stays empty.
+    members = [network.add(Reporter(lambda *_, one=one: lambda: one * (network.now >= 5.0))) for one in data]
+    silent, own = network.add(Reporter(Mock()), late=1000.0), start_collector(network)
+    network.run_for(60)
+    assert own.service.is_over
+    for member, sent in zip(members, data, strict=True):
+        source = own.service.sources[member.peer]
+        assert bytes(source.data) == sent
+        local, error = source.local_time(member.now())
+        assert abs(local - own.now()) <= error < 0.05
+    assert not own.service.sources[silent.peer].has_answered, "a node that never answers is given up"
 
 
 def test_a_peer_cannot_hold_up_the_others():
     """One peer is never ready, one sends nothing, and one sends garbage."""
-    peers = [PeerId(f"{number:032X}") for number in range(1, 4)]
 
     class Odd(Reporter):
         def __init__(self, part, garbage=()):
-            super().__init__(lambda peer, last: lambda: b"")
+            super().__init__(Mock())
             self.part, self.garbage = part, garbage
 
         def receive(self, peer, frames, now):
             ask = CODEC.decode(frames[0])
-            part = self.garbage or (CODEC.encode(Part(ask.request, ask.number, now, *self.part)), b"")
-            self.send(peer, *part)
+            self.send(peer, *self.garbage or (CODEC.encode(Part(ask.request, ask.number, now, *self.part)), b""))
 
-    reporters = dict(zip(peers, (Odd((1.0, 0, 0)), Odd((0.0, 9, 0)), Odd((), (b"\2xyz",))), strict=True))
-    collector = Collector(7, peers, 60.0, 5.0, 10.0, 0.0)
-    assert transfer(collector, reporters, dict.fromkeys(peers, 0.0), random.Random(1), 0.0) < 100
+    network = Network()
+    for machine in (Odd((1.0, 0, 0)), Odd((0.0, 9, 0)), Odd((), (b"\2xyz",))):
+        network.add(machine)
+    collector = start_collector(network).service
+    for seconds, gone in ((70, [False, True, True]), (10, [True, True, True])):  # a busy peer gets a minute more
+        network.run_for(seconds)
+        assert [source.is_gone for source in collector.sources.values()] == gone
     assert not any(source.is_complete for source in collector.sources.values())
 
 
+def test_a_peer_is_given_up_when_it_leaves_or_after_the_patience():
+    collector = Collector(7, [A, B], 60.0, 5.0, 10.0, 0.0)
+    collector.peer_exited(A, 0.0)
+    collector.handle_timeout(10.0)
+    assert [peer for peer, _ in collector.outbox] == [B]
+    collector.handle_timeout(collector.next_timeout)
+    assert collector.is_over
+
+
+def test_a_node_keeps_four_answers_for_ten_seconds_after_they_are_ready():
+    reporter = Reporter(lambda peer, last: lambda: b"history")
+
+    def ready_in(request, now):
+        reporter.receive(A, (CODEC.encode(Ask(request, 1, 60.0, 5.0, 0)),), now)
+        return CODEC.decode(reporter.outbox[-1][1][0]).ready_in
+
+    assert [ready_in(request, 100.0) for request in range(5)] == [5.0, 5.0, 5.0, 5.0, 1.0], "the fifth must ask again"
+    assert (ready_in(0, 105.0), reporter.outbox[-1][1][1]) == (0.0, b"history")
+    assert [ready_in(4, now) for now in (114.9, 115.0)] == [1.0, 5.0]
+
+
 def test_a_history_begins_with_the_state_at_the_requested_time():
-    cam = {"peer": PeerId("A" * 32), "name": "cam"}
+    cam = {"peer": A, "name": "cam"}
     events = [
         zyre.Enter(address="", headers={"role": "eye", "lens": "old"}, groups=frozenset("A"), **cam),
-        zyre.Enter(PeerId("B" * 32), "gone", "", {}),
+        zyre.Enter(B, "gone", "", {}),
         zyre.Join(group="B", **cam),
         zyre.Leave(group="A", **cam),
         zyre.Updated(changed={"lens": "new"}, removed=frozenset({"role"}), **cam),
-        zyre.Exit(PeerId("B" * 32), "gone", "left"),
+        zyre.Exit(B, "gone", "left"),
         zyre.Join(group="C", **cam),
     ]
     entries = [(float(time), [event]) for time, event in enumerate(events)]
+    entries.append((7.0, [LargeMessage("Whisper", A, "cam", "", b"secret", 99_999)]))
     segment = Segment(0.0, (), frozenset(("ROOM",)), {}, None, entries)
-    own, peer, join = records_of([segment], (), 5.0, lambda *_: True, is_private=False)
+    warnings = [LogLine(time, "WARNING", "lens", "hot") for time in (5.0, 6.0)]
+    own, peer, warning, join, large = records_of([segment], warnings, 5.0, lambda *_: False, is_private=False)
     assert (own["type"], own["groups"], own["time"]) == ("state", ["ROOM"], 5.0)
     assert (peer["name"], peer["groups"], peer["headers"]) == ("cam", ["B"], {"lens": "new"})
-    assert (join["group"], join["time"]) == ("C", 6.0)
+    assert (warning["text"], warning["time"], join["group"], join["time"]) == ("hot", 6.0, "C", 6.0)
+    assert large == {"type": "whisper", "time": 7.0, "peer": A, "name": "cam", "size": 99_999}
 
 
 def test_lines_of_one_node_never_change_places():
     def source(peer, offset, times):
-        collector = Collector(1, [peer], 1, 1, 1, 0.0)
-        one = collector.sources[peer]
+        one = Source(peer, 0.0)
         one.clock.add(offset - 0.001, offset + 0.001, 100.0)
         lines = [json.dumps({"type": "x", "time": offset + time, "n": number}) for number, time in enumerate(times)]
-        one.data += zlib.compress("\n".join([*lines, "{damaged", '{"type": 1}', ""]).encode())
+        damaged = ["{damaged", "[]", '{"type": 1}', '{"type": "x", "time": -1.0}']
+        one.data += zlib.compress("\n".join([*lines, *damaged, ""]).encode())
         return one
 
-    a, b = PeerId("A" * 32), PeerId("B" * 32)
-    labels = labels_of([("cam", a), ("cam", b)])
-    histories = [
-        History(labels[0], source(a, 5.0, [10.0, 9.0, 30.0])),
-        History(labels[1], source(b, -5.0, [9.5, 20.0])),
-    ]
-    records = list(merge(histories, 1e9, 0.5))
+    labels = labels_of([("cam", A), ("cam", B)])
+    histories = map(History, labels, (source(A, 5.0, [10.0, 9.0, 30.0]), source(B, -5.0, [9.5, 20.0])))
+    records = list(merge(list(histories), 1e9, 0.5))
     assert all(0.5 < record["error"] < 0.6 for record in records), "both errors count"
     merged = [(record["node"], record["n"]) for record in records]
     assert merged == [("cam#BBBBBB", 0), ("cam#AAAAAA", 0), ("cam#AAAAAA", 1), ("cam#BBBBBB", 1), ("cam#AAAAAA", 2)]
@@ -138,10 +138,12 @@ def test_a_recorder_joins_the_groups_that_match():
         (enter,) = capture.records([expect(node, zyre.Enter)])
         expect(cam, zyre.Join, group="SENSORS")
         cam.shout("SENSORS", "71")
-        (shout,) = capture.records([expect(node, zyre.Shout)])
+        shout, _ = capture.records([expect(node, zyre.Shout)] * 2)
+        for node._host.event_queue.dropped, missing in ((3, 3), (5, 2)):
+            assert [record["messages"] for record in capture.records([])] == [missing]
     assert (enter["type"], shout["type"], shout["content"], node.groups) == ("enter", "shout", ["71"], {"SENSORS"})
     assert moment_of(shout) == pytest.approx(time.time(), abs=3600)
-    assert (capture.events, capture.messages, capture.lost) == (1, 1, 0)
+    assert (capture.events, capture.messages, capture.lost) == (1, 2, 5)
 
 
 def kinds(records, node):
@@ -149,9 +151,8 @@ def kinds(records, node):
 
 
 @pytest.mark.slow
-def test_the_state_comes_first_and_the_next_seconds_are_included(tmp_path):
+def test_the_state_comes_first_and_the_next_seconds_are_included(path):
     """ros2/rosbag2#1886: a snapshot without the state is useless. ros2/rosbag2#900: seconds before and after."""
-    path = tmp_path / "crash.jsonl"
     with meeting("alice", "bob", groups=["CAMS"], headers={"role": "eye"}) as (alice, bob):
         alice.shout("CAMS", "before")
         alice.whisper(bob, "private")
@@ -188,8 +189,7 @@ def test_the_state_comes_first_and_the_next_seconds_are_included(tmp_path):
     ],
     ids=["open", "secured"],
 )
-def test_private_nodes_and_whispers_keep_their_text(tmp_path, options, texts):
-    path = tmp_path / "crash.jsonl"
+def test_private_nodes_and_whispers_keep_their_text(path, options, texts):
     options |= {"port": unused_port(), "interface": "lo", "groups": ["G"]}
     with (
         zyre.Node("asking", **options) as asking,
@@ -206,10 +206,13 @@ def test_private_nodes_and_whispers_keep_their_text(tmp_path, options, texts):
         for _ in range(4):
             expect(bob, (zyre.Shout, zyre.Whisper))
         expect(shy, zyre.Shout, name="bob")
-        found = collect(asking, path, following=0, include_self=False)
+        found = collect(asking, path, last=600, following=0, include_self=False)
     assert {one.name: one.private for one in found.nodes} == {"bob": False, "shy": True, "off": False}
     assert [(one.name, one.problem) for one in found.missing] == [("off", "its flight recorder is turned off")]
-    records = list(Reader(path))
+    first, *records = reader = Reader(path)
+    assert reader.is_plain
+    assert moment_of(first) + 600 == pytest.approx(moment_of(records[-1]), abs=300), "the requested begin"
+    assert moment_of(records[-1]) == pytest.approx(time.time(), abs=300)
     assert "enter" in kinds(records, "shy")
     assert not {"shout", "whisper", "log"} & set(kinds(records, "shy"))
     assert [text for record in records for text in record.get("content", ())] == texts

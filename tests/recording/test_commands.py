@@ -22,8 +22,7 @@ def lines_of(path):
     return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
 
 
-def test_messages_are_recorded_and_played(tmp_path, place):
-    path = tmp_path / "night.jsonl"
+def test_messages_are_recorded_and_played(path, place):
     with zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"], headers={"role": "eye"}) as cam:
         with Command("record", path, "--count", 3, "--for", PATIENCE, *place) as recorder:
             expect(cam, zyre.Join, group="SENSORS")
@@ -45,8 +44,7 @@ def test_messages_are_recorded_and_played(tmp_path, place):
         assert expect(cam, zyre.Whisper).content == (b"private",)
 
 
-def test_a_killed_recorder_leaves_a_readable_file(tmp_path, place):
-    path = tmp_path / "night.jsonl"
+def test_a_killed_recorder_leaves_a_readable_file(path, place):
     with (
         zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"]) as cam,
         Command("record", "--group", "SENS*", path, *place) as recorder,
@@ -64,8 +62,7 @@ def test_a_killed_recorder_leaves_a_readable_file(tmp_path, place):
         assert reader.unreadable <= 1
 
 
-def test_wrong_usage_is_explained(tmp_path, place):
-    path = tmp_path / "night.jsonl"
+def test_wrong_usage_is_explained(path, place):
     path.write_text("mine")
     for arguments, complaint in (
         (("record", path), "exists; --append continues it"),
@@ -80,8 +77,7 @@ def test_wrong_usage_is_explained(tmp_path, place):
     assert path.read_text() == "mine"
 
 
-def test_the_last_minute_of_all_nodes_is_collected(tmp_path, place):
-    path = tmp_path / "crash.jsonl"
+def test_the_last_minute_of_all_nodes_is_collected(path, place):
     with (
         zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"]) as cam,
         zyre.Node("hall", port=place[3], interface="lo", groups=["SENSORS"], extensions=()) as hall,

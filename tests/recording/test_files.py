@@ -1,16 +1,19 @@
 """Recording files survive cuts, full disks and editors."""
 
+import errno
 import gzip
 import json
 import os
 import random
-import resource
 import shutil
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.support.disk import files_up_to
+from zyre.recording.mcap_file import write_mcap
 from zyre.recording.playing import schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
 from zyre.recording.records import frames_of_record, header, iso_time
@@ -39,9 +42,8 @@ def record(path, count, **options):
 
 
 @pytest.mark.slow
-def test_a_file_cut_at_any_byte_loses_one_line(tmp_path):
+def test_a_file_cut_at_any_byte_loses_one_line(path):
     """As after a power failure (rosbag2#2133)."""
-    path = tmp_path / "night.jsonl"
     record(path, 60)
     whole = path.read_bytes()
     records = [json.loads(line) for line in whole.decode().split("\n") if line]
@@ -58,8 +60,7 @@ def test_a_file_cut_at_any_byte_loses_one_line(tmp_path):
         assert len(found) <= complete + 1  # a line that lacks only its end is complete, too
 
 
-def test_a_cut_file_is_continued(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_cut_file_is_continued(path):
     record(path, 3)
     path.write_bytes(path.read_bytes()[:-10])
     with pytest.raises(zyre.UsageError, match="exists; --append continues it"):
@@ -71,16 +72,10 @@ def test_a_cut_file_is_continued(tmp_path):
     assert reader.unreadable == 1
 
 
-def test_a_full_disk_keeps_all_complete_lines(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_full_disk_keeps_all_complete_lines(path):
     files = RecordingFiles(path, begin)
-    before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (5000, before[1]))
-    try:
-        with pytest.raises(OSError, match="too large") as caught:
-            files.write(map(shout, range(1000)))
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+    with files_up_to(5000), pytest.raises(OSError, match="too large") as caught:
+        files.write(map(shout, range(1000)))
     assert caught.value.filename == str(path)
     files.write([shout(7)])  # there is room again
     files.close()
@@ -90,25 +85,34 @@ def test_a_full_disk_keeps_all_complete_lines(tmp_path):
     assert (reader.unreadable, reader.is_cut) == (0, False)
 
 
-def test_files_are_split_and_the_oldest_deleted(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_lines_are_synced_once_a_second_and_at_the_end(path, monkeypatch):
+    """Some network drives do not support this."""
+    clock, sync = Mock(return_value=100.0), Mock(side_effect=OSError(errno.EINVAL, "not supported"))
+    monkeypatch.setattr("zyre.recording.writing.time", Mock(monotonic=clock))
+    monkeypatch.setattr(os, "fsync", sync)
+    files = RecordingFiles(path, begin)
+    for clock.return_value, count in ((100.9, 0), (101.0, 1), (101.9, 1)):
+        files.write([shout(1)])
+        assert sync.call_count == count
+    files.close()
+    assert sync.call_count == 2
+
+
+def test_files_are_split_and_the_oldest_deleted(tmp_path, path):
     (tmp_path / "night-3.jsonl").write_text("not ours")
     files = record(path, 100, split=2000, keep=3)
     assert len(files.paths) == 3
     assert not path.exists()
     assert (tmp_path / "night-3.jsonl").read_text() == "not ours"
     for part in files.paths:
-        assert [found["type"] for found in Reader(part)][:2] == ["recording", "enter"], (
-            "each file begins with the state"
-        )
+        assert list(Reader(part))[:2] == begin(), "each file begins with the state"
         assert part.stat().st_size < 2500
 
 
-def test_a_split_recording_is_continued_in_a_new_file(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_split_recording_is_continued_in_a_new_file(tmp_path, path):
     parts = record(path, 30, split=2000).paths
     before = path.read_bytes()
-    files = RecordingFiles(path, begin, resume=True, split=2000)
+    files = RecordingFiles(path, begin, resume=True, split=len(before))
     files.write([shout(30)])
     files.close()
     assert path.read_bytes() == before  # its lines stay older than those of the next files
@@ -116,9 +120,8 @@ def test_a_split_recording_is_continued_in_a_new_file(tmp_path):
     assert list(Reader(files.paths[1]))[-1] == shout(30)
 
 
-def test_files_of_earlier_runs_are_never_deleted(tmp_path):
+def test_files_of_earlier_runs_are_never_deleted(tmp_path, path):
     """A recorder that is started again with ``--append --split --keep`` had deleted the file that it continued."""
-    path = tmp_path / "night.jsonl"
     parts = record(path, 30, split=2000).paths
     before = path.read_bytes()
     files = record(path, 90, resume=True, split=2000, keep=2)
@@ -132,6 +135,7 @@ def test_a_next_file_that_cannot_be_created_leaves_the_last_one_open(tmp_path):
     folder = tmp_path / "stick"
     files = RecordingFiles(folder / "night.jsonl", begin, split=1)
     shutil.rmtree(folder)
+    files.write([])  # a file with only its first lines is never full
     with pytest.raises(FileNotFoundError):
         files.write([shout(1)])
     other = os.open(os.devnull, os.O_RDONLY)  # it would get the number of a closed descriptor
@@ -161,40 +165,35 @@ def test_files_are_read_as_people_save_them(tmp_path):
     assert list(Reader(cut))[:1000] == [shout(number) for number in range(1000)]
 
 
-def test_a_recording_that_jq_has_filtered_is_read(tmp_path):
+def test_a_recording_that_jq_has_filtered_is_read(path):
     """Without -c, jq writes an object over several lines."""
-    path = tmp_path / "shouts.jsonl"
     path.write_bytes(b"".join(json_line(shout(number), indent=2) for number in range(3)) + b'{\n  "type": "cut')
     reader = Reader(path)
     assert list(reader) == [shout(0), shout(1), shout(2)]
-    assert reader.unreadable == 1
+    assert (reader.unreadable, reader.is_cut) == (1, True)
 
 
-def test_lines_in_another_encoding_are_counted_with_the_reason(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_lines_in_another_encoding_are_counted_with_the_reason(path):
     path.write_bytes(json_line(shout(1)) + b'{"type": "shout", "name": "B\xfcro"}\n')
     reader = Reader(path)
     assert list(reader) == [shout(1)]
     assert damage_of([reader]) == "; 1 damaged line was skipped, because the file is not UTF-8; save it as UTF-8"
 
 
-def test_a_recording_with_many_damaged_lines_is_read(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_recording_with_many_damaged_lines_is_read(path):
     first = header("", "0" * 32, "recorder") | {"version": "new"}
     path.write_bytes(json_line(first) + b"damaged\n" * 2000 + json_line(shout(1)))
     assert list(Reader(path)) == [first, shout(1)]
 
 
-def test_other_files_are_refused(tmp_path):
+def test_other_files_are_refused(path):
     for content, complaint in ((b"", "is empty"), (b"hello\n", "not a recording"), (b"[" * 10**6, "not a recording")):
-        path = tmp_path / "other"
         path.write_bytes(content)
         with pytest.raises(zyre.UsageError, match=complaint):
             list(Reader(path))
 
 
-def test_a_later_version_is_read_but_not_continued(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_later_version_is_read_but_not_continued(path):
     later = {"type": "hologram", "time": iso_time(1e9), "group": {"x": 1}}
     first = header(iso_time(1e9), "0" * 32, "recorder") | {"version": 9}
     path.write_bytes(b"".join(map(json_line, (first, later, shout(1)))))
@@ -206,9 +205,8 @@ def test_a_later_version_is_read_but_not_continued(tmp_path):
 
 
 @pytest.mark.parametrize("save", [gzip.compress, lambda data: data.decode().encode("utf-16")], ids=["gzip", "utf-16"])
-def test_a_file_in_another_form_is_read_but_not_continued(tmp_path, save):
+def test_a_file_in_another_form_is_read_but_not_continued(path, save):
     """Regression test: readers do not find plain lines after compressed ones, so the new recording was lost."""
-    path = tmp_path / "night.jsonl"
     record(path, 2)
     path.write_bytes(save(path.read_bytes()))
     before = path.read_bytes()
@@ -236,27 +234,19 @@ def test_parts_are_ordered_by_their_begin(tmp_path):
 
 def test_a_recording_becomes_an_mcap_file(tmp_path):
     reader_module = pytest.importorskip("mcap.reader", reason="the extra mcap is not installed")
-    from zyre.recording.mcap_file import write_mcap
-
     path = tmp_path / "night.mcap"
     records = [*begin(), shout(1), shout(2) | {"content": ['{"temperature": 71, "most": 1e999}']}]
     assert write_mcap(records, path) == 4
     with path.open("rb") as file:
-        found = [
-            (channel.topic, message.log_time, json.loads(message.data, parse_constant=pytest.fail))
-            for _, channel, message in reader_module.make_reader(file).iter_messages(topics=["/SENSORS"])
-        ]
-    assert [(topic, time) for topic, time, _ in found] == [
-        ("/SENSORS", 10**18 + 10**9),
-        ("/SENSORS", 10**18 + 2 * 10**9),
-    ]
-    assert found[1][2]["data"] == {"temperature": 71, "most": "1e999"}
+        _, channels, messages = zip(*reader_module.make_reader(file).iter_messages(), strict=True)
+    assert [channel.topic for channel in channels] == ["//presence", "//presence", "/SENSORS", "/SENSORS"]
+    assert [message.log_time for message in messages[2:]] == [10**18 + 10**9, 10**18 + 2 * 10**9]
+    assert json.loads(messages[3].data, parse_constant=pytest.fail)["data"] == {"temperature": 71, "most": "1e999"}
     assert [due.frames for due in schedule(Reader(path))] == [frames_of_record(one) for one in records[2:]]
 
 
 def test_half_an_mcap_file_is_removed(tmp_path):
     pytest.importorskip("mcap", reason="the extra mcap is not installed")
-    from zyre.recording.mcap_file import write_mcap
 
     def interrupted():
         yield shout(1)

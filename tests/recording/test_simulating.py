@@ -10,6 +10,7 @@ from tests.cli.command import run
 from tests.support.nodes import expect, meeting, unused_port
 from zyre.recording import collect, simulate
 from zyre.recording.records import header, iso_time
+from zyre.recording.simulating import scenario_of
 from zyre.support.event_json import json_line
 
 
@@ -32,8 +33,7 @@ with zyre.Node("divider", port=int(sys.argv[1]), interface="lo", groups=["TASKS"
 
 
 @pytest.mark.slow
-def test_a_real_crash_is_seen_again(tmp_path):
-    path = tmp_path / "crash.jsonl"
+def test_a_real_crash_is_seen_again(path):
     port = unused_port()
     with meeting("boss", "witness", port=port, groups=["RESULTS", "TASKS"]) as (boss, witness):
         process = subprocess.Popen([sys.executable, "-c", PROCESS, str(port)], stderr=subprocess.DEVNULL)
@@ -55,28 +55,31 @@ def test_a_real_crash_is_seen_again(tmp_path):
     assert any("Exit divider" in line for line in lines)
 
 
-def test_a_partition_is_repeated(tmp_path):
-    path = tmp_path / "cut.jsonl"
-    a, b, c = ("A" * 32, "B" * 32, "C" * 32)
-    nodes = [{"name": name, "uuid": uuid} for name, uuid in (("ann", a), ("ben", b))]
+def at(seconds, kind, **record):
+    return {"type": kind, "time": iso_time(1e9 + seconds), **record}
 
-    def at(seconds, **record):
-        return {"time": iso_time(1e9 + seconds), **record}
 
+def test_a_partition_is_repeated(path):
+    ann, ben = {"peer": "A" * 32, "name": "ann"}, {"peer": "B" * 32, "name": "ben"}
+
+    def both(seconds, kind, **record):
+        return [at(seconds, kind, node="ann", **ben, **record), at(seconds, kind, node="ben", **ann, **record)]
+
+    nodes = [{"name": one["name"], "uuid": one["peer"]} for one in (ann, ben)]
     lines = [
-        header(iso_time(1e9), c, "collect", nodes=nodes),
-        at(0, type="state", node="ann", groups=["G"], headers={}),
+        header(iso_time(1e9 - 60), "C" * 32, "collect", nodes=nodes),
+        at(0, "state", node="ann", groups=["G"], headers={}),
+        at(0, "state", node="ben", groups=["G"], headers={"x": "1"}),
+        *both(0, "enter", present=True, groups=["G"]),
+        at(1, "shout", node="ann", group="G", size=7, **ben),
+        at(2, "whisper", node="ann", content=["hi"], **ben),
+        *both(20, "exit", reason="expired"),
+        *both(60, "enter", groups=["G"]),
     ]
-    lines.append(at(0, type="state", node="ben", groups=["G"], headers={"x": "1"}))
-    for node, peer, name in (("ann", b, "ben"), ("ben", a, "ann")):
-        lines.append(at(0, type="enter", present=True, node=node, peer=peer, name=name, groups=["G"]))
-    lines.append(at(1, type="shout", node="ann", peer=b, name="ben", group="G", size=7))
-    lines.append(at(2, type="whisper", node="ann", peer=b, name="ben", content=["hi"]))
-    for node, peer, name in (("ann", b, "ben"), ("ben", a, "ann")):
-        lines.append(at(20, type="exit", node=node, peer=peer, name=name, reason="expired"))
-    for node, peer, name in (("ann", b, "ben"), ("ben", a, "ann")):
-        lines.append(at(60, type="enter", node=node, peer=peer, name=name, groups=["G"]))
     path.write_bytes(b"".join(map(json_line, lines)))
+    shout, _, cut, _ = scenario_of(path).history.steps
+    assert (shout.at, shout.fault.to) == (4.0, ""), "the nodes get 3 seconds to meet"
+    assert (cut.at, cut.fault.seconds) == (13.0, 49.7), "a peer expires 10 s after the cut, and enters 0.3 s after it"
     lan = simulate(path)
     for node in lan.world.nodes:
         kinds = [type(event).__name__ for event in node.events]
@@ -88,25 +91,25 @@ def test_a_partition_is_repeated(tmp_path):
         simulate(path, {"cam": divide})
 
 
-def test_a_plain_recording_is_simulated(tmp_path):
-    path = tmp_path / "night.jsonl"
+def test_a_plain_recording_is_simulated(path):
     peer = {"peer": "A" * 32, "name": "cam 2"}
     other = {"peer": "B" * 32, "name": "cam 3", "groups": ["G"]}
     lines = [
         header(iso_time(1e9), "C" * 32, "record"),
-        {"type": "enter", "time": iso_time(1e9), "present": True, "headers": {"role": "eye"}, "groups": ["G"], **peer},
-        {"type": "enter", "time": iso_time(1e9 + 2), **other},
-        {"type": "shout", "time": iso_time(1e9 + 3), "group": "G", "content": ["71"], **peer},
-        {"type": "join", "time": iso_time(1e9 + 4), "group": "H", **peer},
-        {"type": "leave", "time": iso_time(1e9 + 5), "group": "G", **peer},
-        {"type": "updated", "time": iso_time(1e9 + 6), "changed": {"lens": "new"}, "removed": ["role"], **peer},
-        {"type": "exit", "time": iso_time(1e9 + 7), "reason": "left", **peer},
+        at(0, "enter", present=True, headers={"role": "eye"}, groups=["G"], **peer),
+        at(2, "enter", **other),
+        at(3, "shout", group="G", content=["71"], **peer),
+        at(4, "join", group="H", **peer),
+        at(5, "leave", group="G", **peer),
+        at(6, "updated", changed={"lens": "new"}, removed=["role"], **peer),
+        at(7, "exit", reason="left", **peer),
     ]
     path.write_bytes(b"".join(map(json_line, lines)))
     events = next(node for node in simulate(path).world.nodes if node.name == "cam_3").events
     enter, *_, shout, join, leave, updated, reduced, end = events
     assert (enter.headers["role"], shout.content, join.group, leave.group) == ("eye", (b"71",), "H", "G")
     assert (updated.changed, reduced.removed, end.reason) == ({"lens": "new"}, {"role"}, "left")
+    assert [step.at for step in scenario_of(path).history.steps] == pytest.approx([4.7, 6, 7, 8, 9, 9, 10])
     started = []
     simulate(path, dict.fromkeys(("cam_2", "cam_3"), lambda node: started.append(node.name)))
     assert started == ["cam_2", "cam_3"], "the second one starts later"
