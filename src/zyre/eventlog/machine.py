@@ -62,7 +62,7 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
             on_added=on_added,
         )
         restore(replica.history)
-        replica.restored(now)
+        replica.trim(now)
         self.add(group, replica, now)
         return replica
 

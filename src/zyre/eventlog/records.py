@@ -85,4 +85,4 @@ def records_of(batch: Batch, first: int) -> list[Record]:
     numbers = range(batch.first, batch.end + 1)
     fields = zip(repeat(writer), repeat(batch.name), repeat(life), numbers, times, batch.contents(), repeat(False))
     records: list[Record] = list(map(make, repeat(Record), fields))
-    return records[first - batch.first :] if first > batch.first else records
+    return records[first - batch.first :]

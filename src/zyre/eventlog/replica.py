@@ -161,10 +161,6 @@ class Replica:
         """Limit for ``latest``, in microseconds since 1970: later records have a wrong time. It is computed again when
         a record reaches it."""
 
-    def restored(self, now: float) -> None:
-        """Called after the records of earlier runs were added to the history."""
-        self.trim(now)
-
     # -- time ------------------------------------------------------------------------------------------------------
 
     @property

@@ -178,7 +178,3 @@ class Memory:
                 self._entries[place] = Entry(term, b"")
                 count += 1
         return count
-
-    def __bool__(self) -> bool:
-        """Whether the files had any records."""
-        return bool(self.member)

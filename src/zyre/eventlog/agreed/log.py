@@ -67,7 +67,7 @@ class AgreedReceipt(Receipt):
     def copies(self) -> int:
         """Number of members that are known to have the record: a majority of the voters if it is ``agreed``, otherwise
         only this node."""
-        return max(1, self._log.size // 2 + 1) if self.agreed else 1
+        return self._log.size // 2 + 1 if self.agreed else 1
 
     def _hurry(self) -> int:
         """Send the record now."""

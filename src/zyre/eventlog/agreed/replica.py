@@ -12,7 +12,7 @@ without a vote, because it does not know how it has voted since the backup.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -58,13 +58,14 @@ _NEVER_AGAIN: Final = (1 << 62) - 1
 
 
 class _Place(NamedTuple):
-    """A batch of records in the history (its place and its last record), and the entry of the log from which it
-    came."""
+    """A batch of records in the history (its place and its last record), the entry of the log from which it came, and
+    the time at which this entry was committed. It is kept as long as the entry, which can outlast the records."""
 
     place: int
     entry: int
     key: StreamKey
     end: int
+    born: float
 
 
 class AgreedReplica:
@@ -244,11 +245,6 @@ class AgreedReplica:
     def chosen(self) -> int:
         """The number of voters that were chosen when the log began, or 0 before."""
         return len(self._founding.choice.voters) if self.is_founded else 0
-
-    @property
-    def found(self) -> int:
-        """Before the log has begun: the number of connected members that want to vote."""
-        return self._founding.found
 
     # -- offers ------------------------------------------------------------------------------------------------------
 
@@ -476,8 +472,8 @@ class AgreedReplica:
             while self._pending and self._pending[0].end <= batch.end:
                 self._pending.popleft()
             self._has_progress = True
-        self._places.append(_Place(self.history.next, index, batch.key, batch.end))
         batch.born = self._ages.born(index)
+        self._places.append(_Place(self.history.next, index, batch.key, batch.end, batch.born))
         self.history.add(tail_of(batch, last + 1))
         self.latest = max(self.latest, batch.time)
 
@@ -503,7 +499,7 @@ class AgreedReplica:
             return
         index = 0
         while places and places[0].place < first:
-            _, index, key, end = places.popleft()
+            _, index, key, end, _ = places.popleft()
             self._base_streams.pop(key, None)
             self._base_streams[key] = end
             if len(self._base_streams) > _MOST_STREAMS:
@@ -626,16 +622,10 @@ class AgreedReplica:
             self._founding.choice,
             consensus.ballot,
             *((consensus.base, Entries(consensus.base.place + 1, entries)) if is_complete else (Trim(consensus.base),)),
-            *(self._ages.summary(self._born()) if is_complete else ()),
+            *(self._ages.summary((place.entry, place.born) for place in self._places) if is_complete else ()),
             Commit(consensus.commit, self._ages.lived),
         ]
         return [encode_write(write, self._base_streams) for write in writes]
-
-    def _born(self) -> Iterator[tuple[int, float]]:
-        """Yield the place of each stored entry, and the time at which it was committed."""
-        for place, index, _, _ in self._places:
-            if isinstance(batch := self.history.batches.get(place), Batch):
-                yield index, batch.born
 
 
 def _follow(streams: dict[StreamKey, int], batch: Batch) -> bool:
