@@ -16,7 +16,12 @@ def test_a_claimed_address_gets_little_until_something_comes_from_it():
     assert [shot.kind for shot in sent] == [UNICAST] * len(sent)
     assert sum(len(shot.data) for shot in sent) < 100
     examination.on_probe(Probe(ID, 0, UNICAST), "203.0.113.2")
-    assert {shot.target for shot in examination.shots() if shot.kind == LARGE} == {"203.0.113.2"}
+    for is_enough in (False, True):
+        assert {shot.target for shot in examination.shots() if shot.kind == LARGE} == {"203.0.113.2"}
+        assert examination.report().large_sent == is_enough, "the datagrams of one round may be late"
+    for number in range(20):
+        examination.on_ipv6_probe(Probe(ID, number % 2, UNICAST), f"fe80::{number}")
+    assert list(examination.ipv6_sources) == ["fe80::0", "fe80::2", "fe80::4", "fe80::6"], "and none of its own"
 
 
 def test_an_address_that_both_ends_have_is_not_tried():
@@ -46,4 +51,5 @@ def test_an_end_tells_its_own_datagrams_from_those_of_the_other():
 def test_a_firewall_that_drops_datagrams_on_the_way_out_is_reported():
     examination = Examination(ID, 0, MINE, EndReport())
     examination.on_sent(BROADCAST, "firewall")
+    examination.on_sent(UNICAST, "")
     assert (examination.report().send_error, examination.report().hears_itself) == ("firewall", None)

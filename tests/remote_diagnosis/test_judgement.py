@@ -83,6 +83,9 @@ SINGLE = {"heard": frozenset((UNICAST, LARGE))}
         # the network
         (SINGLE, SINGLE, "broadcasts-lost", {"between"}),
         ({}, SINGLE, "broadcasts-lost", {"there", "between"}),
+        ({}, SINGLE | {"packets": {Packet.BROADCAST_IN}}, "broadcasts-lost", {"there"}),
+        ({}, {"addresses": (HostAddress("eth0", "10.0.0.2", 28),)}, "paths-open", set()),
+        ({}, SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 16),)}, "netmasks-differ", {"here", "there"}),
         ({}, {"heard": ALL - {LARGE}}, "large-lost", {"between"}),
         ({"large_sent": False}, {"heard": ALL - {LARGE}}, "paths-open", set()),
         (
@@ -153,6 +156,7 @@ def test_udp_and_tcp_with_one_culprit_are_one_finding():
         ({"security": "secret"}, Contact("bob", secured=True, same_secret=True), "peer-blocked"),
         ({"security": "certificate"}, Contact("bob", secured=True), "peer-blocked"),
         ({"owners": ("10.0.0.2 aa", "10.0.0.2 bb")}, Contact("10.0.0.2"), "two-answers"),
+        ({"owners": ("10.0.0.2 aa", "10.0.0.1 bb", "10.0.0.1 cc")}, Contact("bob"), "peer-unknown"),
         ({"hardware": ("aa",), "owners": ("10.0.0.1 bb",)}, Contact("10.0.0.2"), "address-twice"),
         ({"hears_itself": False}, Contact("bob"), "incoming-blocked"),
         ({"send_error": "firewall"}, Contact("bob"), "outgoing-blocked"),
@@ -184,7 +188,9 @@ def test_nodes_that_have_only_ipv6():
     assert first(ann, replace(bob, links=ann.links)).code == "same-computer"
     deaf = first(ann, replace(bob, heard_ipv6=False, connected=False))
     assert (deaf.code, deaf.culprits) == ("ipv6-blocked", ("there", "between"))
-    assert "no multicast passes from this computer to bob" in deaf.sentence
+    assert "no multicast passes from this computer to bob: the firewall of bob or" in deaf.sentence
+    assert "run it on bob" in deaf.remedy
+    assert first(replace(ann, addresses=ANN.addresses), bob).code == "paths-open", "IPv4 at one end is of no use"
     silent = first(replace(ann, tcp_ipv6=Reply.NOTHING, connected=False), replace(bob, tcp_ipv6=Reply.NOTHING))
     assert (silent.code, silent.culprits) == ("ipv6-blocked", ("here", "there", "between"))
 

@@ -65,21 +65,23 @@ def test_a_third_node_passes_on_questions_and_answers():
     assert ann.answers[ID][-1]["state"] == "done"
     assert EndReport.parse(ann.answers[ID][-1]["end"]).connected
     assert len(bob.tasks) == 1, "a repeated question begins no second examination"
+    assert [bob.answer(question(), now)["state"] for now in (21.9, 22.0)] == ["done", "working"], "kept for 20 s"
     ann.ask(question(), "bob")
     ann.answers.clear()
     deliver(machines, 4.0)
     assert ann.answers == {}, "late answers are dropped"
 
 
-def knock_at(bob, knock, source=HOME):
-    bob.receive_datagram(encode_knock(knock), source, 0.0)
+def knock_at(bob, knock, now=0.0):
+    bob.receive_datagram(encode_knock(knock), HOME, now)
     sent, bob.datagrams[:] = [data for data, _ in bob.datagrams], []
     return sent
 
 
 def test_only_an_address_that_receives_gets_a_report():
     bob = machine("bob")
-    (data,) = knock_at(bob, Knock(ID))
+    assert knock_at(bob, Knock(ID, name_tag("ann"))) == []
+    (data,) = knock_at(bob, Knock(ID, name_tag("bob")))
     assert len(data) <= KNOCK_SIZE, "an answer to an unproven address is not larger than the question"
     cookie = decode_small(data)
     assert bob.open_until < 0.0
@@ -87,8 +89,10 @@ def test_only_an_address_that_receives_gets_a_report():
     assert bob.open_until > 0.0
     letter = encode_letter(question(cookie=cookie.cookie.hex()))
     bob.receive_datagram(letter, ("10.9.9.9", 1), 0.0)
+    bob.receive_datagram(letter, HOME, 60.0)  # the cookie has expired
+    bob.receive_datagram(encode_letter(question(cookie=cookie.cookie.hex(), tag=name_tag("ann").hex())), HOME, 0.0)
     assert (bob.datagrams, bob.tasks) == ([], [])
-    bob.receive_datagram(letter, HOME, 0.0)
+    bob.receive_datagram(letter, HOME, 59.0)
     ((answer, target),) = bob.datagrams
     assert target == HOME
     assert decode_letter(answer)["state"] == "working"
@@ -103,11 +107,6 @@ def test_the_result_of_another_doctor_is_kept_only_while_this_node_asks():
     for _ in range(100):
         bob.receive_datagram(result, HOME, 0.0)
     assert bob.results == [(REPORT, REPORT)] * 8
-
-
-def test_a_knock_for_another_name_gets_no_answer():
-    assert knock_at(machine("bob"), Knock(ID, name_tag("ann"))) == []
-    assert len(knock_at(machine("bob"), Knock(ID, name_tag("bob")))) == 1
 
 
 def test_a_secured_node_tells_strangers_only_that_it_is_secured():
@@ -125,7 +124,8 @@ def test_a_secured_node_tells_strangers_only_that_it_is_secured():
 
 def test_answers_and_examinations_are_limited():
     bob = machine("bob")
-    assert sum(len(knock_at(bob, Knock(ID))) for _ in range(1000)) <= 40
+    for now in (0.0, 1.0):
+        assert sum(len(knock_at(bob, Knock(ID), now)) for _ in range(100)) == 40
     states = [bob.answer(question(ask=f"{number:016x}"), 0.0)["state"] for number in range(50)]
     assert states.count("working") == len(bob.tasks) <= 2
     assert states[-1] == "busy"
@@ -148,6 +148,7 @@ def test_finished_examinations_do_not_delay_the_next():
         {"seconds": None},
         {"end": None},
         {"end": {"port": -1}},
+        {"end": {"links": ["fe80::1"] * 9}},
         {"end": {"addresses": [["eth0", "nowhere", 24, True]]}},
         {"end": {"addresses": [["eth0", "10.0.0.1", "x", True]]}},
         {"end": {"addresses": [["eth0", "10.0.0.1", 24.5, True]]}},

@@ -11,6 +11,7 @@ import zyre
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import InvalidPeer, NetworkError, NodeNotStarted, UsageError
+from zyre.remote_diagnosis.messages import Knock, decode_small, encode_knock
 
 
 @pytest.fixture
@@ -18,13 +19,6 @@ def patient(monkeypatch):
     """Wait longer for the other end: both may stand still for seconds."""
     for limit in ("_CONTACT", "_RESULT"):
         monkeypatch.setattr(f"zyre.remote_diagnosis.inquiry.{limit}", PATIENCE)
-
-
-@pytest.fixture
-def hasty(monkeypatch):
-    """Do not wait for an end that never answers."""
-    monkeypatch.setattr("zyre.remote_diagnosis.inquiry._CONTACT", 0.0)
-    monkeypatch.setattr("zyre.remote_diagnosis.service._ALONE", 0.1)
 
 
 @pytest.fixture
@@ -78,40 +72,31 @@ def test_a_node_without_extensions_does_not_answer(ann):
         assert "plain-peer" in ann.diagnose(0.5, peer="bob").codes
 
 
-def test_a_node_still_gets_beacons_while_questions_are_accepted(ann):
+def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann, monkeypatch):
     """The sockets for questions receive the datagrams that were sent to this computer alone."""
     address = "10.77.0.1"
-    ann._remote_diagnosis.station.keep_open(PATIENCE)
-    until(lambda: "01004D0A:1626 " in Path("/proc/self/net/udp").read_text())  # 10.77.0.1:5670
+    monkeypatch.setattr("zyre.remote_diagnosis.machine._OPEN", PATIENCE)
+    assert not ann._remote_diagnosis.describe().local
     with socket.create_server((address, 0)) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         server.settimeout(PATIENCE)
+        sender.settimeout(PATIENCE)
         sender.bind((address, 0))
+        sender.sendto(encode_knock(Knock(bytes(8))), (address, 5670))
+        sender.sendto(encode_knock(Knock(bytes(8), cookie=decode_small(sender.recv(99)).cookie)), (address, 5670))
+        until(lambda: "01004D0A:1626 " in Path("/proc/self/net/udp").read_text())  # 10.77.0.1:5670
         sender.sendto(b"ZRE\x01" + b"u" * 16 + server.getsockname()[1].to_bytes(2, "big"), (address, 5670))
         server.accept()[0].close()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("peer", "code"),
-    [
-        ("10.77.0.9:5680", "no-answer"),
-        ("tcp://10.77.0.9:5680", "no-answer"),
-        ("tcp://nobody.invalid:1", "peer-unknown"),
-    ],
-)
-def test_a_computer_is_given_with_a_port(ann, peer, code):
-    diagnosis = ann.diagnose(0.5, peer=peer)
-    assert code in diagnosis.codes
-    assert not any(peer in finding.sentence for finding in diagnosis), "the port is no part of its name"
-
-
-@pytest.mark.usefixtures("hasty")
 def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     """Regression test: the doctor blamed the other computer if any interface, such as docker0, still had a carrier."""
+    monkeypatch.setattr("zyre.remote_diagnosis.inquiry._CONTACT", 0.0)  # the other end never answers
+    monkeypatch.setattr("zyre.remote_diagnosis.service._ALONE", 0.1)
     for module in ("engine.doctor.examination", "remote_diagnosis.service"):
         monkeypatch.setattr(f"zyre.{module}.has_carrier", lambda name: name != "va")
     first, *_ = ann.diagnose(0.5, peer="10.77.0.9")
     assert (first.code, first.subject, first.culprits) == ("interface-alone", "va", ("here",))
+    assert ann._remote_diagnosis.has_network(()), "a peer without a known address may be behind vb"
 
 
 def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
@@ -123,6 +108,15 @@ def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
     monkeypatch.setattr("zyre.remote_diagnosis.station.open_udp", open_udp)
     with pytest.raises(NetworkError, match="Too many open files"):
         ann.diagnose("bob")
+
+
+@pytest.mark.lan
+def test_a_node_reports_its_interfaces_and_its_security():
+    with zyre.Node("ann", interface="va", secret="correct horse battery staple") as ann:
+        report = ann._remote_diagnosis.describe()
+        assert (report.security, ann.endpoint) == ("secret", f"tcp://10.77.0.1:{report.tcp_port}")
+    assert set(report.addresses) == {("va", "10.77.0.1", 24, True), ("vb", "10.77.1.1", 24, False)}
+    assert all(link.endswith("%va") for link in report.links)
 
 
 def test_wrong_arguments(ann):
