@@ -2,6 +2,8 @@
 
 from contextlib import ExitStack
 
+import pytest
+
 import zyre
 from tests.cli.command import Command
 from tests.support.nodes import until
@@ -29,25 +31,12 @@ def test_the_result_has_all_votes_and_the_code_stays_on_the_screen(port):
         assert [line for line in command.lines[link + 1 :] if line] == ["Yes: 4, No: 0"]
 
 
-def test_a_map_counts_messages_but_is_no_member(node, port):
-    with zyre.Node("map", interface="lo", port=port) as watcher, Traffic(watcher):
-        events = []
-        watcher.guests.add("page", on_event=events.append)
-        until(lambda: node.shout("CLASS", "hello"))
-
-        def counts():
-            reports = [event.json()["traffic"] for event in events if isinstance(event, zyre.Whisper)]
-            return [(entry["group"], entry["peer"]) for report in reports for entry in report]
-
-        until(lambda: ("CLASS", node.uuid) in counts())
-        assert watcher.groups == set()
-        assert [peer.name for peer in node.peers.nodes if "CLASS" in peer.groups] == []
-
-
-def test_a_map_counts_the_messages_of_other_implementations(port):
-    """They send nothing to guests, so the node itself is a member of their groups."""
+@pytest.mark.parametrize(("options", "joined"), [({}, set()), ({"extensions": ()}, {"LAB"})])
+def test_a_map_counts_messages_and_joins_only_the_groups_of_other_implementations(port, monkeypatch, options, joined):
+    """They send nothing to guests, so the node itself must be a member."""
+    monkeypatch.setattr("zyre.web.traffic._PAUSE", 0.01)
     with (
-        zyre.Node("camera", interface="lo", port=port, groups=["LAB"], extensions=()) as camera,
+        zyre.Node("camera", interface="lo", port=port, groups=["LAB"], **options) as camera,
         zyre.Node("map", interface="lo", port=port) as watcher,
         Traffic(watcher),
     ):
@@ -57,3 +46,4 @@ def test_a_map_counts_the_messages_of_other_implementations(port):
         until(lambda: any(isinstance(event, zyre.Whisper) for event in events))
         reports = [event.json() for event in events if isinstance(event, zyre.Whisper)]
         assert reports == [{"traffic": [{"group": "LAB", "peer": camera.uuid, "count": 1}]}]
+        assert watcher.groups == joined

@@ -15,25 +15,6 @@ from zyre.web.yjs_frames import Editor, Kind, decode_presence, decode_yjs, encod
 pycrdt = pytest.importorskip("pycrdt", reason="the extra documents is not installed")
 
 
-class Channel:
-    """The connection, as pycrdt wants it."""
-
-    def __init__(self, connection):
-        self.path, self._connection = "", connection
-
-    def __aiter__(self):
-        return self
-
-    async def __anext__(self):
-        return await self.recv()
-
-    async def send(self, message):
-        await self._connection.send(message)
-
-    async def recv(self):
-        return await self._connection.recv()
-
-
 def link(site, name, key=None):
     key = site.url.partition("#")[2] if key is None else key
     return connect(f"ws://127.0.0.1:{site.port}/documents/{name}?key={key}", proxy=None, max_size=None)
@@ -44,8 +25,10 @@ async def editor(site, name="notes", key=None):
     """The text in a page."""
     document = pycrdt.Doc()
     text = document.get("text", type=pycrdt.Text)
-    async with link(site, name, key) as connection, pycrdt.Provider(document, Channel(connection)):
-        yield text
+    async with link(site, name, key) as connection:
+        connection.path = name  # with it, the connection is a channel for pycrdt
+        async with pycrdt.Provider(document, connection):
+            yield text
 
 
 async def until(condition):
