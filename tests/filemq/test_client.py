@@ -1,7 +1,5 @@
 """The client's state machine, driven with the messages of the C server and of ours."""
 
-import pytest
-
 from zyre.filemq import wire
 from zyre.filemq.client import Client, Complete, Connect, Delete, Discard, Disconnect, Say, Write
 from zyre.filemq.wire import Cheezburger, Icanhaz, Nom, Refusal, encode
@@ -23,14 +21,13 @@ def subscribed(path="/"):
 
 
 def test_a_subscription_names_the_files_that_are_here():
-    client = Client("/", {"old": "AB", "x" * 255: "CD"})
+    client = Client("/", {"old": "AB", "x" * 254: "CD", "y" * 255: "EF"})
     client.tick(0.0)
     subscription, credit = told(client, wire.OHAI_OK)
-    assert subscription == Say(SUBSCRIPTION)
+    assert subscription == Say(Icanhaz("/", SUBSCRIPTION.options, {"/old": "AB", "/" + "x" * 254: "CD"}))
     assert credit.message.credit % 1_000_000 == 0
 
 
-@pytest.mark.slow
 def test_the_list_of_files_fits_into_a_message():
     client = Client("/", {f"{number:0>240}": "0" * 40 for number in range(60_000)})
     client.tick(0.0)
@@ -95,7 +92,7 @@ def test_a_silent_server_is_asked_and_then_greeted_again():
     assert client.tick(2.0) == []
     assert told(client, wire.HUGZ_OK, now=7.0) == []
     assert told(client, wire.HUGZ, now=7.0) == [Say(wire.HUGZ_OK)]
-    assert client.tick(26.0) == [Say(wire.HUGZ)]
+    assert client.tick(27.0) == [Say(wire.HUGZ)]
     assert client.tick(28.0) == [Disconnect()]
     assert client.problem == "the server does not answer"
     assert client.tick(28.0) == [Connect(), Say(wire.OHAI)]

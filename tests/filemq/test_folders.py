@@ -1,11 +1,11 @@
 """Folders that are published and copied over real sockets, also with peers that behave like the C implementation."""
 
-import hashlib
 import os
 import shutil
 import subprocess
 import sys
-import time
+from contextlib import contextmanager, suppress
+from unittest.mock import Mock
 
 import pytest
 
@@ -33,6 +33,20 @@ def source(tmp_path):
     return folder
 
 
+@pytest.fixture
+def copy(tmp_path):
+    return tmp_path / "copy"
+
+
+@contextmanager
+def copying(source, *arguments, **options):
+    with (
+        zyre.filemq.publish(source, ANY, interval=0.02) as publisher,
+        zyre.filemq.subscribe(publisher.endpoint, *arguments, **options) as subscriber,
+    ):
+        yield publisher, subscriber
+
+
 def files(folder):
     return {
         path.relative_to(folder).as_posix(): path.read_bytes()
@@ -41,27 +55,16 @@ def files(folder):
     }
 
 
-def are_equal(source, copy):
-    """Whether both folders have the same files. A file or folder may vanish while it is read."""
-    try:
-        return files(source) == files(copy)
-    except FileNotFoundError:
-        return False
-
-
 def until_equal(source, copy, subscriber):
-    deadline = time.monotonic() + PATIENCE
-    while not are_equal(source, copy):
-        assert time.monotonic() < deadline, (sorted(files(copy)), subscriber.problem, subscriber.statistics())
-        time.sleep(0.01)
+    def are_equal():
+        with suppress(FileNotFoundError):  # a file or folder may vanish while it is read
+            return files(source) == files(copy)
+
+    until(are_equal, f"a complete copy ({subscriber.problem})")
 
 
-def test_a_copy_follows_the_folder(source, tmp_path):
-    copy = tmp_path / "copy"
-    with (
-        zyre.filemq.publish(source, ANY, interval=0.02) as publisher,
-        zyre.filemq.subscribe(publisher.endpoint, copy) as subscriber,
-    ):
+def test_a_copy_follows_the_folder(source, copy):
+    with copying(source, copy) as (publisher, subscriber):
         until_equal(source, copy, subscriber)
         assert {subscriber.next(PATIENCE).name for _ in range(3)} == set(files(source))
         put(source / "notes.txt", "hi")
@@ -75,8 +78,7 @@ def test_a_copy_follows_the_folder(source, tmp_path):
     assert list(subscriber) == [], "a closed subscription has no more changes"
 
 
-def test_only_differences_are_sent_after_a_pause(source, tmp_path):
-    copy = tmp_path / "copy"
+def test_only_differences_are_sent_after_a_pause(source, copy):
     with zyre.filemq.publish(source, ANY, interval=0.02) as publisher:
         with zyre.filemq.subscribe(publisher.endpoint, copy) as subscriber:
             until_equal(source, copy, subscriber)
@@ -90,8 +92,7 @@ def test_only_differences_are_sent_after_a_pause(source, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_restarted_publisher_is_found_again(source, tmp_path):
-    copy = tmp_path / "copy"
+def test_a_restarted_publisher_is_found_again(source, copy):
     with zyre.filemq.publish(source, ANY, interval=0.02) as publisher:
         subscriber = zyre.filemq.subscribe(publisher.endpoint, copy)
         until_equal(source, copy, subscriber)
@@ -102,15 +103,11 @@ def test_a_restarted_publisher_is_found_again(source, tmp_path):
             assert subscriber.problem == ""
 
 
-def test_a_missing_drive_is_not_a_deletion(source, tmp_path):
-    copy = tmp_path / "copy"
-    with (
-        zyre.filemq.publish(source, ANY, interval=0.01) as publisher,
-        zyre.filemq.subscribe(publisher.endpoint, copy) as subscriber,
-    ):
+def test_a_missing_drive_is_not_a_deletion(source, copy):
+    with copying(source, copy) as (publisher, subscriber):
         until_equal(source, copy, subscriber)
         content = files(copy)
-        source.rename(tmp_path / "elsewhere")
+        source.rename(source.with_name("elsewhere"))
         until(lambda: publisher.statistics().get("unreadable folder", 0) > 2)
         assert files(copy) == content
 
@@ -130,10 +127,7 @@ def test_an_unmounted_drive_is_not_a_deletion(tmp_path, monkeypatch, place):
 
     monkeypatch.setattr(os, "stat", stat_on_drive)
     monkeypatch.setattr(DriveFolder, "is_here", property(lambda self: not (is_out and self.path == drive)))
-    with (
-        zyre.filemq.publish(source, ANY, interval=0.01) as publisher,
-        zyre.filemq.subscribe(publisher.endpoint, copy) as subscriber,
-    ):
+    with copying(source, copy) as (publisher, subscriber):
         until_equal(source, copy, subscriber)
         is_out = True
         (source / "photos" / "a").unlink()
@@ -159,34 +153,16 @@ def test_the_default_port_may_be_in_use(source):
         assert first.endpoint != second.endpoint
 
 
-def test_a_deletion_keeps_a_copy_that_was_changed_here(tmp_path):
-    inbox = Inbox(tmp_path)
-    for name in ("same", "changed"):
-        inbox.write(name, 0, b"1")
-        inbox.complete(name, hashlib.sha1(b"1").hexdigest().upper())
-    (tmp_path / "changed").write_text("2")
-    assert [inbox.delete(name) for name in ("same", "changed")] == [tmp_path / "same", None]
-    inbox.close()
-    assert (tmp_path / "changed").read_text() == "2"
-
-
 def test_a_folder_that_is_published_and_subscribed_to_comes_to_rest(source):
     before = {source / name: (source / name).stat().st_mtime_ns for name in files(source)}
-    with (
-        zyre.filemq.publish(source, ANY) as publisher,
-        zyre.filemq.subscribe(publisher.endpoint, source) as subscriber,
-    ):
+    with copying(source, source) as (_, subscriber):
         for _ in before:
             assert subscriber.next(PATIENCE) is not None
         assert {path: path.stat().st_mtime_ns for path in before} == before
 
 
-def test_a_deleted_file_may_be_kept(source, tmp_path):
-    copy = tmp_path / "copy"
-    with (
-        zyre.filemq.publish(source, ANY, interval=0.02) as publisher,
-        zyre.filemq.subscribe(publisher.endpoint, copy, "/photos", keep_deleted=True) as subscriber,
-    ):
+def test_a_deleted_file_may_be_kept(source, copy):
+    with copying(source, copy, "/photos", keep_deleted=True) as (_, subscriber):
         assert subscriber.next(PATIENCE).name == "größe 1"
         (source / "photos" / "größe 1").unlink()
         put(source / "photos" / "next", "2")
@@ -200,60 +176,47 @@ def test_wrong_calls_are_explained(source, tmp_path):
         zyre.filemq.publish(tmp_path / "missing", ANY)
     with pytest.raises(zyre.UsageError, match="must begin with '/'"):
         zyre.filemq.publish(source, ANY, "photos")
+    with pytest.raises(zyre.UsageError, match="must be above 0"):
+        zyre.filemq.publish(source, ANY, interval=0)
     with pytest.raises(zyre.InvalidEndpoint):
         zyre.filemq.subscribe("tcp://*:5670", tmp_path / "copy")
     with pytest.raises(zyre.InvalidEndpoint, match="host name that ZeroMQ cannot use"):
         zyre.filemq.subscribe("tcp://räder.example:5670", tmp_path / "copy")
     with zyre.filemq.subscribe("tcp://127.0.0.1:1", tmp_path / "lonely") as subscriber:
         assert subscriber.problem == "no server answered at tcp://127.0.0.1:1"
-    with zyre.filemq.publish(source, ANY) as publisher:
+    with copying(source, tmp_path / "copy") as (publisher, _):
         with pytest.raises(zyre.AddressInUse):
             zyre.filemq.publish(source, publisher.endpoint)
-        with (
-            zyre.filemq.subscribe(publisher.endpoint, tmp_path / "copy"),
-            pytest.raises(zyre.UsageError, match="another subscription"),
-        ):
+        with pytest.raises(zyre.UsageError, match="another subscription"):
             zyre.filemq.subscribe(publisher.endpoint, tmp_path / "copy")
 
 
-def test_a_listing_takes_steps_and_leaves_out_names_that_are_no_text(tmp_path):
-    for number in range(1200):
-        (tmp_path / str(number)).touch()
-    (tmp_path / os.fsdecode(b"\xff")).touch()
-    scan = Scan(tmp_path, "/")
-    assert [scan.step() for _ in range(3)] == [False, False, True]
-    assert len(scan.files) == 1200
-    assert list(scan.skipped.values()) == ["its name is not UTF-8, so rename it"]
-    with pytest.raises(OSError):
-        Scan(tmp_path / "missing", "/").step()
-
-
-@pytest.mark.skipif(os.name == "nt" or os.geteuid() == 0, reason="root can read everything")
-@pytest.mark.parametrize("mode", [0, 0o400])
-def test_a_listing_leaves_out_folders_without_permission(mode, tmp_path):
-    (tmp_path / "private").mkdir()
-    for name in ("a", "private/b"):
-        (tmp_path / name).touch()
-    (tmp_path / "private").chmod(mode)
-    try:
-        scan = Scan(tmp_path, "/")
-        assert scan.step()
-    finally:
-        (tmp_path / "private").chmod(0o700)
-    assert (scan.files.keys(), scan.skipped.keys()) == ({"/a"}, {str(tmp_path / "private")})
-    assert scan.unseen == {"/private"}
-
-
-def test_a_drive_that_goes_during_a_listing_is_an_error(tmp_path):
-    folder = tmp_path / "drive"
-    folder.mkdir()
+def test_a_listing_takes_steps_and_fails_if_its_drive_goes(tmp_path):
+    (folder := tmp_path / "drive").mkdir()
     for number in range(1200):
         (folder / str(number)).touch()
-    scan = Scan(folder, "/")
-    assert [scan.step(), scan.step()] == [False, False]
+    scan, interrupted = Scan(folder, "/"), Scan(folder, "/")
+    assert [scan.step() for _ in range(3)] == [False, False, True]
+    assert len(scan.files) == 1200
+    assert [interrupted.step(), interrupted.step()] == [False, False]
     folder.rename(tmp_path / "elsewhere")
-    with pytest.raises(OSError):
-        scan.step()
+    for failing in (interrupted, Scan(folder, "/")):
+        with pytest.raises(OSError):
+            failing.step()
+
+
+@pytest.mark.parametrize("error", [PermissionError(13, "no"), FileNotFoundError(2, "deleted")])
+def test_a_listing_names_unreadable_folders_and_files_but_not_deleted_ones(source, monkeypatch, error):
+    entries = [*os.scandir(source), Mock(path="locked", is_symlink=bool, is_dir=Mock(return_value=False))]
+    entries[-1].name, entries[-1].stat.side_effect = "locked", error
+    monkeypatch.setattr(os, "scandir", Mock(side_effect=[entries, error]))
+    scan = Scan(source, "/")
+    assert scan.step()
+    monkeypatch.undo()
+    assert scan.files.keys() == {"/notes.txt", "/empty"}
+    names = ["locked", "photos"] if isinstance(error, PermissionError) else []
+    assert {os.path.basename(path): why for path, why in scan.skipped.items()} == dict.fromkeys(names, "no")
+    assert scan.unseen == {f"/{name}" for name in ("link", *names)}
 
 
 def test_an_inbox_survives_a_damaged_list(tmp_path):
@@ -265,7 +228,6 @@ def test_an_inbox_survives_a_damaged_list(tmp_path):
         inbox.close()
 
 
-@pytest.mark.slow
 def test_a_deletion_finds_its_folder_deleted_or_in_use(tmp_path):
     inbox = Inbox(tmp_path)
     for name in ("a/b/gone.txt", "a/kept.txt", "c/d/gone.txt"):

@@ -16,7 +16,7 @@ def content(folder):
     return {path.name: path.read_bytes() for path in folder.glob("*.txt")}
 
 
-def test_files_of_a_person_are_not_replaced(tmp_path, caplog):
+def test_files_of_a_person_are_not_replaced_or_deleted(tmp_path, caplog):
     """They were lost without a word."""
     inbox, file = Inbox(tmp_path), tmp_path / "may.txt"
     file.write_bytes(b"own")
@@ -28,6 +28,9 @@ def test_files_of_a_person_are_not_replaced(tmp_path, caplog):
     file.write_bytes(b"second, and changed here")
     receive(inbox, b"third")
     assert sorted(content(tmp_path).values()) == [b"own", b"second, and changed here", b"third"]
+    file.write_bytes(b"changed again")
+    assert inbox.delete("may.txt") is None
+    assert file.read_bytes() == b"changed again"
     inbox.close()
 
 

@@ -32,7 +32,7 @@ class Folder:
             self.content[name] = data
 
     def say(self, client, *messages):
-        return [self.server.receive(client, encode(message), 0.0) for message in messages]
+        return [self.server.receive(client, encode(message), 100.0) for message in messages]
 
     def join(self, client, subscription, credit=10**12):
         answers = self.say(client, wire.OHAI, subscription, Nom(credit))
@@ -80,7 +80,7 @@ def test_a_c_client_gets_changes_only():
 
 
 def test_a_c_client_deletes_a_file_before_it_gets_a_shorter_one():
-    folder = Folder(a=b"a long text", b=b"short")
+    folder = Folder(a=b"a long text", b=b"before")
     folder.look()
     folder.join(b"c", Icanhaz("/"))
     folder.join(b"zyre", Icanhaz("/", RESYNC))
@@ -123,10 +123,8 @@ def test_what_cannot_be_seen_is_not_deleted():
 
 @pytest.mark.parametrize(("empty", "deleted"), [((), ["/a/1"]), (("/a",), []), (("",), [])])
 def test_an_empty_folder_at_the_start_deletes_nothing(empty, deleted):
-    server = Server()
-    server.update({}, empty=empty)
     folder = Folder()
-    folder.server = server
+    folder.server.update({}, empty=empty)
     folder.join(b"client", Icanhaz("/", RESYNC, {"/a/1": "00"}))
     assert [name for name, _ in short(folder.run())] == deleted
 
@@ -213,7 +211,13 @@ def test_bad_messages_are_counted_and_refused():
     assert folder.server.counters == {"malformed": 2, "unexpected": 1, "refused subscriptions": 1}
 
 
-@pytest.mark.parametrize(("now", "left"), [(59.0, 1), (61.0, 0)])
+def test_a_server_has_up_to_1000_clients_with_up_to_100_subscriptions():
+    folder = Folder()
+    assert [folder.say(b"%d" % number, wire.OHAI)[0] for number in range(1001)].count(wire.OHAI_OK) == 1000
+    assert folder.say(b"0", *(Icanhaz(f"/{number}/") for number in range(101))).count(wire.ICANHAZ_OK) == 100
+
+
+@pytest.mark.parametrize(("now", "left"), [(160.0, 1), (160.5, 0)])
 def test_a_silent_client_is_forgotten_after_a_minute(now, left):
     folder = Folder()
     folder.say(b"x", wire.OHAI)
