@@ -1,12 +1,15 @@
 """Two devices of ours find each other and exchange files, with and without encryption."""
 
+import hashlib
 import io
 import os
 import socket
+import ssl
 import sys
 import threading
 from contextlib import ExitStack
 from http.client import HTTPConnection
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
@@ -22,11 +25,12 @@ from zyre.localsend import Device, File, Offer, RemoteDevice
 from zyre.localsend.discovery import Multicast
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.incoming import Inbox, Incoming
-from zyre.localsend.wire import PORT, decode_files, split_address
+from zyre.localsend.wire import PORT, decode_device, decode_files, split_address
 
 pytestmark = pytest.mark.lan  # the port and the group of LocalSend are fixed, so it needs a network of its own
 
 MIB = 1 << 20
+OFFER = Offer(RemoteDevice("desk", "127.0.0.1"), (File("a", 5, "1"),))
 
 
 @pytest.fixture
@@ -114,6 +118,8 @@ def test_a_device_with_another_certificate_gets_nothing(make, source, tmp_path):
     pytest.importorskip("cryptography", reason="the extra localsend is not installed")
     hall, desk = make("hall", encrypted=True), make("desk", port=0)
     inbox = hall.receive(tmp_path / "in", accept="always")
+    certificate = ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", hall.port)))
+    assert hall.fingerprint == hashlib.sha256(certificate).hexdigest().upper()
     pretended = zyre.localsend.RemoteDevice("hall", "127.0.0.1", hall.port, fingerprint="00" * 32)
     transfer = desk.send(pretended, source / "empty.txt")
     assert finished(transfer).state == "failed"
@@ -149,6 +155,8 @@ def test_a_part_of_an_offer_may_be_accepted(make, source, tmp_path):
     inbox = hall.receive(tmp_path / "in", accept=lambda offer: [file for file in offer.files if file.size < MIB])
     transfer = desk.send(desk.find("hall", PATIENCE), source)
     assert finished(transfer)[3:] == ("done", "1 of 2 files were accepted")
+    assert transfer.progress.total == 0
+    assert [file.type for file in transfer.files] == ["text/plain", "image/jpeg"]
     assert set(content(tmp_path / "in")) == {"source/empty.txt"}
     assert inbox.next(PATIENCE).wait(PATIENCE)
 
@@ -231,8 +239,7 @@ def test_a_transfer_can_be_cancelled_while_it_connects(make, source, tmp_path, m
 
 def test_the_reason_of_a_cancellation_stays_when_the_connection_breaks(tmp_path):
     """Both happen at the same time, in two threads."""
-    file = File("a", 5, "1")
-    transfer = Incoming(Offer(RemoteDevice("desk", "127.0.0.1"), (file,)), [file], tmp_path)
+    transfer = Incoming(OFFER, OFFER.files, tmp_path)
     thread = threading.Thread(target=transfer.end, args=("cancelled", "cancelled by the sender"))
 
     class Reasons(dict[str, str]):
@@ -251,10 +258,22 @@ def test_the_reason_of_a_cancellation_stays_when_the_connection_breaks(tmp_path)
 def test_a_file_takes_the_same_time_among_many_others(tmp_path, monkeypatch):
     """With the sum of all sizes for each block, 100,000 files would take half an hour."""
     monkeypatch.setattr(Incoming, "_state", lambda transfer: pytest.fail("adds up the sizes of all files"))
-    file = File("a", 5, "1")
-    transfer = Incoming(Offer(RemoteDevice("desk", "127.0.0.1"), (file,)), [file], tmp_path)
+    transfer = Incoming(OFFER, OFFER.files, tmp_path)
     transfer.take("1", transfer.tokens["1"], Body(io.BytesIO(b"hello"), "5"))
     assert transfer.ended
+
+
+def test_eight_transfers_may_wait_for_their_senders_for_90_seconds_but_10_after_a_failure(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.localsend.incoming.time", Mock(monotonic=lambda: 100.0))
+    monkeypatch.setattr("shutil.disk_usage", lambda folder: Mock(free=100 * MIB + OFFER.size))
+    inbox = Inbox(tmp_path, "always")
+    failed, *_, silent = (inbox.consider(OFFER) for _ in range(8))
+    with pytest.raises(Refusal, match="blocked by other transfers"):
+        inbox.consider(OFFER)
+    with pytest.raises(Refusal):
+        failed.take("1", failed.tokens["1"], Body(io.BytesIO(b"hel"), "5"))
+    assert [inbox.tick(now) or failed.progress.state for now in (110, 111)] == ["running", "failed"]
+    assert [inbox.tick(now) or silent.progress.state for now in (190, 191)] == ["running", "gone"]
 
 
 def test_a_repeated_transfer_sends_only_the_missing_files(make, tmp_path, released):
@@ -319,6 +338,29 @@ def test_a_device_that_accepts_no_connections_is_answered_by_multicast(make):
     assert hall.find("phone", PATIENCE).port == 1
 
 
+def test_a_device_announces_itself_three_times_at_its_start_and_in_each_new_network(make, monkeypatch):
+    (desk := make("desk")).close()
+    clock, said = Mock(now=100.0, monotonic=lambda: clock.now), []
+
+    def select(timeout):
+        clock.now += max(timeout, 0.001)
+        return [(Mock(fileobj=desk._stopping), 1)] if clock.now > 114 else []
+
+    monkeypatch.setattr("zyre.localsend.device.time", clock)
+    monkeypatch.setattr("zyre.localsend.device.selectors", selectors := MagicMock())
+    selectors.DefaultSelector().__enter__().select = select
+    desk._multicast = Mock(say=lambda own, announce: said.append(round(clock.now - 100, 1)))
+    desk._has_moved = Mock(side_effect=[False, True])
+    desk._loop()
+    assert said == [0.1, 0.5, 2, 10.1, 10.5, 12]
+
+
+def test_a_description_survives_the_wire():
+    phone = RemoteDevice("phone", "::1", 80, False, "AB", "Pixel", "mobile", shares=True)
+    assert decode_device(phone.fields(), "::1") == phone
+    assert decode_device({"alias": "old"}, "::1") == RemoteDevice("old", "::1")
+
+
 def test_addresses_in_all_usual_forms():
     forms = {
         "192.168.1.20": ("192.168.1.20", 53317),
@@ -335,9 +377,9 @@ def test_addresses_in_all_usual_forms():
 
 def test_a_file_that_has_changed_is_sent_again_although_its_time_was_restored(tmp_path):
     """After an interrupted transfer, the receiver kept the old version."""
-    inbox, device = Inbox(tmp_path, "always"), RemoteDevice("desk", "127.0.0.1")
-    results = []
-    for stamp in ("1", "1", "2"):
+    inbox, results = Inbox(tmp_path, "always"), []
+    for stamp, address in (("1", "10.0.0.1"), ("1", "10.0.0.2"), ("2", "10.0.0.2")):
+        device = RemoteDevice("desk", address, fingerprint="AB")
         fields = {name: File(name, 1, name, mtime_ns=10**18, stamp=stamp).fields() for name in ("a", "b")}
         transfer = inbox.consider(Offer(device, decode_files(fields)))
         results.append(set(transfer.tokens))
@@ -359,7 +401,7 @@ def test_another_folder_ends_the_loop_over_the_former_one(make, source, tmp_path
     first = hall.receive(tmp_path / "first", accept="always")
     second = hall.receive(tmp_path / "second", accept="always")
     assert list(first) == []
-    assert desk.send(desk.find("hall", PATIENCE), source / "empty.txt").wait(PATIENCE)
+    assert finished(desk.send(desk.find("hall", PATIENCE), source / "empty.txt"))[3:] == ("done", "")
     assert content(tmp_path / "second") == {"empty.txt": b""}
     (tmp_path / "second" / "empty.txt").unlink()
     (tmp_path / "second").rmdir()  # such as the folder of an unplugged drive
@@ -391,7 +433,7 @@ def test_wrong_calls_are_explained(make, source, tmp_path):
         with pytest.raises(zyre.AddressInUse, match="udp"):
             make("desk", port=0)
     desk = make("desk")
-    with pytest.raises(zyre.InvalidPeer, match="is no device that answered"):
+    with pytest.raises(zyre.InvalidPeer, match=r"is no device that answered within 0\.1 s; there are: none"):
         desk.find("nowhere", timeout=0.1)
     with pytest.raises(zyre.InvalidPeer, match="is no device that answered"):
         desk.find(f"127.0.0.1:{desk.port}", timeout=0.1)  # its own address
@@ -403,7 +445,8 @@ def test_wrong_calls_are_explained(make, source, tmp_path):
         desk.send(RemoteDevice("hall", "127.0.0.1"), source / "photos" / "none")
     with pytest.raises(zyre.InvalidConfig, match="pin='1234'"):
         make("hall", pin=1234)
-    with pytest.raises(zyre.AddressInUse):
+    assert make("second").port != desk.port == PORT
+    with pytest.raises(zyre.AddressInUse, match=r"tcp://127\.0\.0\.1:"):
         make("hall", port=make("other", port=0).port)
     (tmp_path / "no.pem").write_text("no key")
     with pytest.raises(zyre.InvalidConfig, match="PEM"):

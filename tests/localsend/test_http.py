@@ -10,7 +10,7 @@ import shutil
 import socket
 import ssl
 import threading
-from contextlib import suppress
+from contextlib import closing, suppress
 from urllib.parse import urlencode
 
 import pytest
@@ -77,11 +77,8 @@ def test_an_upload_in_chunks(device, tmp_path):
 def test_a_damaged_upload_leaves_nothing_and_can_be_repeated(device, tmp_path):
     digest = "b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9"
     _, session = offer(device, a={"fileName": "a.txt", "size": 11, "sha256": digest})
-    assert [upload(device, session, "a", body) for body in (b"hello", b"hello world!", b"hello earth")] == [
-        500,
-        500,
-        422,  # apps from 1.18 on then send it again
-    ]
+    assert [upload(device, session, "a", body) for body in (b"hello", b"hello world!")] == [500, 500]
+    assert upload(device, session, "a", b"hello earth") == 422, "apps from 1.18 on then send it again"
     assert list((tmp_path / "in").iterdir()) == []
     assert upload(device, session, "a", b"hello world", token="00") == 403
     assert upload(device, session, "c", b"hello world", token="00") == 403
@@ -137,8 +134,10 @@ def test_names_stay_in_the_folder(device, tmp_path):
 
 
 @pytest.mark.lan
-def test_old_apps_find_a_device_by_its_address(device):
-    assert ask(device, "GET", "/api/localsend/v1/info?fingerprint=ab")[0] == 200
+@pytest.mark.parametrize("path", ["/api/localsend/v1/info?fingerprint=ab", API + "info"])
+def test_old_and_new_apps_find_a_device_by_its_address(device, path):
+    status, answer = ask(device, "GET", path)
+    assert (status, json.loads(answer)["alias"]) == (200, "desk")
 
 
 @pytest.mark.lan
@@ -158,13 +157,12 @@ def test_requests_that_no_app_sends(device):
         assert ask(device, "POST", API + "register", body)[0] == 400
     for file in ({}, {"fileName": "a"}, {"fileName": "a", "size": -1}, {"fileName": "a", "size": True}, {"size": 1}):
         assert offer(device, a=file)[0] == 400
+    assert offer(device)[0] == 400
     assert ask(device, "POST", API + "upload?fileId=a")[0] == 400
     assert ask(device, "GET", API + "nothing")[0] == 404
     assert ask(device, "PUT", API + "upload")[0] == 501
     assert ask(device, "POST", API + "register", b"", **{"Content-Length": "many"})[0] == 400
-    status, answer = ask(device, "GET", API + "info")
-    assert status == 200
-    assert json.loads(answer)["alias"] == "desk"
+    assert ask(device, "GET", API + "info")[0] == 200
 
 
 # -- downloads ---------------------------------------------------------------------------------------------------------
@@ -173,6 +171,7 @@ def test_requests_that_no_app_sends(device):
 @pytest.mark.lan
 def test_a_browser_downloads_shared_files(tmp_path):
     (tmp_path / "<größe>.txt").write_text("hello")
+    (tmp_path / "empty").touch()
     with Device("<desk>", interface="lo", encrypted=False, port=0, pin="12 3") as device:
         assert ask(device, "GET", "/")[0] == 403
         assert device.share(tmp_path / "<größe>.txt") == f"http://127.0.0.1:{device.port}"
@@ -184,9 +183,10 @@ def test_a_browser_downloads_shared_files(tmp_path):
         link = link.replace("&amp;", "&")
         assert ask(device, "GET", link) == (200, b"hello")
         assert ask(device, "GET", link.replace("fileId=0", "fileId=1"))[0] == 403
+        device.share(tmp_path / "<größe>.txt", tmp_path / "empty")
         status, answer = ask(device, "POST", API + "prepare-download?pin=12+3")
         listed = json.loads(answer)
-        assert [file["fileName"] for file in listed["files"].values()] == ["<größe>.txt"]
+        assert [file["fileName"] for file in listed["files"].values()] == ["<größe>.txt", "empty"]
         assert ask(device, "POST", f"{API}prepare-download?sessionId={listed['sessionId']}")[0] == 200
 
 
@@ -209,6 +209,17 @@ def test_apps_that_ask_for_a_certificate_get_one(tmp_path):
     thread.join()
     server.close()
     own.close()
+
+
+@pytest.mark.lan
+def test_a_client_keeps_its_connection_but_gets_none_beyond_the_limit(device, monkeypatch):
+    monkeypatch.setattr("zyre.localsend.http_server._MOST_CONNECTIONS", 1)
+    with closing(http.client.HTTPConnection("127.0.0.1", device.port, timeout=PATIENCE)) as connection:
+        connection.request("POST", "/nothing", bytes(1 << 20))
+        with connection.getresponse() as answer:
+            assert (answer.status, answer.will_close, bool(answer.read())) == (404, False, True)
+        with pytest.raises(ConnectionError):
+            ask(device, "GET", API + "info")
 
 
 def test_close_ends_a_connection_whose_thread_does_not_run_yet():
@@ -276,4 +287,4 @@ def test_pins_cannot_be_guessed():
         401, 401, 401, 401, 200, 401, 401, 401, 429,
     ]  # fmt: skip
     assert status("1234", 0.0, "b") == 200
-    assert (status("1234", 59.0), status("1234", 61.0)) == (429, 200)
+    assert (status("1234", 60.0), status("1234", 61.0)) == (429, 200)
