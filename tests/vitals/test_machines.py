@@ -47,6 +47,18 @@ class Node:
         return [(message.flags, decode_values(message.counters)) for message in found]
 
 
+def viewing(clock=lambda: 0.0, system_time=lambda: 0.0):
+    viewer = Viewer(clock, system_time)
+    viewer.follow({NODE}, 0.0)
+    return viewer
+
+
+def tell(viewer, counters=b"{}", now=0.0, flags=0, asked=0.0, held=0.0, time=0.0):
+    """Give the viewer a report of the node, and return what it knows then."""
+    viewer.receive(NODE, (memoryview(CODEC.encode(Report(flags, asked, held, time, counters))),), now)
+    return viewer.vitals(NODE)
+
+
 def test_only_changes_are_reported_and_only_once_a_second():
     node = Node()
     node.ask()
@@ -62,8 +74,8 @@ def test_only_changes_are_reported_and_only_once_a_second():
     node.advance()
     idle = dict.fromkeys(("received_rate", "sent_rate", "bytes_received_rate", "bytes_sent_rate"), 0)
     assert node.reports() == [(0, idle | {"unread": 7})]
-    node.advance()
-    assert node.reports() == []
+    node.advance(2.5)  # late, on a busy computer
+    assert (node.reports(), node.reporter.next_timeout) == ([], node.now + 0.5)
 
 
 def test_nothing_is_measured_without_a_viewer():
@@ -72,20 +84,19 @@ def test_nothing_is_measured_without_a_viewer():
     node.ask()
     node.ask(Stop())
     node.ask()
-    while node.reporter.next_timeout < NEVER:
+    for _ in range(100):
         node.advance()
-    assert node.measured <= LEASE + 2
-    node.advance(100)
-    assert node.measured <= LEASE + 2
+    assert (node.measured, node.reporter.next_timeout) == (1 + LEASE, NEVER)
 
 
 def test_the_wait_at_the_other_end_is_no_part_of_a_round_trip():
     node = Node()
     node.ask(Watch(DETAILS, 0.0))
-    asked = CODEC.decode(node.reporter.outbox[0][1][0]).asked
+    probe, answer = (CODEC.decode(frames[0]) for _, frames in node.reporter.outbox)
+    assert answer.held == 0
     node.now += 0.51
     for peer, held in ((PEER, 0.5), (PEER, 0.9), (NODE, 0.5)):  # the others make no sense
-        node.ask(Echo(asked, held), peer)
+        node.ask(Echo(probe.asked, held), peer)
     node.advance()
     *_, (_, (report,)) = node.reporter.outbox
     (link,) = decode_values(CODEC.decode(report).counters)["links"]
@@ -102,8 +113,7 @@ def test_many_viewers_do_not_overload_a_node():
 
 def test_a_lost_report_is_corrected_by_the_next_answer():
     node, now = Node(), [0.0]
-    viewer = Viewer(lambda: now[0], lambda: 1.8e9)
-    viewer.follow({NODE}, 0.0)
+    viewer = viewing(lambda: now[0], lambda: 1.8e9)
 
     def exchange(is_lossy):
         for _, frames in viewer.outbox:
@@ -126,13 +136,15 @@ def test_a_lost_report_is_corrected_by_the_next_answer():
 
 def test_the_clock_is_compared_at_the_quickest_answer():
     now = [0.0]
-    viewer = Viewer(lambda: now[0], lambda: 1000.0 + now[0])
-    viewer.follow({NODE}, 0.0)
-    for asked, there, back in ((0.0, 0.3, 0.1), (10.0, 0.01, 0.01), (20.0, 0.1, 0.5)):
+    viewer = viewing(lambda: now[0], lambda: 1000.0 + now[0])
+    for asked, there, back in (
+        (0.0, 0.3, 0.1),
+        (10.0, 0.01, 0.01),
+        (20.0, 0.1, 0.5),
+        (30.0, -0.2, 0.1),
+    ):  # the last is senseless
         now[0] = asked + there + 5 + back
-        answer = Report(ANSWER, asked, 5.0, 1000.0 + asked + there + 5 + 60, b"{}")
-        viewer.receive(NODE, (CODEC.encode(answer),), now[0])
-    vitals = viewer.vitals(NODE)
+        vitals = tell(viewer, b"{}", now[0], ANSWER, asked, 5.0, 1000.0 + asked + there + 5 + 60)
     assert vitals.round_trip == pytest.approx(0.02)
     assert vitals.clock_offset == pytest.approx(60, abs=vitals.clock_error)
     assert vitals.clock_error == pytest.approx(0.01)
@@ -145,20 +157,28 @@ def test_a_process_that_stands_still_between_its_clocks_knows_the_error():
         now[0] += pauses.pop(0)
         return 1000.0 + now[0]
 
-    viewer = Viewer(lambda: now[0], system_time)
-    viewer.follow({NODE}, 0.0)
+    viewer = viewing(lambda: now[0], system_time)
     for offset, error in ((-3.0, 3.005), (0.0, 0.005)):
         asked = now[0]
         now[0] += 0.01
-        answer = Report(ANSWER, asked, 0.0, 1000.0 + asked + 0.005, b"{}")
-        viewer.receive(NODE, (CODEC.encode(answer),), now[0])
-        vitals = viewer.vitals(NODE)
+        vitals = tell(viewer, b"{}", now[0], ANSWER, asked, 0.0, 1000.0 + asked + 0.005)
         assert (vitals.clock_offset, vitals.clock_error) == (pytest.approx(offset), pytest.approx(error))
 
 
+def test_a_node_is_asked_each_second_at_first_and_has_no_rates_after_two_missing_answers():
+    viewer, asked = viewing(), [0.0]
+    for _ in range(4):
+        tell(viewer, b'{"in": 7}', asked[-1], ANSWER, asked[-1])
+        asked.append(viewer.next_timeout)
+        viewer.handle_timeout(asked[-1])
+    assert asked == [0, 1, 2, 3, 8]
+    for now, rate in ((13, 7), (18, None)):
+        viewer.handle_timeout(now)
+        assert viewer.vitals(NODE).received_rate == rate
+
+
 def test_an_earlier_version_is_asked_less_and_less_often():
-    viewer = Viewer(lambda: 0.0, lambda: 0.0)
-    viewer.follow({NODE}, 0.0)
+    viewer = viewing()
     while viewer.next_timeout < 600:
         viewer.handle_timeout(viewer.next_timeout)
     assert 10 < len(viewer.outbox) < 20
@@ -177,7 +197,7 @@ def test_an_earlier_version_is_asked_less_and_less_often():
         b'{"unread": true}',
         b'{"leads": "STAGE"}',
         b'{"leads": [1]}',
-        b'{"leads": ["' + b"x" * 300 + b'"]}',
+        b'{"leads": ["' + b"x" * 256 + b'"]}',
         b'{"loss": []}',
         b'{"loss": {"missed": "many"}}',
         b'{"links": [["zz", null, "direct", 0, 0, 0]]}',
@@ -187,20 +207,18 @@ def test_an_earlier_version_is_asked_less_and_less_often():
 def test_senseless_counters_are_refused(counters):
     with pytest.raises(DecodeError):
         decode_values(counters)
-    viewer = Viewer(lambda: 0.0, lambda: 0.0)
-    viewer.follow({NODE}, 0.0)
-    viewer.receive(NODE, (CODEC.encode(Report(0, 0.0, 0.0, 0.0, counters)),), 0.0)
-    assert viewer.vitals(NODE) is None
+    assert tell(viewing(), counters) is None
 
 
 def test_senseless_messages_are_ignored():
-    node, viewer = Node(), Viewer(lambda: 0.0, lambda: 0.0)
-    viewer.follow({NODE}, 0.0)
+    node, viewer = Node(), viewing()
     whole = CODEC.encode(Report(ANSWER, 1.0, 1.0, 1.0, b"{}"))
     nan = whole[:3] + struct.pack(">d", float("nan")) + whole[11:]
     for frame in [whole[:length] for length in range(len(whole) - 2)] + [b"\x02" + whole[1:], b"\x01\x63", nan]:
         node.reporter.receive(VIEWER, (frame,), 0.0)
         viewer.receive(NODE, (frame,), 0.0)
+    viewer.receive(NODE, (CODEC.encode(WATCH),), 0.0)
+    viewer.receive(PEER, (whole,), 0.0)  # it is not watched
     assert viewer.vitals(NODE) is None
     assert not node.reporter.outbox
 
@@ -217,10 +235,7 @@ JSON = VALUE | strategies.lists(VALUE | strategies.lists(VALUE, max_size=7), max
 
 @given(strategies.dictionaries(strategies.sampled_from(["in", "loss", "leads", "cpu", "links", "version"]), JSON))
 def test_any_counters_are_accepted_or_refused(counters):
-    viewer = Viewer(lambda: 0.0, lambda: 0.0)
-    viewer.follow({NODE}, 0.0)
-    viewer.receive(NODE, (CODEC.encode(Report(0, 0.0, 0.0, 0.0, json.dumps(counters).encode())),), 0.0)
-    vitals = viewer.vitals(NODE)
+    vitals = tell(viewing(), json.dumps(counters).encode())
     assert vitals is None or vitals.lost >= 0
 
 
@@ -231,13 +246,13 @@ def test_any_message_is_accepted_or_ignored(octets):
     assert len(node.reporter.outbox) <= 1
 
 
-def test_a_report_of_thousands_of_connections_arrives_as_a_view():
-    links = [[PeerId.parse(number.to_bytes(16, "big")), 0.001, "direct", 1, 2, 3] for number in range(5000)]
-    viewer = Viewer(lambda: 0.0, lambda: 0.0)
-    viewer.follow({NODE}, 0.0)
+def test_the_largest_report_arrives_as_a_view():
+    links = [[PEER, 0.001, "direct", 1, 2, 3]] * 10_000
+    counters = {"links": links, "losses": dict.fromkeys(map(str, range(10_000)), 1), "leads": ["x" * 255]}
+    viewer = viewing()
     viewer.open(NODE, 0.0)
-    viewer.receive(NODE, (memoryview(CODEC.encode(Report(0, 0.0, 0.0, 0.0, encode_values({"links": links})))),), 0.0)
-    assert len(viewer.vitals(NODE).links) == 5000
+    vitals = tell(viewer, encode_values(counters))
+    assert (len(vitals.links), vitals.lost, vitals.leads) == (10_000, 10_000, ("x" * 255,))
     viewer.open(None, 0.0)
     assert not viewer.vitals(NODE).links
 

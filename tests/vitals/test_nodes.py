@@ -38,17 +38,13 @@ def test_a_node_answers_although_its_program_does_nothing():
         until(lambda: not watch.vitals(idle.uuid).links, "the node is closed")
 
 
-def test_a_second_watch_of_one_node_is_refused():
-    refused = pytest.raises(zyre.UsageError, match="has a Watch already")
-    with meeting("viewer", "other") as (viewer, _), Watch(viewer), refused:
-        Watch(viewer)
-
-
-def test_a_node_measures_only_while_it_is_watched():
+def test_a_node_has_one_watch_at_a_time_and_measures_only_while_it_is_watched():
     with meeting("viewer", "other") as (viewer, other):
         assert "vitals" not in other._services
         with Watch(viewer) as watch:
             until(lambda: watch.vitals(other.uuid), "an answer")
+            with pytest.raises(zyre.UsageError, match="has a Watch already"):
+                Watch(viewer)
         until(lambda: other._host._driver._traffic is None, "the end of all measurements")
         with Watch(viewer) as watch:
             until(lambda: watch.vitals(other.uuid), "an answer to a second watch")
@@ -76,6 +72,7 @@ def test_simulated_nodes_are_watched_in_virtual_time(lan):
     lan.run_for(5)
     assert watch.vitals(others[0].uuid).sent_rate == pytest.approx(40, abs=5)
     assert watch.vitals(others[1].uuid).received_rate == pytest.approx(10, abs=2)
+    assert watch.vitals(others[1].uuid).bytes_received_rate >= 8 * len(b"hello")
     lan.run_for(10)
     assert watch.vitals(others[1].uuid).received_rate == 0
 
@@ -94,8 +91,10 @@ def test_idle_nodes_send_no_probes_that_count(lan):
     lan.settle()
     watch = Watch(viewer)
     watch.open(others[0].uuid)
+    others[1]._vitals.take(viewer.uuid, [b"\1"])  # too short for any kind of message
     for _ in range(10):
         lan.run_for(1)
         rates = [watch.vitals(node.uuid).sent_rate for node in others if watch.vitals(node.uuid)]
         assert all(not rate for rate in rates), rates
-    assert all(link.round_trip for link in watch.vitals(others[0].uuid).links)
+    assert [len(watch.vitals(node.uuid).links) for node in others] == [3, 0, 0]
+    assert all(link.round_trip and link.sent and not link.lost for link in watch.vitals(others[0].uuid).links)
