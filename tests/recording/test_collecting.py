@@ -40,13 +40,14 @@ def test_answers_arrive_despite_losses_and_clocks_that_differ():
     members = [network.add(Reporter(lambda *_, one=one: lambda: one * (network.now >= 5.0))) for one in data]
     silent, own = network.add(Reporter(Mock()), late=1000.0), start_collector(network)
     network.run_for(60)
-    assert own.service.is_over
+    assert network.messages < 200, "a node that still records is asked once a second"
     for member, sent in zip(members, data, strict=True):
         source = own.service.sources[member.peer]
-        assert bytes(source.data) == sent
+        assert (bytes(source.data), source.is_complete) == (sent, True)
         local, error = source.local_time(member.now())
         assert abs(local - own.now()) <= error < 0.05
-    assert not own.service.sources[silent.peer].has_answered, "a node that never answers is given up"
+    source = own.service.sources[silent.peer]
+    assert (source.has_answered, source.is_gone) == (False, True), "a node that never answers is given up"
 
 
 def test_a_peer_cannot_hold_up_the_others():
@@ -206,6 +207,7 @@ def test_private_nodes_and_whispers_keep_their_text(path, options, texts):
         for _ in range(4):
             expect(bob, (zyre.Shout, zyre.Whisper))
         expect(shy, zyre.Shout, name="bob")
+        bob._host.flight_recorder._on_alarm()  # the messages are in an earlier segment now
         found = collect(asking, path, last=600, following=0, include_self=False)
     assert {one.name: one.private for one in found.nodes} == {"bob": False, "shy": True, "off": False}
     assert [(one.name, one.problem) for one in found.missing] == [("off", "its flight recorder is turned off")]

@@ -110,8 +110,8 @@ def test_files_are_split_and_the_oldest_deleted(tmp_path, path):
 
 
 def test_a_split_recording_is_continued_in_a_new_file(tmp_path, path):
-    parts = record(path, 30, split=2000).paths
-    before = path.read_bytes()
+    before = b"".join(map(json_line, [*begin(), *map(shout, range(10))]))
+    parts = record(path, 30, split=len(before)).paths
     files = RecordingFiles(path, begin, resume=True, split=len(before))
     files.write([shout(30)])
     files.close()
@@ -182,7 +182,7 @@ def test_lines_in_another_encoding_are_counted_with_the_reason(path):
 
 def test_a_recording_with_many_damaged_lines_is_read(path):
     first = header("", "0" * 32, "recorder") | {"version": "new"}
-    path.write_bytes(json_line(first) + b"damaged\n" * 2000 + json_line(shout(1)))
+    path.write_bytes(b"title\n" * 1000 + json_line(first) + b"damaged\n" * 2000 + json_line(shout(1)))
     assert list(Reader(path)) == [first, shout(1)]
 
 

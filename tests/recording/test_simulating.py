@@ -102,6 +102,7 @@ def test_a_plain_recording_is_simulated(path):
         at(4, "join", group="H", **peer),
         at(5, "leave", group="G", **peer),
         at(6, "updated", changed={"lens": "new"}, removed=["role"], **peer),
+        at(6, "shout", group="G", content=["from a peer that never entered"], peer="D" * 32),
         at(7, "exit", reason="left", **peer),
     ]
     path.write_bytes(b"".join(map(json_line, lines)))
