@@ -16,6 +16,7 @@ from tests.support.nodes import in_threads, until
 from tests.support.patience import PATIENCE
 from zyre.logs import handler as handler_module
 from zyre.logs.handler import store_of
+from zyre.logs.last_words import add_last_words
 from zyre.logs.store import LineStore
 
 
@@ -30,13 +31,12 @@ def log(node):
     """A logger with a handler of the node."""
     logger = logging.getLogger("lens")
     logger.setLevel(logging.INFO)
-    handler = zyre.logs.Handler(node)
-    logger.addHandler(handler)
+    logger.addHandler(zyre.logs.Handler(node))
     logger.propagate = False
     yield logger
     logger.propagate = True
     logger.setLevel(logging.NOTSET)
-    logger.removeHandler(handler)
+    logger.handlers.clear()
 
 
 def kept(node):
@@ -60,6 +60,37 @@ def test_warnings_are_kept_in_a_program_without_a_last_resort(node, log, monkeyp
     log.handlers = [one for one in log.handlers if isinstance(one, zyre.logs.Handler)]
     log.warning("hot")
     assert kept(node) == [("WARNING", "hot")]
+
+
+def test_a_program_without_other_handlers_still_prints_each_warning_once(node, log, capsys):
+    log.handlers = [zyre.logs.Handler(node), zyre.logs.Handler(node)]
+    log.warning("hot")
+    log.handlers.append(logging.NullHandler())
+    log.warning("handled by the program")
+    assert capsys.readouterr().err == "hot\n"
+
+
+def test_long_texts_keep_their_beginning_and_long_tracebacks_their_end(node, log):
+    longest = "x" * 16_384
+    for text in (longest, f"{longest}!"):
+        log.handle(logging.makeLogRecord({"msg": text, "stack_info": text, "levelno": 20, "name": "lens"}))
+    whole, cut = [(line.text, line.traceback) for line in store_of(node).since(0)[1]]
+    assert (whole, cut) == ((longest, longest), (f"{longest}… (16,385 characters)", f"...\n{longest[1:]}!"))
+
+
+@pytest.mark.parametrize(
+    ("error", "texts"),
+    [
+        (None, []),
+        (KeyboardInterrupt(), []),
+        (SystemExit(3), []),
+        (SystemExit("no lens"), ["the program ends: no lens"]),
+    ],
+)
+def test_an_exit_has_last_words_only_if_it_names_a_reason(error, texts, monkeypatch):
+    monkeypatch.setattr("sys.last_value", ValueError("a mistake at the interactive prompt"), raising=False)
+    add_last_words(store := LineStore(lambda: 0.0), error)
+    assert [line.text for line in store.since(0)[1]] == texts
 
 
 def test_no_record_raises_an_exception(node, log):
@@ -104,6 +135,7 @@ def test_old_lines_are_dropped():
     for _ in range(3000):
         store.add(20, "INFO", "lens", "line", None, "", 4)
         now += 1.0
+    assert store._first == 2399  # also while no viewer asks
     first, lines = store.since(0)
     assert (first, len(lines)) == (2400, 600)
     assert store.since(2999)[0] == 2999
@@ -174,18 +206,16 @@ def test_a_forked_process_has_no_lines(node, log):
 
 def test_a_stopped_node_and_a_private_one_keep_nothing(log):
     with zyre.Node("vault", port=0, interface="lo", private=True) as private:
-        log.addHandler(handler := zyre.logs.Handler(private))
+        log.addHandler(zyre.logs.Handler(private))
         log.info("secret")
         assert kept(private) == []
-    log.removeHandler(handler)
     with zyre.Node("short", port=0, interface="lo") as short:
-        log.addHandler(handler := zyre.logs.Handler(short))
+        log.addHandler(zyre.logs.Handler(short))
         log.info("line")
         assert kept(short) == [("INFO", "line")]
     until(lambda: kept(short) == [], "the end of the service")
     log.info("later")
     assert kept(short) == []
-    log.removeHandler(handler)
 
 
 def test_a_node_that_stops_at_once_keeps_nothing(log, monkeypatch):
@@ -193,65 +223,51 @@ def test_a_node_that_stops_at_once_keeps_nothing(log, monkeypatch):
     serve, has_stopped = handler_module._serve, threading.Event()
     monkeypatch.setattr(handler_module, "_serve", lambda *of: has_stopped.wait(PATIENCE) and serve(*of))
     with zyre.Node("short", port=0, interface="lo") as short:
-        log.addHandler(handler := zyre.logs.Handler(short))
+        log.addHandler(zyre.logs.Handler(short))
         log.info("line")
     has_stopped.set()
     until(lambda: kept(short) == [], "the end of the service")
-    log.removeHandler(handler)
 
 
 def test_install_adds_one_handler(node):
-    try:
-        handler = zyre.logs.install(node)
-        assert zyre.logs.install(node, "ERROR") is handler
-        assert handler.level == logging.ERROR
-        assert logging.root.handlers.count(handler) == 1
-    finally:
-        logging.root.removeHandler(handler)
+    handler = zyre.logs.install(node)
+    assert zyre.logs.install(node, "ERROR") is handler
+    assert handler.level == logging.ERROR
+    assert logging.root.handlers.count(handler) == 1
 
 
 def test_install_removes_the_handlers_of_stopped_nodes(node):
     handlers = []
-    try:
-        for _ in range(3):
-            with zyre.Node("earlier", port=0, interface="lo") as earlier:
-                handlers.append(zyre.logs.install(earlier))
-            until(lambda: not handlers[-1]._store.is_open, "the end of the store")
-        handlers.append(zyre.logs.install(node))
-        assert [one for one in logging.root.handlers if one in handlers] == handlers[-1:]
-    finally:
-        for handler in handlers:
-            logging.root.removeHandler(handler)
+    for _ in range(3):
+        with zyre.Node("earlier", port=0, interface="lo") as earlier:
+            handlers.append(zyre.logs.install(earlier))
+        until(lambda: not handlers[-1]._store.is_open, "the end of the store")
+    handlers.append(zyre.logs.install(node))
+    assert [one for one in logging.root.handlers if one in handlers] == handlers[-1:]
 
 
 def test_the_handler_survives_a_new_configuration(node):
     """A configuration of the module logging removes all handlers."""
-    handlers, level = logging.root.handlers[:], logging.root.level
     handler = zyre.logs.install(node)
-    try:
-        for configure in (
-            again := lambda: logging.config.dictConfig(
-                {"version": 1, "disable_existing_loggers": False, "root": {"level": "INFO", "handlers": []}}
-            ),
-            again,  # after the first configuration, the module logging does not know the handler
-            lambda: logging.basicConfig(force=True, level="INFO", handlers=[logging.NullHandler()]),
-            again,
-        ):
-            configure()
-            until(lambda: handler in logging.root.handlers, "the return of the handler")
-        logging.getLogger("lens.after").warning("still here")
-        assert kept(node) == [("WARNING", "still here")]
-        logging.root.removeHandler(handler)
-        handler.close()
-        assert handler not in logging.root.handlers
-    finally:
-        logging.root.handlers[:] = handlers
-        logging.root.setLevel(level)
+    for configure in (
+        again := lambda: logging.config.dictConfig(
+            {"version": 1, "disable_existing_loggers": False, "root": {"level": "INFO", "handlers": []}}
+        ),
+        again,  # after the first configuration, the module logging does not know the handler
+        lambda: logging.basicConfig(force=True, level="INFO", handlers=[logging.NullHandler()]),
+        again,
+    ):
+        configure()
+        until(lambda: handler in logging.root.handlers, "the return of the handler")
+    logging.getLogger("lens.after").warning("still here")
+    assert kept(node) == [("WARNING", "still here")]
+    logging.root.removeHandler(handler)
+    handler.close()
+    assert handler not in logging.root.handlers
 
 
 def test_the_handler_survives_configurations_that_follow_each_other(node, monkeypatch):
     """The second one came when the handler was back at its logger, but not yet in the list of all handlers."""
-    handlers, level = logging.root.handlers[:], logging.root.level
     handler = zyre.logs.install(node)
     add = logging._addHandlerRef
     configured = threading.Event()
@@ -263,24 +279,18 @@ def test_the_handler_survives_configurations_that_follow_each_other(node, monkey
     def configure():
         logging.config.dictConfig({"version": 1, "disable_existing_loggers": False, "root": {"handlers": []}})
 
-    try:
-        configure()
-        until(lambda: handler in logging.root.handlers, "the return of the handler")
-        monkeypatch.setattr(logging, "_addHandlerRef", add_late)
-        configure()
-        until(lambda: handler in logging.root.handlers, "the second return of the handler")
-        configure()
-        configured.set()
-        until(lambda: handler in logging.root.handlers, "the third return of the handler")
-    finally:
-        logging.root.handlers[:] = handlers
-        logging.root.setLevel(level)
+    configure()
+    until(lambda: handler in logging.root.handlers, "the return of the handler")
+    monkeypatch.setattr(logging, "_addHandlerRef", add_late)
+    configure()
+    until(lambda: handler in logging.root.handlers, "the second return of the handler")
+    configure()
+    configured.set()
+    until(lambda: handler in logging.root.handlers, "the third return of the handler")
 
 
 def test_a_handler_can_be_created_by_a_configuration(node):
-    """The lock of the module logging is taken then, and threads of the node may wait for it. le_python#48 and
-    logtail-python#42 describe such deadlocks."""
-    handlers, level = logging.root.handlers[:], logging.root.level
+    """The lock of the module logging is taken then, and threads of the node may wait for it."""
     stop = threading.Event()
 
     def log_as_the_node():
@@ -304,9 +314,5 @@ def test_a_handler_can_be_created_by_a_configuration(node):
         finally:
             stop.set()
 
-    try:
-        in_threads(log_as_the_node, configure)
-        until(lambda: sum(isinstance(one, zyre.logs.Handler) for one in logging.root.handlers) == 1, "a single handler")
-    finally:
-        logging.root.handlers[:] = handlers
-        logging.root.setLevel(level)
+    in_threads(log_as_the_node, configure)
+    until(lambda: sum(isinstance(one, zyre.logs.Handler) for one in logging.root.handlers) == 1, "a single handler")

@@ -25,14 +25,11 @@ class Kept(logging.Handler):
 @pytest.fixture
 def changes():
     """Changes of the levels in this process, which are undone at the end."""
-    handlers, level = logging.root.handlers[:], logging.root.level
     logging.root.setLevel(logging.WARNING)
     changes = LevelChanges()
     yield changes
     changes.want(changes, {})
     changes.apply()
-    logging.root.handlers[:] = handlers
-    logging.root.setLevel(level)
 
 
 def want(changes, **levels):
@@ -46,7 +43,8 @@ def test_the_program_s_own_handlers_get_no_additional_line(changes):
     quiet, new = logging.getLogger("levels.quiet"), logging.getLogger("levels.new")
     quiet.setLevel(logging.ERROR)
     want(changes, _=logging.DEBUG)
-    assert quiet.isEnabledFor(logging.DEBUG)
+    assert (quiet.level, new.level) == (logging.DEBUG, logging.NOTSET)
+    assert not logging.lastResort.filter(new.makeRecord(new.name, logging.INFO, "", 0, "", (), None))
     assert logging.getLogger("levels.later").isEnabledFor(logging.DEBUG)
     for logger in (quiet, new, logging.getLogger("levels.later")):
         for level in (logging.DEBUG, logging.WARNING, logging.ERROR):

@@ -14,7 +14,7 @@ from zyre.logs.wire import Request, decode, encode_request
 
 
 def test_lines_of_many_nodes_are_merged_in_order():
-    """rtail#70: in bursts, lines were swapped or missing."""
+    """Also in bursts, no line is swapped or missing."""
     room = Room()
     nodes = [room.source(f"node{number}") for number in range(5)]
     for node in nodes:
@@ -24,9 +24,7 @@ def test_lines_of_many_nodes_are_merged_in_order():
     viewer = room.viewer()
     room.run_for(3)
     assert len(lines(viewer)) == 15
-    logged = {node.name: room.chatter(node, 200, 2) + 0 for node in nodes[:4]}
-    for text in list(room.logged):
-        room.logged.pop(text)
+    logged = {node.name: room.chatter(node, 200, 2) for node in nodes[:4]}
     viewer.seen.clear()
     room.run_for(4)
     assert check(room, viewer) == logged
@@ -187,15 +185,14 @@ def test_nothing_is_sent_while_nobody_looks():
 
 
 def test_wrong_clocks_are_named():
-    """jaeger#1459: times were corrected in silence. The offset is shown, also when a clock jumps."""
+    """Times are not corrected in silence: the offset is shown, also when a clock jumps."""
     room = Room()
     node = room.source("cam2", day_offset=-8.0)
     room.source("hall", day_offset=-4.9)
     viewer = room.viewer()
     viewer.day_offset = -5.0  # the cluster's time does not follow the time of day, so all may differ from it
     room.log(node, "cam2 0")
-    room.run_for(3)
-    room.run_for(0.1)
+    room.run_for(3.1)
     assert lines(viewer)[0].local_time == lines(viewer)[0].time - 5
     node.day_offset = -5.0
     room.log(node, "cam2 1")
@@ -244,7 +241,7 @@ def test_a_node_that_stops_sends_its_last_lines_at_once():
     assert not machine.has_undelivered(0.1)  # there is no line
     store.add(50, "CRITICAL", "lens", "no lens", None, "", 7)
     assert machine.has_undelivered(0.1)
-    assert not machine.has_undelivered(10.0)  # it is no viewer
+    assert not machine.has_undelivered(0.5)  # it is no viewer
     machine.peer_entered(viewer, "viewer", (), 20.0)
     request = Request(1, 1, 0, 10, 0, 0, 10, 0.0, 0, "", "", True)
     machine.receive(viewer, (encode_request(request),), 20.1)

@@ -1,4 +1,4 @@
-"""Views of real nodes."""
+"""Views of real and simulated nodes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import zyre.logs
 from tests.support.nodes import meeting, until, unused_port
 from tests.support.patience import PATIENCE
 from zyre.logs import Line, Private
-from zyre.logs.handler import _stores, store_of
+from zyre.logs.handler import store_of
 
 
 def read(view, count):
@@ -22,10 +22,7 @@ def read(view, count):
     found = []
     deadline = time.monotonic() + PATIENCE
     while len(found) < count:
-        try:
-            entries = view.read(max(0.0, deadline - time.monotonic()))
-        except zyre.RecvTimeout:
-            raise AssertionError(f"no line came; {state_of(view)}") from None
+        entries = view.read(max(0.0, deadline - time.monotonic()))
         found += [entry for entry in entries if isinstance(entry, Line)]
     return found
 
@@ -44,27 +41,27 @@ def read_to_end(viewer, *names, **wish):
     return found
 
 
-def state_of(view):
-    """What the viewer and the sources know, to find out why a view is empty."""
-    service = view._service
-    texts = [f"view {vars(view._view)}", f"clock {service._read_clock()}"]
-    texts += [f"node {vars(node)} {vars(node.stream)}" for node in view._view._nodes.values()]
-    for node, store in list(_stores.items()):
-        if store.is_open and (source := node._services.get("logs")) is not None:
-            watches = [*source._machine.source._watches.values()] if source._machine.source else None
-            texts.append(f"source {node.name} {store.since(0)} {watches and [*map(vars, watches)]} {node.statistics()}")
-    return "\n".join(texts)
-
-
 @pytest.fixture
 def pair():
     """A node whose root logger has a handler, and a viewer."""
-    handlers, level = logging.root.handlers[:], logging.root.level
     with meeting("cam2", "viewer") as (node, viewer):
         zyre.logs.install(node)
         yield node, viewer
-    logging.root.handlers[:] = handlers
-    logging.root.setLevel(level)
+
+
+def test_lines_have_the_time_of_the_cluster_and_the_last_one_arrives(lan):
+    node, viewer = lan.node("cam2"), lan.node("viewer")
+    handler = zyre.logs.Handler(node)
+    with zyre.logs.watch(viewer) as view:
+        lan.run_for(10)
+        handler.handle(logging.makeLogRecord({"msg": "no lens", "levelno": 20, "name": "lens"}))
+        logged, error = node.clock.now(), node.clock.error
+        node.stop()
+        (line,) = view.read(1)
+    assert error < line.error < 0.1
+    assert line.time == pytest.approx(logged, abs=line.error)
+    with pytest.raises(zyre.NodeStopped):
+        view.read(1)
 
 
 def test_levels_and_configurations_while_a_viewer_looks(pair):
@@ -78,6 +75,7 @@ def test_levels_and_configurations_while_a_viewer_looks(pair):
         line = read(view, 1)[0]
         assert (line.name, line.level_name, line.logger, line.text) == ("cam2", "DEBUG", "lens", "details")
         assert line.error < PATIENCE
+        assert abs(line.local_time - time.time()) < 2 * PATIENCE
         logging.config.dictConfig(
             {"version": 1, "disable_existing_loggers": False, "root": {"level": "ERROR", "handlers": []}}
         )
@@ -162,19 +160,12 @@ def test_a_handler_can_be_older_than_the_start_and_outlive_the_node():
     log.removeHandler(handler)
 
 
-def test_a_record_of_another_program_hides_no_other_lines():
+def test_a_record_of_another_program_hides_no_other_lines(lan):
     """``makeLogRecord`` allows records without a name. Viewers refused all lines that were sent with such a record."""
-    with meeting("ada", "ben") as (ada, ben):
-        log = logging.getLogger("foreign")
-        log.setLevel(logging.INFO)
-        log.addHandler(handler := zyre.logs.Handler(ada))
-        try:
-            log.info("before")
-            log.handle(logging.makeLogRecord({"msg": "foreign", "levelno": 20.0}))
-            log.info("after")
-            assert [line.text for line in read_to_end(ben)] == ["before", "foreign", "after"]
-        finally:
-            log.removeHandler(handler)
+    handler = zyre.logs.Handler(lan.node("ada"))
+    for text, name, level in (("before", "lens", 20), ("foreign", None, 20.0), ("after", "lens", 20)):
+        handler.handle(logging.makeLogRecord({"msg": text, "name": name, "levelno": level}))
+    assert [line.text for line in zyre.logs.watch(lan.node("ben"), follow=False)] == ["before", "foreign", "after"]
 
 
 @pytest.mark.parametrize("is_async", [True, False])

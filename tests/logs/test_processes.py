@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_a_viewer_stopped_by_ctrl_z_gets_the_rest_and_a_count():
-    """loguru#1065: with a full queue, the program waited. Here the oldest lines are dropped and counted."""
+    """The program does not wait for a full queue: the oldest lines are dropped and counted."""
     place = "--port", str(unused_port()), "--interface", "lo"
     log = logging.getLogger("stopped")
     log.propagate = False

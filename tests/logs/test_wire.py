@@ -18,7 +18,7 @@ from zyre.support.plain_text import safe
 PEER = PeerId("A" * 32)
 LINE = SentLine(99.5, 20, "INFO", "lens", "half a surrogate \ud83d, \x1b[31m", "")
 BATCH = Batch(1, 2, 3, 4, 5, 6, True, False, 100.0, ClockReading(1e9, 1e-4, "scale", -0.5), (LINE,))
-REQUEST = Request(1, 2, 3, 4, 5, 6, 7, 0.5, 10, "lens", "no light", True)
+REQUEST = Request(1, 2, 3, 4, 5, 6, 7, 0.5, 1000, "lens", "no light", True)
 
 
 def test_messages_survive_their_way():
