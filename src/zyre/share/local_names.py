@@ -66,10 +66,8 @@ class Places:
                 number += 1
         return place
 
-    def remember(self, path: str, place: str | None) -> None:
+    def remember(self, path: str, place: str) -> None:
         """Store ``place``, the name that the file ``path`` has on this disk."""
-        if place is None:
-            return
         self.forget(path)
         # On Windows, ``%3A`` in a name stands for a colon. A name that really contains ``%`` is stored to tell them
         # apart.

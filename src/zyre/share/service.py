@@ -20,15 +20,12 @@ class Shares:
 
     def __init__(self, node: BaseNode) -> None:
         self.folders: dict[str, SharedFolder] = {}
-        self.malformed = 0
-        """Number of requests that could not be decoded."""
         node.service(SERVICE)(self._serve)
 
     def _serve(self, request: Request) -> tuple[bytes, ...]:
         try:
             question = decode_question(request.content[0] if request.content else b"")
         except DecodeError:
-            self.malformed += 1
             return ()
         folder = self.folders.get(question.folder)
         return () if folder is None else folder._serve(request.peer, question)
