@@ -1,5 +1,6 @@
 import pytest
 
+from tests.cli.conftest import place, port  # noqa: F401  # fixtures
 from tests.share.hall import Hall, SteppedHall
 
 

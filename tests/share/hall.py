@@ -27,16 +27,11 @@ class Hall(ExitStack):
 
     def share(self, name, files=None, port=None, **options):
         """Share a folder, which contains these ``files`` before, and return its path."""
-        fill(self._root / name, files or {})
-        folder = SharedFolder(self.node(name, port), self._root / name, "photos", **options)
-        self.folders.append(self.enter_context(folder))
-        return self._root / name
+        path = fill(self._root / name, files)
+        self.folders.append(self.enter_context(SharedFolder(self.node(name, port), path, "photos", **options)))
+        return path
 
-    def until(self, condition):
-        until(lambda: self._step() or condition())
-
-    def _step(self):
-        """Do nothing: the folders have threads."""
+    until = staticmethod(until)
 
 
 class SteppedHall(Hall):
@@ -46,11 +41,15 @@ class SteppedHall(Hall):
     def __init__(self, root, monkeypatch):
         super().__init__(root)
         monkeypatch.setattr(SharedFolder, "_scan", lambda folder: None)
-        monkeypatch.setattr(SharedFolder, "_exchange", _poll)
+        monkeypatch.setattr(SharedFolder, "_exchange", lambda one: one._news.update(p.uuid for p in one._members.peers))
+        monkeypatch.setattr("zyre.share.fetching.sync_disk", lambda folder: None)  # slow on a busy machine
         monkeypatch.setattr("zyre.share.watching.Watcher.start", lambda watcher: None)
         monkeypatch.setattr("zyre.share.keeper.Survey", partial(Survey, 0.0))
 
-    def _step(self):
+    def until(self, condition):
+        until(lambda: self.step() or condition())
+
+    def step(self):
         for folder in self.folders:
             if not folder._closed.is_set():
                 folder._keeper.scan()
@@ -58,18 +57,15 @@ class SteppedHall(Hall):
                     folder._turn()
 
 
-def _poll(folder):
-    folder._news.update([peer.uuid for peer in folder._members.peers])
-
-
-def fill(folder, files, time=None):
-    """Write files, given by their paths, and create their folders. ``time`` is their time in seconds since 1970."""
+def fill(folder, files=None, time=None):
+    """Create a folder with files, given by their paths, and return it. ``time`` is in seconds since 1970."""
     folder.mkdir(exist_ok=True)
-    for path, data in files.items():
+    for path, data in (files or {}).items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_bytes(data)
         if time is not None:
             os.utime(folder / path, (time, time))
+    return folder
 
 
 def content(folder):

@@ -200,8 +200,6 @@ class World:
     def move(self, machine, path, to):
         if machine.plugged and path != to and to not in machine.disk and machine.is_free(to):
             machine.disk[to] = machine.disk.pop(path)
-            if not machine.is_free(to):
-                machine.disk[path] = machine.disk.pop(to)
 
     def rest(self):
         """End all faults, and let everybody meet until nothing changes."""

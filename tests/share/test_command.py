@@ -6,26 +6,15 @@ import os
 import pytest
 
 from tests.cli.command import Command, halting, run
-from tests.peers.harness import unused_port
+from tests.share.hall import fill
 from tests.support.nodes import until
 from zyre.share.ignored_files import CONTROL
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 
 
-@pytest.fixture
-def place():
-    return ["--interface", "lo", "--port", str(unused_port())]
-
-
-def folder(path):
-    path.mkdir()
-    return path
-
-
 def test_people_see_what_arrives_and_from_whom(place, tmp_path):
-    a, b = folder(tmp_path / "a"), folder(tmp_path / "b")
-    (a / "notes.txt").write_bytes(b"1")
+    a, b = fill(tmp_path / "a", {"notes.txt": b"1"}), fill(tmp_path / "b")
     with (
         Command("share", a, "photos", "--name", "desk", *place) as desk,
         Command("share", b, "photos", "--name", "hall", *place) as hall,
@@ -40,8 +29,7 @@ def test_people_see_what_arrives_and_from_whom(place, tmp_path):
 
 
 def test_programs_get_each_change_as_json(place, tmp_path):
-    a = folder(tmp_path / "a")
-    (a / "old").write_bytes(b"0")
+    a = fill(tmp_path / "a", {"old": b"0"})
     with Command("share", a, "photos", "--json", "--name", "desk", *place) as desk:
         first = json.loads(desk.wait_for("sharing"))
         assert (first["name"], first["folder"], first["share"]) == ("desk", str(a), "photos")
@@ -63,23 +51,21 @@ def test_mistakes_are_explained(place, tmp_path):
 
 
 def test_a_misspelled_name_is_noticed(place, tmp_path):
-    with Command("share", folder(tmp_path / "a"), "photos", *place) as other:
+    with Command("share", fill(tmp_path / "a"), "photos", *place) as other:
         other.wait_for("shares")
-        with Command("share", folder(tmp_path / "b"), "photoz", *place) as mine:
+        with Command("share", fill(tmp_path / "b"), "photoz", *place) as mine:
             mine.wait_for("no other node shares 'photoz'; they share 'photos'")
 
 
 def test_a_film_that_no_node_has_is_reported(place, tmp_path):
-    code, _, error = run("share", folder(tmp_path / "a"), "films", "--play", "film.mkv", "--for", "0.5", *place)
+    code, _, error = run("share", fill(tmp_path / "a"), "films", "--play", "film.mkv", "--for", "0.5", *place)
     assert code == 1
     assert "no node here has shared a file 'film.mkv'" in error
 
 
-@pytest.mark.slow
 def test_a_killed_receiver_continues_a_large_file(place, tmp_path):
     """As croc's users ask for in its issue 1029: without reading everything again."""
-    a, b = folder(tmp_path / "a"), folder(tmp_path / "b")
-    (a / "film").write_bytes(os.urandom(160 << 20))
+    a, b = fill(tmp_path / "a", {"film": os.urandom(160 << 20)}), fill(tmp_path / "b")
     with Command("share", a, "films", *place) as source:
         source.wait_for("shares")
         with Command("share", b, "films", *place, first=halting("zyre.share.fetching:", "write_at", 120)):

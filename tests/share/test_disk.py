@@ -144,8 +144,8 @@ def test_two_unicode_forms_of_a_name_are_one_file(tmp_path, disk):
     known = disk.digest("é", disk.scan({})["é"])
     put(disk, "é", b"2", replaces=known)
     assert [path.name for path in tmp_path.iterdir() if path.name != CONTROL] == ["e\u0301"]
-    (tmp_path / "é").write_bytes(b"3")
-    assert disk.scan({}).keys() == {"é"}
+    (tmp_path / "é").write_bytes(b"other")
+    assert {path: look.size for path, look in disk.scan({}).items()} == {"é": 1}
     assert disk.clashes == {"é": "has the same name as 'e\u0301', in another Unicode form"}
 
 
@@ -156,6 +156,7 @@ def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encodi
     assert disk.rules.refresh()
     assert disk.scan({}).keys() == {IGNORE_FILE, "keep.tmp", "b/übung/e"}
     assert disk.rules.ignores("übung/x/y")
+    assert disk.rules.ignores_folder("übung"), "it is not even scanned"
     assert not disk.rules.refresh()
 
 

@@ -19,6 +19,7 @@ FILM = Version(digest_of(map(piece_digest, PIECES)), 130_000, 1, False, "a", "w"
 def fetcher(tmp_path, monkeypatch):
     monkeypatch.setattr(fetching, "PIECE", 1000)
     monkeypatch.setattr(fetching.Fetcher, "_run", Mock())
+    monkeypatch.setattr(fetching, "sync_disk", Mock())
     made = fetching.Fetcher(Mock(peers=[Mock(uuid="a"), Mock(uuid="b")]), Mock(), tmp_path, Mock(), lambda *_: None)
     yield made
     made.close()
@@ -34,7 +35,8 @@ def fetch_film(fetcher, available):
 
 
 @pytest.mark.parametrize(("size", "count"), [(2, 256), (SMALL, 15)])
-def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(fetcher, size, count):
+def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(fetcher, monkeypatch, size, count):
+    monkeypatch.setattr(os, "fsync", Mock())
     contents = [number.to_bytes(size) for number in range(count + 1)]
     digests = [piece_digest(data).hex() for data in contents]
     fetcher._members.request.side_effect = [contents[2:count], [contents[1], b"unwanted"]]
@@ -43,6 +45,7 @@ def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(
     assert [list(call.args[1].digests) for call in fetcher._members.request.mock_calls] == [digests[:-1], digests[:2]]
     assert fetcher.left == (3, FILM.size + 2 * size)
     assert fetcher.take() == (digests[1:-1], {digests[0]})
+    assert (fetching.sync_disk.call_count, os.fsync.call_count) == (1, 1), "for the long reply, and for the single file"
 
 
 @pytest.mark.parametrize(("damaged", "first"), [(None, 100), (5001, 5)])
@@ -50,7 +53,9 @@ def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damag
     """Only the last pieces were compared."""
     fetch_film(fetcher, 100)
     assert fetcher.left == (1, 30_000)
-    assert [fetcher.read(FILM, number) for number in (99, 100)] == [PIECES[99], b""]
+    fetcher._remote.fetch = lambda peer, version, number: (b"", f"from {peer}".encode())
+    fetcher._sources = {"b"}
+    assert [fetcher.read(FILM, number) for number in (99, 100)] == [PIECES[99], b"from b"], "the last source is first"
     assert fetcher.take() == ([], {FILM.digest})
     if damaged:
         with fetcher.path(FILM.digest).open("r+b") as file:
@@ -59,6 +64,13 @@ def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damag
     assert fetch_film(fetcher, 130) == list(range(first, 130))
     assert fetcher.take() == ([FILM.digest], set())
     assert fetcher.path(FILM.digest).read_bytes() == b"".join(PIECES)
+
+
+def test_a_piece_that_the_old_file_has_is_not_fetched(fetcher):
+    digests = [*map(piece_digest, PIECES)]
+    fetcher._members.request = lambda peer, question, timeout: digests[question.since :][:64]
+    fetcher._old = lambda digest, number: b"old" if number == 70 else PIECES[number]
+    assert fetch_film(fetcher, 130) == [70]
 
 
 @pytest.mark.parametrize(("free", "ready"), [(40_000, [FILM.digest]), (39_999, [])])

@@ -5,14 +5,14 @@ import errno
 import os
 import shutil
 import urllib.request
-from collections import namedtuple
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.share.hall import MIB, Hall, content, fill
+from tests.share.hall import MIB, Hall, SteppedHall, content, fill
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.files.wire import ENDED, Message
@@ -23,8 +23,6 @@ from zyre.share.own_node import Members
 from zyre.share.wire import PIECE, Question
 
 pytestmark = pytest.mark.lan
-
-Usage = namedtuple("Usage", "total used free")
 
 
 def test_files_appear_change_and_vanish_on_all_nodes(hall):
@@ -38,6 +36,27 @@ def test_files_appear_change_and_vanish_on_all_nodes(hall):
     assert content(c).keys() == {"film", "new"}
 
 
+def test_changes_are_announced_once_and_new_members_are_asked_for_theirs(tmp_path, monkeypatch):
+    with SteppedHall(tmp_path, monkeypatch) as hall:
+        hall.share("a", {"film": b"film"})
+        members = hall.folders[0]._members
+        members.tell = Mock()
+        for _ in range(3):
+            hall.step()
+        members.tell.assert_called_once()
+        members.hear([zyre.Join("b", "b", members.group), zyre.Join("c", "c", "zyre.share/music")])
+        assert hall.folders[0]._news == {"b"}
+
+
+@pytest.mark.parametrize(("before", "lost", "pause"), [("", "", 60.0), ("", "no drive", 2.0), ("no drive", "", 60.0)])
+def test_a_missing_drive_is_looked_for_often_and_watched_again_when_it_returns(before, lost, pause):
+    folder = Mock(_keeper=Mock(lost=before, scan_seconds=0.0), _closed=Mock(is_set=Mock(side_effect=[False, True])))
+    folder._persist = lambda scan: folder._keeper.configure_mock(lost=lost)
+    SharedFolder._scan(folder)
+    folder._look.wait.assert_called_once_with(pause)
+    assert folder._watcher.renew.called == bool(before)
+
+
 def test_only_members_of_the_group_can_read_a_folder(hall):
     """The certificate of a peer may not permit this group."""
     hall.share("a", {"film": b"film"})
@@ -47,7 +66,7 @@ def test_only_members_of_the_group_can_read_a_folder(hall):
     hall.until(lambda: stranger.peers)
     (peer,) = stranger.peers
     members = Members(stranger, "photos", print, print)
-    questions = Question("changes", "photos"), Question("small", "photos", digests=(digest,))
+    questions = Question("changes", "photos"), Question("small", "photos", digests=("unknown", digest))
     read = Message("read", members.group, content=digest, length=4)
     assert [members.request(peer.uuid, question, PATIENCE) for question in questions] == [(), ()]
     assert stranger.files.own_node.request(peer.uuid, read, PATIENCE)[0] == ENDED
@@ -149,11 +168,9 @@ def test_one_folder_is_not_shared_twice(hall):
 
 def test_a_second_close_does_not_end_another_folder(hall, tmp_path):
     node = hall.node("a")
-    for name in "xy":
-        (tmp_path / name).mkdir()
-    with node.files.share(tmp_path / "x", "photos") as first:
+    with node.files.share(fill(tmp_path / "x"), "photos") as first:
         first.close()
-        second = node.files.share(tmp_path / "y", "photos")
+        second = node.files.share(fill(tmp_path / "y"), "photos")
     with second:
         assert "zyre.share/photos" in node.groups
 
@@ -237,7 +254,7 @@ def test_a_full_disk_pauses_and_goes_on_by_itself(hall, monkeypatch):
 
 def test_a_file_that_does_not_fit_leaves_room_for_the_index(hall, monkeypatch):
     """It filled the disk, also after it was deleted everywhere. After a restart, the folder could not be shared."""
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: Usage(20 * MIB, 18 * MIB, 2 * MIB))
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: Mock(total=20 * MIB, free=2 * MIB))
     monkeypatch.setattr(fetching, "_DISK_RETRY", PATIENCE)
     a, b = hall.share("a"), hall.share("b")
     (a / "film").write_bytes(os.urandom(MIB))
@@ -274,8 +291,7 @@ def test_of_a_large_file_only_the_changed_pieces_travel(hall):
 
 def test_a_file_that_the_disk_refuses_is_reported_and_does_not_travel_again(hall, tmp_path):
     a, b = hall.share("a"), hall.share("b")
-    (tmp_path / "outside").mkdir()
-    (b / "link").symlink_to(tmp_path / "outside")
+    (b / "link").symlink_to(fill(tmp_path / "outside"))
     fill(a, {"link/x": b"1", "other": b"22"})
     hall.until(lambda: "link/x" in hall.folders[1].status.problems and (b / "other").exists())
     assert "symbolic link" in hall.folders[1].status.problems["link/x"]
@@ -292,13 +308,12 @@ def test_nodes_of_asyncio_share_folders_too(tmp_path, monkeypatch):
             zyre.AsyncNode("a", port=port, interface="lo") as a,
             zyre.AsyncNode("b", port=port, interface="lo") as b,
         ):
-            with a.files.share(tmp_path / "a", "x"), b.files.share(tmp_path / "b", "x") as folder:
+            with a.files.share(source, "x"), b.files.share(target, "x") as folder:
                 change = await asyncio.to_thread(folder.next, PATIENCE)
                 assert change == ("file", "added", "a", False)
 
     monkeypatch.setattr("zyre.share.keeper.Survey", lambda: Survey(0.0))
-    fill(tmp_path / "a", {"file": b"1"})
-    fill(tmp_path / "b", {})
+    source, target = fill(tmp_path / "a", {"file": b"1"}), fill(tmp_path / "b")
     asyncio.run(main())
 
 

@@ -1,6 +1,8 @@
 """The lock of a shared folder."""
 
 import os
+import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -12,9 +14,8 @@ from zyre.share.folder_lock import Claim
 
 
 @pytest.fixture
-def locks(tmp_path, monkeypatch):
-    folder = tmp_path / "locks"
-    folder.mkdir()
+def locks(tmp_path_factory, monkeypatch):
+    folder = tmp_path_factory.mktemp("locks")
     monkeypatch.setattr(tempfile, "tempdir", str(folder))
     return folder
 
@@ -28,6 +29,13 @@ def test_a_lock_file_does_not_stay(locks, tmp_path):
     claim.release()
     assert os.listdir(locks) == []
     Claim(tmp_path).release()
+
+
+def test_a_daemon_without_standard_input_locks_and_releases_a_folder(locks):
+    """Its lock file gets the descriptor 0."""
+    program = "import os, pathlib, zyre.share.folder_lock as lock; os.close(0); lock.Claim(pathlib.Path()).release()"
+    subprocess.run([sys.executable, "-c", program], env=os.environ | {"TMPDIR": str(locks)}, check=True)
+    assert os.listdir(locks) == []
 
 
 def test_a_folder_is_locked_under_all_its_paths(locks, tmp_path, monkeypatch):

@@ -37,7 +37,7 @@ def test_after_a_crash_the_writer_is_new_and_a_torn_line_is_dropped(index):
     index.path.write_bytes(index.path.read_bytes()[:-5])
     again = Index(index.path)
     assert [one.path for one in again.load()] == ["a", "größe \udcff"]
-    assert again.writer != index.writer
+    assert (again.is_copy, again.writer != index.writer) == (False, True)
 
 
 def test_a_copy_has_a_writer_of_its_own(index, tmp_path):
@@ -46,7 +46,9 @@ def test_a_copy_has_a_writer_of_its_own(index, tmp_path):
     copy = Index(tmp_path / "copy")
     copy.path.write_bytes(index.path.read_bytes())
     assert [one.path for one in copy.load()] == ["a", "größe \udcff", "b"]
-    assert (copy.is_copy, copy.writer != index.writer) == (True, True)
+    assert copy.writer != index.writer
+    copy.load()  # as after a crash
+    assert copy.is_copy
 
 
 @pytest.mark.parametrize("way", ["in place", "replaced", "after a new start of the computer"])

@@ -68,6 +68,13 @@ def test_a_start_with_a_wrong_clock_keeps_what_has_arrived_of_a_film(tmp_path, m
     assert {path.name for path in (tmp_path / CONTROL).glob("*.*")} == {"film.part", "film.pieces"}
 
 
+def test_what_has_arrived_of_a_film_is_deleted_when_no_version_needs_it(tmp_path):
+    keeper = delete_one_of_two(tmp_path, 1.0)
+    fill(tmp_path / CONTROL, {f"{name}.{kind}": b"" for name in (FILE.digest, "old") for kind in ("part", "pieces")})
+    keeper.plan()
+    assert [path.stem for path in (tmp_path / CONTROL).glob("*.p*")] == [FILE.digest] * 2
+
+
 def test_a_deletion_is_remembered_for_a_year_in_which_the_folder_was_shared(tmp_path):
     keeper = delete_one_of_two(tmp_path, time.time() - MEMORY - 1)
     page = Page("other", 1, list(keeper.replica.records.items()))

@@ -99,7 +99,7 @@ def test_files_on_a_mounted_disk_can_be_deleted(disk, mounts):
     before = known(disk)
     (disk.root / "music" / "1").unlink()
     assert disk.scan(before).keys() == {"music/2", "letter"}
-    put(disk, "music/3")
+    put(disk, "music/new/3")
 
 
 def test_files_arrive_on_a_mounted_disk(disk, monkeypatch):

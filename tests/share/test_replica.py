@@ -54,6 +54,7 @@ def test_changes_are_numbered_in_order_while_the_clock_stands_still():
         replica.report({"1": file(f"change {number}")}, 1.0)
         learn(peer, replica)
     assert replica.changes(0, 10)[1] == list(peer.records.items())
+    assert [task.version.digest for task in peer.tasks()] == ["0", "change 1099"]
 
 
 def test_a_folder_that_only_receives_undoes_changes_and_keeps_their_content():

@@ -44,7 +44,8 @@ def test_a_file_becomes_a_folder_and_a_folder_a_file(hall):
     hall.until(lambda: content(a) == content(b) == {"notes": b"again", "trip": b"file now"})
 
 
-def test_a_renamed_folder_does_not_travel_again(hall):
+def test_a_renamed_folder_does_not_travel_again(hall, monkeypatch):
+    monkeypatch.setattr(os, "link", Mock(side_effect=OSError))  # as on FAT, where only a rename avoids a copy
     files = {f"old/deep/{number}": b"%d" % number * 100 for number in range(60)}
     a, b = hall.share("a", files | {"old/film": os.urandom(2 * MIB)}), hall.share("b")
     hall.until(lambda: equal(a, b))
