@@ -1,5 +1,7 @@
 import pytest
 
+from tests.cli.conftest import place, port  # noqa: F401  # fixtures
+
 
 @pytest.fixture
 def path(tmp_path):

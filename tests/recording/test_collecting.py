@@ -1,9 +1,10 @@
 """The flight recorders of all nodes, collected as one timeline."""
 
 import json
-import threading
 import time
 import zlib
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
@@ -106,9 +107,10 @@ def test_a_history_begins_with_the_state_at_the_requested_time():
     ]
     entries = [(float(time), [event]) for time, event in enumerate(events)]
     entries.append((7.0, [LargeMessage("Whisper", A, "cam", "", b"secret", 99_999)]))
-    segment = Segment(0.0, (), frozenset(("ROOM",)), {}, None, entries)
+    first = Segment(0.0, (), frozenset(("ROOM",)), {}, None, entries[:5])
+    segments = first, replace(first, started=5.0, counters=Mock(), entries=entries[5:])
     warnings = [LogLine(time, "WARNING", "lens", "hot") for time in (5.0, 6.0)]
-    own, peer, warning, join, large = records_of([segment], warnings, 5.0, lambda *_: False, is_private=False)
+    own, peer, warning, join, large = records_of(segments, warnings, 5.0, lambda *_: False, is_private=False)
     assert (own["type"], own["groups"], own["time"]) == ("state", ["ROOM"], 5.0)
     assert (peer["name"], peer["groups"], peer["headers"]) == ("cam", ["B"], {"lens": "new"})
     assert (warning["text"], warning["time"], join["group"], join["time"]) == ("hot", 6.0, "C", 6.0)
@@ -147,10 +149,6 @@ def test_a_recorder_joins_the_groups_that_match():
     assert (capture.events, capture.messages, capture.lost) == (1, 2, 5)
 
 
-def kinds(records, node):
-    return [record["type"] for record in records if record.get("node") == node]
-
-
 @pytest.mark.slow
 def test_the_state_comes_first_and_the_next_seconds_are_included(path):
     """ros2/rosbag2#1886: a snapshot without the state is useless. ros2/rosbag2#900: seconds before and after."""
@@ -158,14 +156,12 @@ def test_the_state_comes_first_and_the_next_seconds_are_included(path):
         alice.shout("CAMS", "before")
         alice.whisper(bob, "private")
         expect(bob, zyre.Whisper)
-        found = []
-        thread = threading.Thread(target=lambda: found.append(collect(alice, path, last=0.0, following=3.0)))
-        thread.start()
-        until(lambda: "recording" in bob._services, "bob was asked")
-        until(lambda: bob._recording._machines[0]._answers, "bob has begun his answer")
-        alice.shout("CAMS", "after")
-        thread.join(PATIENCE)
-        (collected,) = found
+        with ThreadPoolExecutor(1) as pool:
+            future = pool.submit(collect, alice, path, last=0.0, following=3.0)
+            until(lambda: "recording" in bob._services, "bob was asked")
+            until(lambda: bob._recording._machines[0]._answers, "bob has begun his answer")
+            alice.shout("CAMS", "after")
+    collected = future.result()
     assert [(one.name, one.problem) for one in collected.nodes] == [("bob", ""), ("alice", "")]
     records = list(Reader(path))
     assert len(records) == collected.lines
@@ -215,6 +211,6 @@ def test_private_nodes_and_whispers_keep_their_text(path, options, texts):
     assert reader.is_plain
     assert moment_of(first) + 600 == pytest.approx(moment_of(records[-1]), abs=300), "the requested begin"
     assert moment_of(records[-1]) == pytest.approx(time.time(), abs=300)
-    assert "enter" in kinds(records, "shy")
-    assert not {"shout", "whisper", "log"} & set(kinds(records, "shy"))
+    kinds = {record["type"] for record in records if record["node"] == "shy"}
+    assert kinds & {"enter", "shout", "whisper", "log"} == {"enter"}
     assert [text for record in records for text in record.get("content", ())] == texts

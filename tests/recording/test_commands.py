@@ -6,24 +6,15 @@ import pytest
 
 import zyre
 from tests.cli.command import Command, run, run_until
-from tests.support.nodes import expect, until, unused_port
+from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre.recording.reading import Reader
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
-def place():
-    return ("--interface", "lo", "--port", unused_port())
-
-
-def lines_of(path):
-    return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
-
-
-def test_messages_are_recorded_and_played(path, place):
-    with zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"], headers={"role": "eye"}) as cam:
+def test_messages_are_recorded_and_played(path, place, port):
+    with zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"], headers={"role": "eye"}) as cam:
         with Command("record", path, "--count", 3, "--for", PATIENCE, *place) as recorder:
             expect(cam, zyre.Join, group="SENSORS")
             cam.shout("SENSORS", "one", b"\xff")
@@ -31,7 +22,7 @@ def test_messages_are_recorded_and_played(path, place):
             cam.whisper(next(iter(cam.peers)), "private")
             recorder.wait_for("recorded 3 messages")
             assert recorder.end() == (0, "")
-        first, second, *_ = lines_of(path)
+        first, second, *_ = Reader(path)
         assert (first["format"], first["version"]) == ("zyre recording", 1)
         assert (second["name"], second["headers"], second["groups"]) == ("cam", {"role": "eye"}, ["SENSORS"])
         expect(cam, zyre.Exit)
@@ -44,9 +35,9 @@ def test_messages_are_recorded_and_played(path, place):
         assert expect(cam, zyre.Whisper).content == (b"private",)
 
 
-def test_a_killed_recorder_leaves_a_readable_file(path, place):
+def test_a_killed_recorder_leaves_a_readable_file(path, place, port):
     with (
-        zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"]) as cam,
+        zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"]) as cam,
         Command("record", "--group", "SENS*", path, *place) as recorder,
     ):
         expect(cam, zyre.Join, group="SENSORS")
@@ -77,11 +68,11 @@ def test_wrong_usage_is_explained(path, place):
     assert path.read_text() == "mine"
 
 
-def test_the_last_minute_of_all_nodes_is_collected(path, place):
+def test_the_last_minute_of_all_nodes_is_collected(path, place, port):
     with (
-        zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"]) as cam,
-        zyre.Node("hall", port=place[3], interface="lo", groups=["SENSORS"], extensions=()) as hall,
-        zyre.Node("mute", port=place[3], interface="lo", config=zyre.NodeConfig(flight_recorder=False)),
+        zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"]) as cam,
+        zyre.Node("hall", port=port, interface="lo", groups=["SENSORS"], extensions=()) as hall,
+        zyre.Node("mute", port=port, interface="lo", config=zyre.NodeConfig(flight_recorder=False)),
     ):
         expect(cam, zyre.Join)
         hall.shout("SENSORS", "71")
@@ -108,11 +99,11 @@ def test_the_last_minute_of_all_nodes_is_collected(path, place):
     assert "no nodes found" in error
 
 
-def test_an_interrupted_recording_becomes_an_mcap_file(tmp_path, place):
+def test_an_interrupted_recording_becomes_an_mcap_file(tmp_path, place, port):
     pytest.importorskip("mcap", reason="the extra mcap is not installed")
     path = tmp_path / "night.mcap"
     with (
-        zyre.Node("cam", port=place[3], interface="lo", groups=["SENSORS"]) as cam,
+        zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"]) as cam,
         Command("record", "-o", path, *place) as recorder,
     ):
         expect(cam, zyre.Join, group="SENSORS")
