@@ -180,7 +180,7 @@ def test_every_size_of_a_terminal_is_used(width, height):
     found.news = "cam9 is gone: crashed" * 9
     for keys in ([], ["/", *"x" * 70], ["escape", "g"], ["g", "end", "enter"], ["end"], ["q"]):
         assert "\x1b" not in text(press(found, *keys), width, height)
-        assert "cam9" not in text(found, width, height).split("\n")[-1], "the last line has the keys"
+        assert ("cam9" in text(found, width, height).split("\n")[-2]) == (height > 8), "news are above the keys"
     assert found.is_over
     text(overview([]), width, height)
 
