@@ -148,10 +148,6 @@ class Issuer:
         """The members that take jobs."""
         return {peer for peer, member in self._members.items() if member.works}
 
-    @property
-    def has_workers(self) -> bool:
-        return any(member.works for member in self._members.values())
-
     # -- the program's side ------------------------------------------------------------------------------------------
 
     def put(self, content: bytes, priority: int, tries: int, now: float) -> int:

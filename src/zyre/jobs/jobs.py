@@ -110,20 +110,14 @@ class Jobs:
     def list_all(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
         """Return the jobs of all members, up to about ``limit`` from each. Members that do not answer within
         ``timeout`` seconds are left out."""
-        request, answers = self._group.ask(lambda section: section.survey.list(_state(state), limit))
-        try:
+        with self._group.asking(lambda survey: survey.list(_state(state), limit)) as answers:
             self._group.finished.wait(lambda: not answers.missing, timeout)
-        finally:
-            self._group.ask(lambda section: section.survey.end(request))
         return self._all(state, limit, answers)
 
     async def list_all_async(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
         """Like ``list_all``, for a task of asyncio or trio."""
-        request, answers = self._group.ask(lambda section: section.survey.list(_state(state), limit))
-        try:
+        with self._group.asking(lambda survey: survey.list(_state(state), limit)) as answers:
             await self._group.finished.wait_async(lambda: not answers.missing, timeout)
-        finally:
-            self._group.ask(lambda section: section.survey.end(request))
         return self._all(state, limit, answers)
 
     def wait_for_members(self, timeout: float, settle: float = 0.5) -> bool:
@@ -147,11 +141,8 @@ class Jobs:
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))
-        request, answers = self._group.ask(lambda section: section.survey.cancel(queue, [number]))
-        try:
+        with self._group.asking(lambda survey: survey.cancel(queue, [number])) as answers:
             self._group.finished.wait(lambda: bool(answers.cancelled) or not answers.missing, timeout)
-        finally:
-            self._group.ask(lambda section: section.survey.end(request))
         return (queue, number) in answers.cancelled
 
     async def cancel_async(self, id: str, timeout: float = 5.0) -> bool:
@@ -159,11 +150,8 @@ class Jobs:
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))
-        request, answers = self._group.ask(lambda section: section.survey.cancel(queue, [number]))
-        try:
+        with self._group.asking(lambda survey: survey.cancel(queue, [number])) as answers:
             await self._group.finished.wait_async(lambda: bool(answers.cancelled) or not answers.missing, timeout)
-        finally:
-            self._group.ask(lambda section: section.survey.end(request))
         return (queue, number) in answers.cancelled
 
     # -- the worker --------------------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Life, why_not
 from zyre.engine.node_host import NodeHost
@@ -30,12 +30,11 @@ from zyre.services.runner import Runner
 if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.identity import PeerId
+    from zyre.jobs.all_jobs import Answers, Survey
     from zyre.jobs.worker import Task
     from zyre.node.base import BaseNode
 
 __all__ = ["GroupJobs", "JobsService"]
-
-T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -277,7 +276,7 @@ class GroupJobs:
     def has_workers(self) -> bool:
         """Whether a member of the group takes jobs."""
         with self._use():
-            return self._section.issuer.has_workers
+            return bool(self._section.issuer.workers)
 
     def why_unfinished(self, number: int) -> str:
         """Describe what a job waits for, and name the reason if no node takes jobs."""
@@ -392,11 +391,16 @@ class GroupJobs:
         """Number of other members whose programs use jobs."""
         return len(self._section.survey.members)
 
-    def ask(self, question: Callable[[Section], T]) -> T:
-        """Call ``question`` with the state machines of this group, to ask the other members something."""
-        self.check_running("jobs")
-        with self._runner.use():
-            return question(self._section)
+    @contextmanager
+    def asking(self, question: Callable[[Survey], tuple[int, Answers]]) -> Iterator[Answers]:
+        """Ask the other members something, and collect their answers during a ``with`` block. Raises NodeStopped."""
+        with self._use():
+            request, answers = question(self._section.survey)
+        try:
+            yield answers
+        finally:
+            with self._use():
+                self._section.survey.end(request)
 
 
 class Watcher:
