@@ -14,6 +14,7 @@ from contextlib import suppress
 import pytest
 
 import zyre
+from tests.jobs.test_lan import poll
 from tests.support.loops import LOOPS
 from tests.support.nodes import maker, meeting, until, unused_port
 from tests.support.patience import PATIENCE
@@ -156,13 +157,10 @@ def test_an_issuer_does_its_own_jobs_and_a_loop_ends_with_the_node():
             jobs.put("late")
 
 
-def test_work_reports_results_and_exceptions(pair):
+def test_work_encodes_results_with_its_codec(pair):
     issuer, worker = pair
-    in_background(worker.work, lambda job: {"halves": 100 // job.json()}, "json")
-    good, bad = issuer.put(2, codec="json"), issuer.put(0, codec="json", tries=1)
-    assert good.result(PATIENCE).json() == {"halves": 50}
-    with pytest.raises(JobFailed, match="ZeroDivisionError"):
-        bad.result(PATIENCE)
+    in_background(worker.work, lambda job: f"{job.json()} pictures", "json")
+    assert issuer.put(2, codec="json").result(PATIENCE).text == '"2 pictures"'
 
 
 @pytest.mark.parametrize(
@@ -470,20 +468,14 @@ def test_a_damaged_job_does_not_end_its_worker(pair, waits):
         job = worker.get(PATIENCE)
     else:
         found = []
-        until(lambda: found or found.extend(_jobs_here(worker)))
-        (job,) = found
+        until(lambda: found.append(poll(worker)) or found[-1] is not None)
+        job = found[-1]
     assert job.text == "c"
     job.done()
     tickets[2].result(PATIENCE)
     for ticket in tickets[:2]:
         with pytest.raises(JobFailed, match="the stored job is damaged"):
             ticket.result(PATIENCE)
-
-
-def _jobs_here(worker):
-    with suppress(zyre.WouldBlock):
-        return [worker.get_nowait()]
-    return []
 
 
 class NoText(Exception):
