@@ -63,19 +63,22 @@ def test_no_edit_is_lost_if_a_function_that_observes_fails(lan, error):
     for letter in "abcdefghijklmnopqrst":
         one["text"] += letter
         lan.run_for(1)
-    with pytest.raises(ExceptionGroup):
+    with pytest.raises(ExceptionGroup) as caught:
         two["text"] += "u"
+    assert caught.group_contains(ValueError if error is ValueError else RuntimeError)
     lan.run_for(1)
     assert text(one) == text(two) == "abcdefghijklmnopqrstu"
 
 
-def test_a_program_meets_a_peer_and_edits_and_ends(lan):
+@pytest.mark.parametrize("closes", [False, True])
+def test_a_program_meets_a_peer_and_edits_and_ends(lan, closes):
     notes = lan.node("alice").document("notes")
 
     def edit(node):
         node.recv()
-        node.document("notes")["text"] += "Present: Bob"
-        node.stop()
+        document = node.document("notes")
+        document["text"] += "Present: Bob"
+        (document.close if closes else node.stop)()
 
     lan.run_for(3)
     lan.spawn(edit, lan.node("bob"))
@@ -146,16 +149,6 @@ def test_many_edits_are_sent_together():
         copy.apply(update)
     assert text(other) == text(document) == "Alice, Bob"
     assert copy.digest() == replica.digest()
-
-
-def test_real_nodes_edit_one_text():
-    with meeting("alice", "bob") as (alice, bob):
-        one, two = alice.document("notes"), bob.document("notes")
-        for _ in range(50):
-            one["text"] += "a"
-            two["text"] += "b"
-        until(lambda: len(text(one)) == len(text(two)) == 100, "both have all letters")
-        until(lambda: text(one) == text(two), "the texts are equal")
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ from zyre.documents.machine import DocumentMachine
 from zyre.services.testing import Network
 
 pytest.importorskip("pycrdt", reason="the extra documents is not installed")
-from zyre.documents.replica import DocReplica, new_document
+from zyre.documents.replica import DocReplica, _ranges, new_document
 
 
 def add(network):
@@ -32,7 +32,8 @@ def edit(member, place, word):
     member.replica.take_edits()
 
 
-def history(seed):
+@pytest.mark.parametrize("seed", range(30))
+def test_all_nodes_have_all_edits_at_rest(seed):
     """Two to five nodes edit a document while messages are lost, and some are separated."""
     network = Network(seed, loss=(0.0, 0.1, 0.5)[seed % 3])
     members = [add(network) for _ in range(2 + seed % 4)]
@@ -48,22 +49,22 @@ def history(seed):
     network.kill(members.pop())  # perhaps only some of the others have got its last edit
     network.loss = 0.0
     network.run_for(20)
-    assert len({(str(member.document["text"]), member.replica.digest()) for member in members}) == 1, seed
-
-
-def test_all_nodes_have_all_edits_at_rest():
-    for seed in range(30):
-        history(seed)
+    assert len({(str(member.document["text"]), member.replica.digest()) for member in members}) == 1
 
 
 def test_an_edit_is_sent_once_to_each_peer():
     network = Network()
     members = [add(network) for _ in range(10)]
+    assert not members[0].service.has_undelivered(members[0].now())  # a node that only reads can stop at once
     network.run_for(1)
     network.messages = 0
     edit(members[0], 0, "word")
     network.run_for(60)
     assert network.messages == 9
+
+
+def test_deletions_have_the_same_digest_however_they_are_split():
+    assert _ranges(iter((3, 2, 3, 0, 2, 7, 1))) == _ranges(iter((2, 0, 5, 7, 1))) == [(0, 5), (7, 8)]
 
 
 def test_invalid_messages_are_counted():

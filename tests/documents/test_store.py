@@ -61,8 +61,18 @@ def test_an_edit_that_is_made_while_a_store_is_added_is_kept(path, monkeypatch):
 
 def test_a_file_of_the_first_version_opens(path):
     shutil.copyfile(Path(__file__).with_name("version-1.document"), path)
-    with alone(path, "Minutes") as text:
-        assert str(text) == "inutes \U0001f600"
+    with meeting("alice") as node:
+        node.document("notes", "Minutes")  # the file has this edit, too
+        assert str(node.document("notes", store=path)["text"]) == "inutes \U0001f600"
+
+
+def test_a_document_has_one_file_until_it_is_closed(path):
+    with meeting("alice") as node:
+        with node.document("notes", "saved", store=path) as notes, pytest.raises(zyre.InvalidConfig, match="already"):
+            node.document("notes", store=path.with_name("other"))
+        with pytest.raises(zyre.ObjectClosed):
+            notes["text"] += " too late"
+        assert str(node.document("notes", "ignored", store=path)["text"]) == "saved"
 
 
 def test_an_old_backup_undoes_nothing(path, tmp_path):

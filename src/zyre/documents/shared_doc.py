@@ -111,11 +111,7 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
 
     def __getitem__(self, key: str) -> Any:
         shared = self._shared.get(key)
-        if shared is None:
-            shared = super().__getitem__(key)
-            if shared is not None:  # None: its type is not known yet
-                shared = self._shared.setdefault(key, shared)
-        return shared
+        return super().__getitem__(key) if shared is None else shared  # None if only peers have given it a type
 
     @contextmanager
     def _observing(self) -> Iterator[None]:
