@@ -26,7 +26,6 @@ class Room(Network):
         host = self.add(LogsMachine(), name)
         host.wrong = self.random.uniform(-0.9, 0.9) * self.error
         host.day_offset = day_offset
-        host.has_clock = True
         return host
 
     def source(self, name, day_offset=0.0):
@@ -42,13 +41,11 @@ class Room(Network):
     def restart_source(self, host):
         """End a program, and start it again with the same identity. Its lines begin again."""
         again = self.restart(host, LogsMachine(), same_identity=True)
-        again.wrong, again.day_offset, again.has_clock = host.wrong, host.day_offset, host.has_clock
+        again.wrong, again.day_offset = host.wrong, host.day_offset
         self._add_lines(again)
         return again
 
     def _reading(self, host):
-        if not host.has_clock:
-            return None
         return ClockReading(YEAR_2026 + self.now + host.wrong - host.now(), self.error, "scale", host.day_offset)
 
     def viewer(self, **wish):

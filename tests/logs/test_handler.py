@@ -246,18 +246,21 @@ def test_install_removes_the_handlers_of_stopped_nodes(node):
     assert [one for one in logging.root.handlers if one in handlers] == handlers[-1:]
 
 
+def configure(**handlers):
+    root = {"level": "WARNING", "handlers": list(handlers)}
+    logging.config.dictConfig({"version": 1, "disable_existing_loggers": False, "handlers": handlers, "root": root})
+
+
 def test_the_handler_survives_a_new_configuration(node):
     """A configuration of the module logging removes all handlers."""
     handler = zyre.logs.install(node)
-    for configure in (
-        again := lambda: logging.config.dictConfig(
-            {"version": 1, "disable_existing_loggers": False, "root": {"level": "INFO", "handlers": []}}
-        ),
-        again,  # after the first configuration, the module logging does not know the handler
-        lambda: logging.basicConfig(force=True, level="INFO", handlers=[logging.NullHandler()]),
-        again,
-    ):
-        configure()
+
+    def force():
+        logging.basicConfig(force=True, level="INFO", handlers=[logging.NullHandler()])
+
+    # After the first configuration, the module logging does not know the handler.
+    for change in (configure, configure, force, configure):
+        change()
         until(lambda: handler in logging.root.handlers, "the return of the handler")
     logging.getLogger("lens.after").warning("still here")
     assert kept(node) == [("WARNING", "still here")]
@@ -275,9 +278,6 @@ def test_the_handler_survives_configurations_that_follow_each_other(node, monkey
     def add_late(one):
         configured.wait(0.2)
         add(one)
-
-    def configure():
-        logging.config.dictConfig({"version": 1, "disable_existing_loggers": False, "root": {"handlers": []}})
 
     configure()
     until(lambda: handler in logging.root.handlers, "the return of the handler")
@@ -300,19 +300,12 @@ def test_a_handler_can_be_created_by_a_configuration(node):
             with node._host.calling("test"):  # the node's lock
                 logging.getLogger(f"zyre.test{number % 500}").debug("a new logger waits for the lock of logging")
 
-    def configure():
+    def configure_often():
         try:
             for _ in range(50):
-                logging.config.dictConfig(
-                    {
-                        "version": 1,
-                        "disable_existing_loggers": False,
-                        "handlers": {"zyre": {"()": lambda: zyre.logs.Handler(node)}},
-                        "root": {"level": "WARNING", "handlers": ["zyre"]},
-                    }
-                )
+                configure(zyre={"()": lambda: zyre.logs.Handler(node)})
         finally:
             stop.set()
 
-    in_threads(log_as_the_node, configure)
+    in_threads(log_as_the_node, configure_often)
     until(lambda: sum(isinstance(one, zyre.logs.Handler) for one in logging.root.handlers) == 1, "a single handler")

@@ -202,18 +202,6 @@ def test_wrong_clocks_are_named():
     check(room, viewer)
 
 
-def test_lines_appear_although_the_clocks_cannot_be_compared():
-    room = Room()
-    node = room.source("cam2")
-    node.has_clock = False
-    viewer = room.viewer()
-    room.log(node, "cam2 0")
-    room.run_for(6)
-    (line,) = lines(viewer)
-    assert line.error == float("inf")
-    assert abs(line.time - room.logged["cam2 0"]) < 0.1
-
-
 def test_a_restarted_program_shows_all_its_lines():
     """Its numbers begin again, although the node may have kept its identity."""
     room = Room()

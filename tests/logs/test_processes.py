@@ -56,30 +56,6 @@ def test_a_viewer_stopped_by_ctrl_z_gets_the_rest_and_a_count():
     assert any('"missing"' in line for line in command.lines)
 
 
-def test_a_program_ends_at_once_although_it_has_a_handler_and_a_viewer():
-    """graypy and others wait for their thread, or for the server. The node says goodbye, and the handler does
-    nothing. Warnings still go to standard error, because the program has no other handler."""
-    port = unused_port()
-    program = (
-        "import logging, sys, zyre, zyre.logs\n"
-        f"node = zyre.Node('cam2', port={port}, interface='lo')\n"
-        "node.start()\n"
-        "zyre.logs.install(node)\n"
-        "logging.warning('begin')\n"
-        "sys.stdin.readline()\n"
-        "logging.warning('end')\n"
-    )
-    with (
-        zyre.Node("viewer", port=port, interface="lo") as viewer,
-        zyre.logs.watch(viewer) as view,
-        subprocess.Popen([sys.executable, "-c", program], stdin=-1, stderr=-1, text=True) as running,
-    ):
-        assert view.read(PATIENCE)[0].text == "begin"
-        _, errors = running.communicate("\n", timeout=PATIENCE)
-        assert running.returncode == 0
-        assert errors == "begin\nend\n"
-
-
 ENDS = {
     "the end of the block": ("logging.critical('giving up')", "giving up"),
     "sys.exit": ("logging.critical('giving up'); sys.exit('no lens')", "giving up", "the program ends: no lens"),
@@ -122,7 +98,9 @@ else:
         subprocess.Popen([sys.executable, "-c", program], stdin=-1, stderr=-1, text=True) as running,
     ):
         texts += [entry.text for entry in view.read(PATIENCE)]
-        running.communicate("\n", timeout=PATIENCE)
+        _, errors = running.communicate("\n", timeout=PATIENCE)  # the handler does not delay the end
         while expected[-1] not in texts:
             texts += [entry.text for entry in view.read(PATIENCE)]
     assert texts == ["begin", *expected]
+    if end == "the end of the block":  # warnings are still printed, because the program has no other handler
+        assert (running.returncode, errors) == (0, "begin\ngiving up\n")
