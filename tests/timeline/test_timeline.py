@@ -24,6 +24,9 @@ def test_commands_follow_each_other_at_their_moments():
     positions = [plan.cue_at(time).position_at(time) for time in (10, 15, 20, 30)]
     assert positions == [0, 5, 10, 10]
     assert plan.with_cue(Cue(15, 100, 1), ME, now=7).cues == (Cue(10, 0, 1), Cue(15, 100, 1)), "later ones are replaced"
+    again = plan.with_cue(Cue(20, 50, 0), ME, now=6)
+    assert (again.cues, again.rank > plan.rank) == ((Cue(10, 0, 1), Cue(20, 50, 0)), True), "also at the same moment"
+    assert plan.with_cue(Cue(30, 0, 1), ME, now=20).cues == (Cue(20, 10, 0), Cue(30, 0, 1)), "past ones are dropped"
 
 
 def test_a_playing_film_plays_on_until_a_command_for_later():
@@ -53,7 +56,8 @@ def add(network, ahead=lambda: 0.0, **options):
     return network.add(lambda member: TimelineMachine(member.peer, lambda: network.now + 1e6 + ahead(), **options))
 
 
-def history(seed):
+@pytest.mark.parametrize("seed", range(20))
+def test_all_nodes_end_with_the_last_command(seed):
     """Five nodes command at random, while messages are lost and some nodes are cut off."""
     net = Network(seed)
     hosts = [add(net) for number in range(5)]
@@ -70,11 +74,6 @@ def history(seed):
     assert len({tuple(sorted(host.service.plans.items())) for host in hosts}) == 1
     last = max(plan.stamp for host in hosts for plan in host.service.plans.values())
     assert 19 in {cue.position for plan in hosts[0].service.plans.values() for cue in plan.cues if plan.stamp == last}
-
-
-@pytest.mark.parametrize("seed", range(20))
-def test_all_nodes_end_with_the_last_command(seed):
-    history(seed)
 
 
 def test_nodes_remember_the_timelines_with_the_latest_commands():
@@ -111,7 +110,10 @@ def test_a_command_counts_although_the_clocks_do_not_agree_yet(ahead):
     net.run_for(0.5)
     second.service.add("film", Cue(1e6 + 1.5 + ahead, 7.0, 1.0), second.now())
     assert second.service.plan("film", second.now()).cue_at(1e6 + 1.5 + ahead).position == 7
+    assert [host.service.has_undelivered(host.now()) for host in (first, second)] == [False, True]
+    assert second.service.next_timeout > second.now()
     net.run_for(3)
+    assert first.service.plans["film"].stamp == pytest.approx(1e6 + 1.5, abs=0.01)
     for host in (first, second):
         assert host.service.plans["film"].cue_at(1e6 + 4.5).position_at(1e6 + 4.5) == pytest.approx(10, abs=0.01)
     first.service.add("film", Cue(1e6 + 4.5, 20.0, 0.0), first.now())
