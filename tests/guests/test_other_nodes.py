@@ -69,23 +69,14 @@ def test_a_shout_reaches_each_guest_once_and_in_order(lan, pair, is_member):
         gateway.join("CLASS")
     lan.run_for(0.5)
     events_of(gateway)
-    for number in range(50):
-        other.shout("CLASS", str(number))
+    expected = [str(number) for number in range(90)]
+    for text in expected[:50]:
+        other.shout("CLASS", text)
+    other.shout_many("CLASS", [text.encode() for text in expected[50:]])
     lan.run_for(0.5)
-    expected = [str(number) for number in range(50)]
     assert [event.text for event in heard if isinstance(event, Shout)] == expected
     assert [event.text for event in heard_too if isinstance(event, Shout)] == expected
     assert [event.text for event in events_of(gateway)] == expected * is_member
-
-
-def test_many_shouts_at_once_reach_guests(lan, pair):
-    gateway, other = pair
-    heard = []
-    gateway.guests.add("Mia", groups=["CLASS"], on_event=heard.append)
-    lan.run_for(0.5)
-    other.shout_many("CLASS", [b"%d" % number for number in range(40)])
-    lan.run_for(0.5)
-    assert [event.text for event in heard if isinstance(event, Shout)] == [str(number) for number in range(40)]
 
 
 def test_requests_go_both_ways(lan, pair):
@@ -135,29 +126,19 @@ def test_a_late_joiner_is_told_of_all_guests(lan, pair):
     assert len(late.peers) == 302
 
 
-def test_a_node_that_was_cut_off_learns_the_guests_again(lan, pair):
+@pytest.mark.parametrize("cut", ["partition", "one_way"])
+def test_a_node_that_was_cut_off_learns_the_guests_again(lan, pair, cut):
+    """If only one way was cut, the gateway still knows the other node, so it must be asked for its guests."""
     gateway, other = pair
     mia = gateway.guests.add("Mia")
     lan.run_for(1)
-    lan.partition([gateway], [other])
+    getattr(lan, cut)([gateway], [other])
     lan.run_for(60)
     assert "Mia" not in other.peers
     tom = gateway.guests.add("Tom")
     lan.heal()
-    lan.run_for(30)
+    lan.run_for(60)
     assert {mia.uuid, tom.uuid} <= {peer.uuid for peer in other.peers}
-
-
-def test_one_side_alone_forgets_a_gateway(lan, pair):
-    """The gateway still knows the other node, so it must be asked for its guests."""
-    gateway, other = pair
-    mia = gateway.guests.add("Mia")
-    lan.run_for(1)
-    lan.one_way([gateway], [other])
-    lan.run_for(60)
-    lan.heal()
-    lan.run_for(60)
-    assert mia.uuid in other.peers
 
 
 def test_guests_of_a_dead_gateway_exit_after_a_moment(lan, pair):
