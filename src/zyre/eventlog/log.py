@@ -204,7 +204,7 @@ class EventLog(Closable):
         """Sync this node's record ``number`` to this node's disk now. Returns the number of the attempt to write to the
         disk that includes this record. Raises UsageError for a node without a store."""
         disk = self.disk
-        if not isinstance(disk, Disk) or self.is_stored(number):
+        if self.is_stored(number):
             return 0
         self.probe(number)
         return disk.hurry()

@@ -544,7 +544,7 @@ class Replica:
         last = self._last(key)
         search = self._search(key)
         self._drop_sources(key, search, last)
-        if search.sources and search.asked in search.sources:
+        if search.asked in search.sources:
             return
         if search.asked != key[0]:
             if not self._lacking:  # otherwise the lists of all streams would be exchanged again and again
@@ -630,10 +630,10 @@ class Replica:
         else:
             search.failures += 1
             if search.failures >= _MOST_REQUESTS:
-                self._give_up(key, search, now)
+                self._give_up(search, now)
             self._seek(key, search, now, silent=search.asked)
 
-    def _give_up(self, key: StreamKey, search: _Search, now: float) -> None:
+    def _give_up(self, search: _Search, now: float) -> None:
         """Forget which members claim to have records of a stream, until the next comparison with one of them."""
         self._compare_at = min(self._compare_at, now + _COMPARE)
         for peer in search.sources:
@@ -641,7 +641,6 @@ class Replica:
                 self._members[peer].compared = None
         search.sources.clear()
         search.failures = 0
-        self._lacking.discard(key)
 
     def _request(self) -> None:
         """Send the requests that were collected: one message for each member."""

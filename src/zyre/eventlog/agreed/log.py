@@ -55,13 +55,11 @@ class AgreedReceipt(Receipt):
     def wait_agreed(self, timeout: float | None = None) -> bool:
         """Wait until the record is ``agreed``. Returns False after ``timeout`` seconds; the record may still be agreed
         later. Raises NodeStopped."""
-        self._log.probe(self.number)
-        return self._log.wait_until(lambda: self.agreed, timeout)
+        return self.wait_stored(timeout)
 
     async def wait_agreed_async(self, timeout: float | None = None) -> bool:
         """Like ``wait_agreed``, for a task of asyncio or trio."""
-        self._log.probe(self.number)
-        return await self._log.wait_until_async(lambda: self.agreed, timeout)
+        return await self.wait_stored_async(timeout)
 
     @property
     def copies(self) -> int:

@@ -607,8 +607,7 @@ class AgreedReplica:
     def written(self, count: int, now: float) -> None:
         """Called when records from ``take_writes`` are on the disk. ``count`` is the number that was returned with
         them."""
-        if count > self.consensus.done:
-            self.consensus.written(count, now)
+        self.consensus.written(count, now)
         self._finish(now)
 
     def summary(self, is_complete: bool = False) -> list[bytes]:
