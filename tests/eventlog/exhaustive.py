@@ -62,23 +62,15 @@ def frozen(value):
 
 def copy(member):
     made = object.__new__(Consensus)
-    vars(made).update(
-        {
-            name: value.copy() if isinstance(value, (dict, list, deque)) else value
-            for name, value in vars(member).items()
-        }
-    )
+    for name, value in vars(member).items():
+        setattr(made, name, value.copy() if isinstance(value, (dict, list, deque)) else value)
     return made
 
 
 def born(number, saved):
-    member = Consensus(VOTERS[number], saved, zero, 0.0)
+    member = Consensus(VOTERS[number], saved, lambda: 0.0, 0.0)
     member.present = tuple(voter for voter in VOTERS if voter != VOTERS[number])
     return member
-
-
-def zero():
-    return 0.0
 
 
 def performed(disk, write):

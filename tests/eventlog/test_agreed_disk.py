@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.record_users import MEMBER, WORDS, Agreed, data_file, opened
 from zyre.eventlog.agreed.consensus import Ballot, Base, Entries, Entry
 from zyre.eventlog.agreed.journal import Commit, Start, Trim
@@ -27,13 +29,27 @@ def test_all_that_was_written_is_read(tmp_path):
     assert member.saved.commit == 3
 
 
-def test_a_member_with_a_damaged_disk_forgets_its_vote(tmp_path, caplog):
-    opened(Member, tmp_path, *WORDS)
+@pytest.mark.parametrize(
+    ("user", "wrong", "left", "warning"),
+    [
+        (Member, WORDS[3], [], "goes on without a vote"),
+        (Member, WORDS[4], WORDS[:4], "not written completely"),  # nothing was promised with the last write
+        (Member, WORDS[5], WORDS[:5], "not written completely"),
+        (Member, b"SCORES", WORDS, "damaged at its beginning"),
+        (Agreed, WORDS[3], WORDS[:3] + WORDS[4:], "1 entries are lost"),  # no other voter relies on a single one
+    ],
+)
+def test_a_damaged_file_costs_the_vote_only_if_a_promise_may_be_lost(tmp_path, caplog, user, wrong, left, warning):
+    member = user(tmp_path)
+    for word in WORDS[:4]:
+        member.add(word)
+    member.write(Entries(5, (Entry(1, WORDS[4]),)), Entries(6, (Entry(1, WORDS[5]),)), Commit(4))
+    member.close()
     path = data_file(tmp_path)
-    path.write_bytes(path.read_bytes().replace(WORDS[3], WORDS[4]))
-    assert opened(Member, tmp_path) == []
-    assert "goes on without a vote" in caplog.text
-    assert path.with_name(f"{path.name}.damaged").exists()
+    path.write_bytes(path.read_bytes().replace(wrong, bytes(len(wrong))))
+    assert opened(user, tmp_path) == left
+    assert warning in caplog.text
+    assert left or path.with_name(f"{path.name}.damaged").exists()
 
 
 def test_files_without_needed_entries_are_removed(tmp_path):

@@ -33,8 +33,9 @@ def texts(reading, count):
 
 
 @pytest.mark.slow
-def test_all_members_read_one_order(start):
-    logs = [start(name).eventlog("SCORES", order="agreed", size=3) for name in ("ada", "bob", "cleo")]
+def test_all_members_read_one_order_and_a_new_node_takes_over_a_vote(start):
+    nodes = [start(name) for name in ("ada", "bob", "cleo")]
+    logs = [node.eventlog("SCORES", order="agreed", size=3) for node in nodes]
     logs.append(start("guest", store=False).eventlog("SCORES", order="agreed"))
     readings = [log.read() for log in logs]
     receipts = [log.append(f"{number}") for number in range(25) for log in logs]
@@ -43,8 +44,15 @@ def test_all_members_read_one_order(start):
     assert others == [first] * 3
     assert sorted(first) == sorted(f"{number}" for number in range(25) for _ in logs)
     assert receipts[0].stored
-    assert receipts[0].copies == 2
     assert receipts[0].missing == ()
+    nodes[2].stop()
+    dora = start("dora").eventlog("SCORES", order="agreed", size=3)
+    assert dora.append("two").wait_agreed(PATIENCE)
+    until(lambda: dora.missing == ("cleo",))
+    assert dora.replace("cleo", PATIENCE)
+    nodes[1].stop()
+    assert logs[0].append("three").wait_agreed(PATIENCE)
+    assert texts(dora.read(), 102) == [*first, "two", "three"]
 
 
 def test_a_single_voter_keeps_what_it_appends_just_before_the_end(start, monkeypatch):
@@ -65,7 +73,8 @@ def test_a_single_voter_keeps_what_it_appends_just_before_the_end(start, monkeyp
 def test_without_a_majority_nothing_is_confirmed(start, caplog):
     _, bob, cleo = nodes = [start(name) for name in ("ada", "bob", "cleo")]
     log, *_ = [node.eventlog("SCORES", order="agreed", size=3, keep=8) for node in nodes]
-    assert log.append("one").wait_agreed(PATIENCE)
+    receipt = log.append("one")
+    assert (receipt.wait_agreed(PATIENCE), receipt.copies) == (True, 2)
     bob.stop()
     cleo.stop()
     receipt = log.append("two")
@@ -100,33 +109,26 @@ def test_a_voter_closes_its_log_and_opens_it_again(start):
     assert texts(again.read(), 3) == ["one", "two", "three"]
 
 
-def test_a_program_meets_the_voters_and_appends_and_ends(start, monkeypatch):
+def test_a_program_meets_the_voters_and_appends_and_ends(start, monkeypatch, tmp_path):
     monkeypatch.setattr("zyre.node.last_messages._LONGEST", PATIENCE)
     log = start("ada").eventlog("SCORES", order="agreed", size=1)
     assert log.append("one").wait_agreed(PATIENCE)
     guest = start("guest", store=False)
     other = guest.eventlog("SCORES", order="agreed")
+    assert log.replace("cleo"), "it has a vote already"
     guest.group("SCORES").wait_for(1, PATIENCE)
     other.append("two")
     guest.stop(2 * PATIENCE)
-    assert texts(log.read(), 2) == ["one", "two"]
+    assert texts(log.reader("billing"), 2) == ["one", "two"]
+    until(lambda: any(tmp_path.rglob("*.place")), "the position is saved while the node runs")
 
 
-@pytest.mark.slow
-def test_a_new_node_takes_over_the_vote_of_a_lost_one(start):
-    nodes = [start(name) for name in ("ada", "bob", "cleo")]
-    log, *_ = [node.eventlog("SCORES", order="agreed", size=3) for node in nodes]
-    assert log.append("one").wait_agreed(PATIENCE)
-    nodes[2].stop()
-    dora = start("dora").eventlog("SCORES", order="agreed", size=3)
-    assert dora.append("two").wait_agreed(PATIENCE)
-    until(lambda: dora.missing == ("cleo",))
-    with pytest.raises(zyre.UsageError, match="no missing voter is called 'emil'; missing: cleo"):
-        dora.replace("emil")
-    assert dora.replace("cleo", PATIENCE)
-    nodes[1].stop()
-    assert log.append("three").wait_agreed(PATIENCE)
-    assert texts(dora.read(), 3) == ["one", "two", "three"]
+def test_a_log_without_voters_says_so(start):
+    for name, error in (("ada", "no missing voter is called 'emil'; missing: none"), ("guest", "store=")):
+        log = start(name, store=name == "ada").eventlog("SCORES", order="agreed")
+        assert log.status == "the log has not begun yet: no voter is here"
+        with pytest.raises(zyre.UsageError, match=error):
+            log.replace("emil")
 
 
 PROGRAM = """

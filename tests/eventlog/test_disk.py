@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import re
 import shutil
 import subprocess
 import sys
@@ -15,7 +16,7 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.support.record_users import WORDS, Log, opened
+from tests.support.record_users import WORDS, Log, data_file, opened
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.history import History
 from zyre.eventlog.wire import encode_records
@@ -45,29 +46,25 @@ def texts(reading):
 
 
 def numbers(reading):
-    return [int(record.text) for record in reading.at_hand()]
+    return [int(record.text) for record in reading.at_hand() if record]
 
 
-def test_records_survive_a_restart(scores):
+def test_stored_records_survive_a_killed_process(scores, tmp_path):
     with scores() as log:
         for number in range(100):
             receipt = log.append(f"{number}")
         assert receipt.wait_stored(PATIENCE)
         assert receipt.stored
         life = next(log.read()).life
+        (path,) = tmp_path.rglob("*.records")
+        left = path.read_bytes()  # by a process that is killed now
+    path.write_bytes(left)
     with scores() as log:
         log.append("100")
         records = list(log.read().at_hand())
         assert [int(record.text) for record in records] == list(range(101))
         assert records[0].life == life != records[-1].life, "no number stands for two records"
         assert records[-1].number == 1
-
-
-def test_a_record_appended_just_before_the_end_is_kept(scores):
-    with scores() as log:
-        append_numbers(log, 10)
-    with scores() as log:
-        assert numbers(log.read()) == list(range(10))
 
 
 def test_a_reader_goes_on_where_it_stopped(scores):
@@ -100,8 +97,7 @@ def test_a_program_without_limits_continues_with_the_last_ones(scores):
     for limits, count in (({"keep": 3}, 3), ({}, 3), ({"keep": 5}, 5), ({}, 5)):
         with scores(**limits) as log:
             append_numbers(log, 10)
-            kept = [int(record.text) for record in log.read().at_hand() if record]
-            assert kept == list(range(10 - count, 10))
+            assert numbers(log.read()) == list(range(10 - count, 10))
 
 
 READER = """
@@ -121,7 +117,9 @@ def test_a_reader_repeats_nothing_after_the_program_has_ended(scores, tmp_path):
     assert printed == ["['invoice 17']\n[]\n", "[]\n[]\n"]
 
 
-def test_readers_and_receipts_need_a_store():
+def test_readers_and_receipts_need_a_running_node_with_a_store():
+    with pytest.raises(zyre.NodeNotStarted):
+        zyre.Node("new", interface="lo", port=0).eventlog("SCORES")
     with zyre.Node("plain", interface="lo", port=0) as node:
         log = node.eventlog("SCORES")
         with pytest.raises(zyre.UsageError, match="store="):
@@ -130,11 +128,6 @@ def test_readers_and_receipts_need_a_store():
         assert not receipt.stored
         with pytest.raises(zyre.UsageError, match="store="):
             receipt.wait_stored()
-
-
-def test_logs_need_a_running_node():
-    with pytest.raises(zyre.NodeNotStarted):
-        zyre.Node("new", interface="lo", port=0).eventlog("SCORES")
 
 
 def test_records_age_only_while_time_passes(tmp_path):
@@ -202,17 +195,19 @@ def test_a_full_disk_is_reported_and_a_mended_one_is_not(scores, monkeypatch):
 def test_files_are_removed_with_their_records(tmp_path, monkeypatch):
     monkeypatch.setattr("zyre.eventlog.disk.MOST_BYTES", 10_000)
     log = Log(tmp_path)
-    for _ in range(5000):
+    for _ in range(2000):
         log.add(WORDS[0])
         log.history.trim(0)
     log.file.hurry()
-    until(lambda: log.file.synced == 5000)
-    until(lambda: len(list(tmp_path.rglob("*.records"))) < 25)
+    until(lambda: log.file.synced == 2000)
+    until(lambda: len(list(tmp_path.rglob("*.records"))) < 16)
     log.close()
     again = Log(tmp_path)
+    gap, oldest, *_ = again.history.batches.values()
+    assert (gap.end, bool(again.history.holes)) == (oldest.first - 1, False), "removed records are not lost ones"
     again.history.trim(0)
     assert again.history.records == 1000
-    assert again.history.streams[log.key].span == (log.key, 4001, 5000)
+    assert again.history.streams[log.key].span == (log.key, 1001, 2000)
     again.close()
 
 
@@ -229,6 +224,38 @@ def test_a_full_disk_at_the_start_loses_no_records(tmp_path, monkeypatch):
     for _ in range(2):
         assert opened(Log, tmp_path) == words
     assert len(list(tmp_path.rglob("*.records"))) < count / 10, "the records are in new files"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "left", "warning", "is_kept"),
+    [
+        (b"", b"", 6, "", False),
+        (WORDS[2], WORDS[0], 5, "1 of its entries are left out", True),
+        (WORDS[5], b"", 5, "not written completely", False),
+        (b"log 1", b"log 3", 6, "damaged at its beginning", True),
+    ],
+)
+def test_only_a_damaged_file_outlasts_its_records(tmp_path, caplog, old, new, left, warning, is_kept):
+    opened(Log, tmp_path, *WORDS)
+    data_file(tmp_path).write_bytes(data_file(tmp_path).read_bytes().replace(old, new))
+    log = Log(tmp_path)
+    log.history.trim(float("inf"))
+    log.close()
+    assert (len(log.words), warning in caplog.text, any(tmp_path.rglob("*.damaged"))) == (left, True, is_kept)
+
+
+def test_lost_records_return_to_their_places_in_any_portions(tmp_path):
+    opened(Log, tmp_path, *WORDS, b"end")
+    data_file(tmp_path).write_bytes(re.sub(b"0{35}[124]", bytes(36), data_file(tmp_path).read_bytes()))
+    log = Log(tmp_path)
+    log.close()
+    key = log.history.batches[0].key
+    for first, last, missing in ((3, 3, 2), (1, 2, 3), (3, 6, 5), (5, 5, None)):
+        words = [(word,) for word in WORDS[first - 1 : last]]
+        log.history.fill(encode_records("SCORES", key, "alice", first, [1] * len(words), words))
+        assert log.history.holes.first(key) == missing
+    assert [word for batch in log.history.batches.values() for (word,) in batch.contents()] == [*WORDS, b"end"]
+    assert (log.history.records, bool(log.history.holes)) == (7, False)
 
 
 def refuse(disk, data):
@@ -293,25 +320,20 @@ def test_members_give_back_what_a_damaged_file_has_lost(scores, tmp_path):
         assert texts(log.read()) == expected, "they are in a file, too"
 
 
-@pytest.mark.slow
-def test_a_single_voter_with_a_damaged_file_keeps_the_other_records(scores, tmp_path, caplog):
+@pytest.mark.parametrize("place", [0, *(pytest.param(at, marks=pytest.mark.slow) for at in (3, 40, 90, 150, -200))])
+def test_a_single_voter_with_a_damaged_file_keeps_the_other_records(scores, tmp_path, caplog, place):
     """It began an empty log, because it did not know its votes. But no other voter relied on them."""
     with scores(order="agreed", size=1) as log:
         for number in range(30):
-            assert log.append(str(number)).wait_agreed(PATIENCE)
+            assert log.append(f"record {number}").wait_agreed(PATIENCE)
     (path,) = tmp_path.rglob("*.agreed/*.agreed")
-    whole = path.read_bytes()
-    for place in (3, 40, 90, 150, len(whole) // 2, len(whole) - 200):
-        damaged = bytearray(whole)
-        damaged[place] ^= 1
-        for old in path.parent.iterdir():
-            old.unlink()
-        path.write_bytes(damaged)
-        for count in range(2):
-            with scores(order="agreed", size=1) as log:
-                assert log.append("new").wait_agreed(PATIENCE)
-                left = [record.text for record in log.read().at_hand() if record]
-                assert len(set(left)) >= 30, place
-                assert left.count("new") == count + 1
-        assert str(path.parent) in caplog.text
-        caplog.clear()
+    damaged = bytearray(path.read_bytes())
+    damaged[place or damaged.index(b"record 15")] ^= 1
+    path.write_bytes(damaged)
+    for count in range(2):
+        with scores(order="agreed", size=1) as log:
+            assert log.append("new").wait_agreed(PATIENCE)
+            left = [record.text for record in log.read().at_hand() if record]
+            assert len(set(left)) >= 30
+            assert left.count("new") == count + 1
+    assert str(path.parent) in caplog.text

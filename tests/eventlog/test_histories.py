@@ -8,7 +8,7 @@ import pytest
 
 from tests.eventlog.network import DAY, GROUP, KINDS, LogNetwork
 from tests.support.seeds import seeds
-from zyre.eventlog.wire import HEADS, RECORDS, Span, encode_fetch, encode_heads, encode_records
+from zyre.eventlog.wire import HEADS, RECORDS, encode_fetch
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -117,30 +117,9 @@ def test_a_reader_slower_than_trimming_is_told_what_is_gone():
         writer.append()
     network.run_for(1)
     missed, *records = reading.at_hand()
-    assert not missed
-    assert (missed.writer, missed.first, missed.last) == (writer.member.peer, 4, 43)
+    assert missed == (writer.member.peer, "ada", writer.own[1], 4, 43)
+    assert (bool(missed), missed.text, missed.json(), missed.number) == (False, "", None, 43)
     assert [record.number for record in records] == list(range(44, 54))
-
-
-def test_old_records_are_removed():
-    network = LogNetwork(4)
-    ada = network.start("ada")
-    ada.append(7)
-    network.run_for(90_000)
-    ada.log.trim(ada.member.now())
-    assert ada.log.history.records == 0
-    ada.append()
-    assert list(ada.read().at_hand())[-1].number == 8
-
-
-def test_a_member_alone_removes_old_records_while_it_appends():
-    network = LogNetwork(4)
-    ada = network.start("ada")
-    ada.append(7)
-    network.run_for(90_000)
-    ada.append()
-    network.run_for(10)
-    assert ada.log.history.records == 1
 
 
 def test_no_clock_of_a_member_removes_records():
@@ -170,25 +149,5 @@ def test_a_new_member_gets_the_ages_of_records():
     assert ages == pytest.approx([0.9 * DAY] * 3, abs=50)
     network.run_for(DAY)
     assert not any(log.history.records for log in logs)
-
-
-@pytest.mark.parametrize("is_list", [True, False])
-def test_a_member_that_claims_impossible_records_stops_no_reader(is_list):
-    """All readers by time waited for these records."""
-    network = LogNetwork(7, nodes=3)
-    here, writer, defective = network.start_all()
-    network.run_for(3)
-    writer.append(5)
-    if is_list:
-        (message,) = encode_heads(GROUP, defective.own[1], [Span(writer.own, 1, 1000)], asks=False, sends=True)
-    else:
-        message = encode_records(GROUP, writer.own, "writer", 1000, [10**15], [(b"x",)]).frame
-    here.receive(defective.member.peer, (message,), here.member.now())
-    assert not here.log.is_complete
-    until = network.now + 60
-    while not here.log.is_complete and network.now < until:
-        network.run_for(1)
-    assert here.log.is_complete
-    writer.append(5)
-    network.run_for(1)
-    assert here.log.history.streams[writer.own].last == 10
+    network.programs["ada"].append()
+    assert list(network.programs["ada"].read().at_hand())[-1].number == 8

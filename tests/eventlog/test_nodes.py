@@ -3,59 +3,61 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import datetime
+from datetime import UTC, datetime
+from itertools import islice
 
 import pytest
 
 import zyre
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
-from zyre.eventlog import Missed
 
 
 def texts(reading):
     return [entry.text for entry in reading.at_hand()]
 
 
-def test_late_members_get_old_records_of_a_writer_that_has_gone(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    scores = alice.eventlog("SCORES", keep_seconds=float("inf"))
-    bob.eventlog("SCORES")
+@pytest.fixture
+def alice(lan):
+    return lan.node("alice")
+
+
+@pytest.fixture
+def bob(lan):
+    return lan.node("bob")
+
+
+@pytest.fixture
+def logs(lan, alice, bob):
+    """The logs of Alice and Bob, which have met."""
+    logs = alice.eventlog("SCORES", keep_seconds=float("inf")), bob.eventlog("SCORES")
     lan.run_for(3)
+    return logs
+
+
+def test_the_last_records_of_a_stopped_writer_reach_present_and_late_members(lan, alice, logs):
     for number in range(300):
-        scores.append(f"{number}")
-    lan.run_for(1)
+        logs[0].append(f"{number}")
     alice.stop()
-    late = lan.node("carol").eventlog("SCORES").read()
+    late = lan.node("carol").eventlog("SCORES")
     lan.run_for(5)
-    assert texts(late) == [f"{number}" for number in range(300)]
+    assert texts(logs[1].read()) == texts(late.read()) == [f"{number}" for number in range(300)]
 
 
-def test_the_last_records_before_a_stop_arrive(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    scores, copy = alice.eventlog("SCORES"), bob.eventlog("SCORES")
-    lan.run_for(3)
-    for number in range(30):
-        scores.append(f"{number}")
-    alice.stop()
-    lan.run_for(1)
-    assert texts(copy.read(since="beginning")) == [f"{number}" for number in range(30)]
-
-
-@pytest.mark.parametrize("has_met_a_member", [False, True])
-def test_a_program_appends_and_ends(lan, has_met_a_member):
-    log = lan.node("alice").eventlog("SCORES")
+@pytest.mark.parametrize(("has_met_a_member", "closes"), [(False, False), (True, False), (True, True)])
+def test_a_program_appends_and_ends(lan, alice, has_met_a_member, closes):
+    log = alice.eventlog("SCORES")
 
     def append(node):
         if has_met_a_member:
             node.recv()
         node.eventlog("SCORES").append("team 3")
-        node.stop()
+        (node.eventlog("SCORES").close if closes else node.stop)()
 
     lan.run_for(3)
     lan.spawn(append, lan.node("referee"))
     lan.run_for(1)
-    assert texts(log.read(since="beginning")) == ["team 3"]
+    assert (texts(log.read(since="beginning")), log.members) == (["team 3"], ())
 
 
 def test_a_program_that_only_appends_gets_no_records(lan):
@@ -72,9 +74,7 @@ def test_a_program_that_only_appends_gets_no_records(lan):
     assert other.members
 
 
-def test_a_program_reads_the_past_and_then_the_present(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-
+def test_a_program_reads_the_past_and_then_the_present(lan, alice, bob):
     def write(node):
         log = node.eventlog("SCORES")
         for number in range(100):
@@ -82,11 +82,7 @@ def test_a_program_reads_the_past_and_then_the_present(lan):
             lan.sleep(0.1)
 
     def read(node):
-        found = []
-        for record in node.eventlog("SCORES").read(since="beginning"):
-            found.append(record.json()["number"])
-            if len(found) == 100:
-                return found
+        return [record.json()["number"] for record in islice(node.eventlog("SCORES").read(since="beginning"), 100)]
 
     lan.spawn(write, alice)
     lan.run_for(5)
@@ -95,10 +91,8 @@ def test_a_program_reads_the_past_and_then_the_present(lan):
     assert program.result == list(range(100))
 
 
-def test_a_small_record_does_not_wait_because_of_large_ones_before_it(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    scores, reading = alice.eventlog("SCORES"), bob.eventlog("SCORES").read()
-    lan.run_for(3)
+def test_a_small_record_does_not_wait_because_of_large_ones_before_it(lan, logs):
+    scores, reading = logs[0], logs[1].read()
     for _ in range(50):
         scores.append(b"x" * 70_000)
     scores.append("small")
@@ -106,8 +100,7 @@ def test_a_small_record_does_not_wait_because_of_large_ones_before_it(lan):
     assert texts(reading)[-1] == "small"
 
 
-def test_logs_of_different_groups_are_separate(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
+def test_logs_of_different_groups_are_separate(lan, alice, bob):
     one, other = alice.eventlog("ONE"), alice.eventlog("OTHER")
     reading = bob.eventlog("OTHER").read()
     lan.run_for(3)
@@ -119,10 +112,8 @@ def test_logs_of_different_groups_are_separate(lan):
     assert bob.groups == {"OTHER"}
 
 
-def test_a_log_that_is_opened_again_joins_its_group_again(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    scores, copy = alice.eventlog("SCORES"), bob.eventlog("SCORES")
-    lan.run_for(3)
+def test_a_log_that_is_opened_again_joins_its_group_again(lan, bob, logs):
+    scores, copy = logs
     bob.leave("SCORES")
     lan.run_for(1)
     scores.append("one")
@@ -131,8 +122,7 @@ def test_a_log_that_is_opened_again_joins_its_group_again(lan):
     assert texts(copy.read()) == ["one"]
 
 
-def test_a_reader_begins_where_it_is_told(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
+def test_a_reader_begins_where_it_is_told(lan, alice, bob):
     scores = alice.eventlog("SCORES")
     lan.run_for(5)
     for number in range(10):
@@ -151,23 +141,23 @@ def test_a_reader_begins_where_it_is_told(lan):
     assert texts(new) == texts(last) == ["10"]
     assert texts(log.read(position)) == texts(everything) == ["5", "6", "7", "8", "9", "10"]
     assert everything.position != position
+    assert texts(log.read(log.read("now").position)) == []
     assert [record.text for record in log.read(0).at_hand()] == []
     assert times == sorted(times)
+    assert texts(log.read(datetime.fromtimestamp(times[4] - 0.5, UTC)))[0] == "4"
     assert texts(log.read(datetime.min)) == texts(log.read())
 
 
-def test_a_reader_of_the_latest_records_begins_without_new_ones(lan):
-    """It waited for the next record, although the ones that it wanted were there."""
-
-    def read(node):
-        log = node.eventlog("SCORES")
-        for number in range(5):
-            log.append(f"{number}")
-        return next(log.read(since=2)).text
-
-    program = lan.spawn(read, lan.node("alice"))
-    lan.run_for(5)
-    assert program.result == "3"
+def test_readers_of_the_latest_records_begin_after_two_seconds_without_new_ones(lan, alice):
+    """They waited for the next record, although the ones that they wanted were there."""
+    log = alice.eventlog("SCORES")
+    for number in range(5):
+        log.append(f"{number}")
+    programs = [lan.spawn(log.read(since).get) for since in (2, 1)]
+    lan.run_for(1.9)
+    assert (programs[0].finished, texts(log.read(order="time"))) == (False, [])
+    lan.run_for(0.2)
+    assert [program.result.text for program in programs] == ["3", "4"]
 
 
 def test_a_limit_may_be_written_as_a_float(lan):
@@ -181,10 +171,9 @@ def test_a_limit_may_be_written_as_a_float(lan):
 
 
 @pytest.mark.parametrize("since", ["yesterday", -1, None, 1.5])
-def test_a_place_that_does_not_exist_is_refused(lan, since):
-    log = lan.node("alice").eventlog("SCORES")
+def test_a_place_that_does_not_exist_is_refused(alice, since):
     with pytest.raises(zyre.InvalidConfig, match=r"since|position"):
-        log.read(since)
+        alice.eventlog("SCORES").read(since)
 
 
 @pytest.mark.parametrize("argument", ["keep", "keep_bytes", "keep_seconds"])
@@ -198,28 +187,26 @@ def test_records_have_limits(lan):
     log = lan.node("alice").eventlog("SCORES")
     with pytest.raises(zyre.UsageError, match="1 to 255 frames"):
         log.append()
+    log.append(b"x" * 1_048_576)
     with pytest.raises(zyre.UsageError, match="belongs into files"):
         log.append(b"x" * 1_048_577)
 
 
-def test_real_nodes_confirm_copies():
+def test_real_nodes_confirm_copies_and_are_asked_once(monkeypatch):
+    """Each question had woken the waiting thread itself, which then asked again without a pause."""
     with meeting("alice", "bob") as (alice, bob):
         log = alice.eventlog("SCORES")
         reading = bob.eventlog("SCORES").read()
         assert log.append("one").wait(copies=2, timeout=PATIENCE)
         record = reading.get(PATIENCE)
         assert (record.writer, record.name, record.number, record.text) == (alice.uuid, "alice", 1, "one")
-        assert log.append("two").wait(copies=3, timeout=0.05) is False
-
-
-def test_members_are_asked_once_for_a_confirmation(monkeypatch):
-    """Each question had woken the waiting thread itself, which then asked again without a pause."""
-    asked = []
-    with zyre.Node("alice", interface="lo", port=0) as alice:
-        log = alice.eventlog("SCORES")
+        asked = []
         monkeypatch.setattr(log, "probe", lambda number, probe=log.probe: (asked.append(number), probe(number)))
-        assert not log.append("one").wait(copies=2, timeout=0.1)
-    assert asked == [1]
+        assert [log.append("two").wait(copies, timeout=0.05) for copies in (3, 1)] == [False, True]
+        assert asked == [2]
+        assert [reading.get(PATIENCE).text for _ in range(2)] == ["two", "two"]
+        with pytest.raises(zyre.RecvTimeout):
+            reading.get(0.01)
 
 
 @pytest.mark.slow
@@ -258,15 +245,10 @@ def test_tasks_append_and_read():
             async for record in log.read():
                 found.append(record.text)
                 if len(found) == 200:
-                    return found, await log.append("x").wait_async(copies=2, timeout=0.01)
+                    receipt = await log.append_async("x")
+                    return found, [await receipt.wait_async(copies, timeout=0.01) for copies in (1, 2)]
 
-    assert asyncio.run(program()) == ([f"{number}" for number in range(200)], False)
-
-
-def test_a_notice_of_missing_records_is_false():
-    missed = Missed(zyre.PeerId("A" * 32), "alice", 1, 17, 230)
-    assert not missed
-    assert (missed.text, missed.json(), missed.number) == ("", None, 230)
+    assert asyncio.run(program()) == ([f"{number}" for number in range(200)], [True, False])
 
 
 def test_records_are_read_in_the_order_of_time(lan):
@@ -283,24 +265,27 @@ def test_records_are_read_in_the_order_of_time(lan):
         records = list(reading.at_hand())
         assert [record.text for record in records] == [f"{number}" for number in range(60)]
         assert not any(record.late for record in records)
+    reading = logs[0].read(order="time")
+    assert [reading.get_nowait().text for _ in range(4)] == ["0", "1", "2", "3"]
+    assert sorted(map(int, texts(logs[0].read(reading.position)))) == list(range(4, 60)), "in any order"
 
 
-def test_only_new_records_wait_for_earlier_ones(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    one, other = alice.eventlog("SCORES"), bob.eventlog("SCORES")
-    lan.run_for(3)
+def test_only_new_records_wait_for_earlier_ones(lan, logs):
+    one, other = logs
     other.append("old")
     lan.run_for(1)
     one.append("new")
     reading = one.read(order="time")
-    assert texts(reading) == ["old"]
-    lan.run_for(0.1)
-    assert texts(reading) == ["new"]
+    assert (texts(reading), texts(one.read(reading.position))) == (["old"], ["new"])
+    began = lan.now
+    program = lan.spawn(lambda: (reading.get(timeout=1).text, lan.now - began))
+    lan.run_for(2)
+    assert program.result == ("new", pytest.approx(0.05, abs=0.005))
+    assert texts(one.read(reading.position)) == []
 
 
-def test_a_reader_in_the_order_of_time_gets_the_last_records(lan):
+def test_a_reader_in_the_order_of_time_gets_the_last_records(lan, alice):
     """Those of the last 50 ms were still held back when the node stopped, and were lost for the loop."""
-    alice = lan.node("alice")
     log = alice.eventlog("SCORES")
     lan.run_for(3)
     program = lan.spawn(lambda node: [record.text for record in log.read(order="time")], alice)
@@ -312,17 +297,10 @@ def test_a_reader_in_the_order_of_time_gets_the_last_records(lan):
     assert [[record.text for record in log.read(2, order)] for order in ("writer", "time")] == [["3", "4"]] * 2
 
 
-def test_a_record_that_comes_too_late_is_marked(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    one, other = alice.eventlog("SCORES"), bob.eventlog("SCORES")
+def test_a_record_that_comes_too_late_is_marked(lan, alice, bob, logs):
+    one, other = logs
     found = []
-
-    def read(node):
-        for record in one.read(order="time"):
-            found.append((record.text, record.late))
-
-    lan.run_for(3)
-    lan.spawn(read, alice)
+    lan.spawn(lambda: [found.append((record.text, record.late)) for record in one.read(order="time")])
     lan.partition([alice], [bob])
     other.append("early")
     lan.run_for(1)
@@ -334,36 +312,25 @@ def test_a_record_that_comes_too_late_is_marked(lan):
     assert found == [("in time", False), ("early", True)]
 
 
-def test_a_position_holds_for_any_order(lan):
-    alice, bob = lan.node("alice"), lan.node("bob")
-    one, other = alice.eventlog("SCORES"), bob.eventlog("SCORES")
+def test_a_writer_waits_for_a_member_that_could_miss_records(lan, alice, bob):
+    log, reading = alice.eventlog("SCORES", keep=40), bob.eventlog("SCORES").read()
     lan.run_for(3)
-    for number in range(10):
-        (one, other)[number % 2].append(f"{number}")
-        lan.run_for(0.1)
-    reading = one.read(order="time")
-    assert [reading.get_nowait().text for _ in range(4)] == ["0", "1", "2", "3"]
-    assert sorted(texts(one.read(reading.position))) == ["4", "5", "6", "7", "8", "9"]
-    new = one.read("now")
-    assert texts(one.read(new.position)) == []
+    lan.spawn(lambda: [log.append(bytes(33_000)) for _ in range(200)])
+    lan.run_for(5)
+    assert [entry.number for entry in reading.at_hand() if entry] == list(range(1, 201))
 
 
-@pytest.mark.slow
-def test_a_writer_waits_for_a_slow_member(lan):
-    """Otherwise its records would be removed before the member gets them."""
-    alice, bob = lan.node("alice"), lan.node("bob")
-    log, reading = alice.eventlog("SCORES", keep=8_000), bob.eventlog("SCORES").read()
-    lan.run_for(3)
-
-    def write(node):
-        for number in range(40_000):
-            log.append(b"%01000d" % number)
-
-    program = lan.spawn(write, alice)
-    found = []
-    while not program.finished or len(found) < 40_000:
-        lan.run_for(0.01)
-        assert lan.now < 300
-        found += reading.at_hand()
-    numbers = [entry.number for entry in found]
-    assert numbers == list(range(1, 40_001))
+def test_a_burst_is_sent_in_few_messages_and_each_record_gets_a_later_time(lan, logs):
+    one, other = logs
+    one._clock = lambda: 1e9 + 30
+    other._clock = other._replica._clock = lambda: 1e9
+    for _ in range(530):
+        one.append("burst")
+    assert [batch.end for batch in one._replica.history.batches.values()] == [*range(1, 10), 521]
+    assert len(texts(one.read())) == 530, "a reader also finds those that wait"
+    lan.run_for(1)
+    other.append("answer")
+    times = [record.time for record in other.read().at_hand()]
+    assert (len(times), times) == (531, sorted(set(times)))
+    assert [record.number for record in other.read(since=times[100] + 2e-7).at_hand()] == [*range(101, 531), 1]
+    assert len(texts(other.read(since=1e9))) == 531

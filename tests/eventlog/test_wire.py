@@ -25,12 +25,8 @@ def test_records_are_decoded_as_they_were_encoded(contents):
     assert [record.content for record in records] == contents
     assert [record.number for record in records] == list(range(5, 5 + len(contents)))
     assert [record.time for record in records] == [time / 1e6 for time in times]
-    assert {(record.writer, record.name, record.life, record.late) for record in records} == {
-        (*KEY[:1], "älice", 7, False)
-    }
-    tail = tail_of(batch, batch.end)
-    assert records_of(tail, batch.end) == records[-1:]
-    assert records_of(batch, batch.end) == records[-1:]
+    assert {(record.writer, record.life, record.name, record.late) for record in records} == {(*KEY, "älice", False)}
+    assert records_of(tail_of(batch, batch.end), batch.end) == records_of(batch, batch.end) == records[-1:]
 
 
 @pytest.mark.parametrize(
@@ -60,8 +56,8 @@ def test_wrong_sizes_are_refused():
             decode_records(wrong)
 
 
-@pytest.mark.slow
-def test_malformed_messages_harm_no_log():
+@pytest.mark.parametrize("count", [2000, pytest.param(20_000, marks=pytest.mark.slow)])
+def test_malformed_messages_harm_no_log(count):
     """Any bytes of a member are read or counted, and the records of others still arrive."""
     chance = random.Random(1)
     seen = set()
@@ -75,7 +71,7 @@ def test_malformed_messages_harm_no_log():
     messages = sorted(seen)
     assert {message[1] for message in messages} >= {1, 2, 3, 4, 6}
     now = other.member.now()
-    for _ in range(20_000):
+    for _ in range(count):
         made = bytearray(chance.choice(messages))
         for _ in range(chance.randrange(1, 4)):
             made[chance.randrange(2, len(made))] = chance.choice((0, 1, 127, 128, 255, chance.randrange(256)))
@@ -84,7 +80,7 @@ def test_malformed_messages_harm_no_log():
         other.outbox.clear()
         if other.next_timeout <= now:
             other.handle_timeout(now)
-    assert other.refused > 1000
+    assert other.refused > count / 20
     one.append(5)
     network.run_for(30)
     assert other.log.history.streams[one.own].last == 25
