@@ -34,6 +34,7 @@ from zyre.events import Event, Exit, Shout, Whisper
 from zyre.guests import Guest, Guests
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.plain_text import safe
 from zyre.valid_names import check_collection, check_group
 
 __all__ = [
@@ -128,6 +129,9 @@ class BrokerBridge(ABC):
         self._guest: Guest | None = None
         self._far: dict[PeerId, Guest | None] = {}
         """For each peer of another cluster, the guest that represents it here; None while that guest is being added."""
+        self._leaving: set[PeerId] = set()
+        """Peers of other clusters whose guests are removed, until their Exit is processed. Their last messages may
+        still wait among the events, and must not return to the broker."""
         self._talkers: set[PeerId] = set()
         """Peers of this cluster that are in no connected group, but have sent messages to the broker."""
         self._records: dict[PeerId, PeerRecord] = {}
@@ -248,6 +252,7 @@ class BrokerBridge(ABC):
             if self._over.is_set():
                 return
             self._is_next = False
+            self._leaving.clear()  # the new guest gets no Exit of them
             if self._guests is None:
                 self._guests = self.node.guests
                 self._dropped_before = self._guests.dropped
@@ -323,6 +328,7 @@ class BrokerBridge(ABC):
         else:
             if isinstance(event, Exit):
                 self._talkers.discard(event.peer)
+                self._leaving.discard(event.peer)
             self._on_membership(event)
 
     def _on_far_event(self, uuid: PeerId, event: Event) -> None:
@@ -333,7 +339,7 @@ class BrokerBridge(ABC):
 
     def _send(self, topic: str, event: Shout | Whisper) -> None:
         """Pass a message of a peer of this cluster to the broker."""
-        if self._is_far(event.peer):
+        if self._is_far(event.peer) or event.peer in self._leaving:
             return
         self._introduce(event.peer)
         payload, sizes = join_frames(event.content)
@@ -423,6 +429,13 @@ class BrokerBridge(ABC):
         """Whether a node of this cluster has this identity."""
         return uuid == self.node.uuid or (uuid is not None and self.node.peers.nodes.get(uuid) is not None)
 
+    def _represent(self, record: PeerRecord) -> None:
+        """Like ``_add_far_peer``, but only log an error, so that other peers are still added."""
+        try:
+            self._add_far_peer(record)
+        except ZyreError as error:
+            _log.warning("the bridge cannot add the peer %s: %s", safe(record.name), error)
+
     def _add_far_peer(self, record: PeerRecord) -> None:
         """Make a peer of another cluster visible here as a guest. If another bridge of this cluster represents the
         peer, this bridge takes it over."""
@@ -456,6 +469,8 @@ class BrokerBridge(ABC):
     def _remove_far_peer(self, uuid: PeerId) -> None:
         guest = self._far.get(uuid)
         if guest is not None:
+            if guest.is_here and self.active:
+                self._leaving.add(uuid)
             guest.remove()
             self._far.pop(uuid, None)
 

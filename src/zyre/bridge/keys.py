@@ -24,7 +24,7 @@ from typing import Final
 from zyre.errors import InvalidConfig, StoreError, how_to_install
 from zyre.services.own_certificate import self_signed, write_secret
 
-__all__ = ["BridgeKeys", "fingerprint_of"]
+__all__ = ["BridgeKeys"]
 
 _log = logging.getLogger("zyre")
 
@@ -87,7 +87,7 @@ class BridgeKeys:
     def remember(self, name: str, certificate: str) -> None:
         """Store the certificate of another bridge. Called after pairing, in which that bridge has proved that it knows
         the pairing code. Raises InvalidConfig, StoreError."""
-        digest = fingerprint_of(_der(certificate, "the other bridge's certificate"))
+        digest = hashlib.sha256(_der(certificate, "the other bridge's certificate")).hexdigest()
         plain = re.sub(r"[^A-Za-z0-9.-]+", "_", name).strip("._") or "bridge"
         try:
             _write(self.directory / "known" / f"{plain[:40]}-{digest[:8]}.pem", certificate)
@@ -105,10 +105,6 @@ class BridgeKeys:
         if known := "".join(self.known().values()):
             context.load_verify_locations(cadata=known)
         return context
-
-
-def fingerprint_of(certificate: bytes | None) -> str:
-    return hashlib.sha256(certificate or b"").hexdigest()
 
 
 def _der(text: str, place: object) -> bytes:

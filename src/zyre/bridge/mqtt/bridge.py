@@ -39,7 +39,6 @@ from zyre.bridge.mqtt.topics import OFFLINE, ONLINE, Topics, check_filter, filte
 from zyre.errors import CallError, NodeStopped, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Updated
 from zyre.identity import PeerId
-from zyre.support.plain_text import safe
 from zyre.valid_names import check_group
 
 __all__ = ["MqttBridge"]
@@ -208,10 +207,7 @@ class MqttBridge(BrokerBridge):
                 self._withdraw(wrong)  # described before the bridges knew that this guest stands for the same broker
             records = list(self._records.values())
         for record in records:
-            try:
-                self._add_far_peer(record)
-            except UsageError as error:
-                _log.warning("the bridge cannot add the peer %s: %s", safe(record.name), error)
+            self._represent(record)
         while self._retained:
             job = self._retained.popleft()
             if time.monotonic() < self._connected_at + _FRESH:

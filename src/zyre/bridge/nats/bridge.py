@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import logging
 import os
 import threading
 import time
@@ -22,11 +21,8 @@ from zyre.bridge.nats.subjects import Subjects, escape
 from zyre.errors import ZyreError
 from zyre.events import Enter, Event, Exit, Join, Leave, Updated
 from zyre.identity import PeerId
-from zyre.support.plain_text import safe
 
 __all__ = ["NatsBridge"]
-
-_log = logging.getLogger("zyre")
 
 #: Default port of NATS servers.
 _PORT: Final = 4222
@@ -233,14 +229,6 @@ class NatsBridge(BrokerBridge):
             self._heard[bridge] = time.monotonic()
             if known is None or known._replace(bridge=bridge) != record or uuid not in self._far:
                 self._represent(record)
-
-    def _represent(self, record: PeerRecord) -> None:
-        """Add or change the guest for a peer of another cluster, if this bridge is active."""
-        if self.active:
-            try:
-                self._add_far_peer(record)
-            except ZyreError as error:
-                _log.warning("the bridge cannot add the peer %s: %s", safe(record.name), error)
 
     def _forget_dead_bridges(self) -> None:
         with self._guard:
