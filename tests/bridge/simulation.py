@@ -9,8 +9,6 @@ from zyre.bridge.route import Selection
 from zyre.bridge.wire import decode
 
 LATENCY = 0.005
-
-
 ALL = Selection(("*",))
 
 
@@ -20,7 +18,6 @@ class Bridge:
     def __init__(self, lan, site, name, groups=ALL, prefix=""):
         self.lan = lan
         self.node = lan.node(name, cluster=site)
-        self.site = site
         self.lines = []
         self.is_alive = True
         self._is_awake = False

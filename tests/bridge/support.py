@@ -8,7 +8,7 @@ import pytest
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.support.nodes import until
+from tests.support.nodes import drain, until
 
 
 def new_node(stack, name, *others, **settings):
@@ -37,6 +37,13 @@ def new_clusters(stack, new_bridge, broker):
     bridges = new_bridge(stack, east, broker), new_bridge(stack, west, broker)
     until(lambda: lamp.uuid in screen.peers and screen.uuid in lamp.peers, "the peers see each other")
     return lamp, screen, *bridges
+
+
+def shouts(node, count):
+    """Wait for so many shouts, and return them with all others that are there."""
+    found = []
+    until(lambda: found.extend(e for e in drain(node) if isinstance(e, zyre.Shout)) or len(found) >= count, "shouts")
+    return found
 
 
 def wait_for_one_active(member, group, *bridges):

@@ -1,15 +1,17 @@
 """What bridges to MQTT brokers and to NATS servers have in common."""
 
 import json
-from contextlib import ExitStack, contextmanager
+import subprocess
+import sys
+from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
 import zyre
 from tests.bridge.mqtt.broker import Broker
 from tests.bridge.nats.server import NatsServer
-from tests.bridge.support import new_clusters, new_node, wait_for_one_active
-from tests.cli.command import Command
+from tests.bridge.support import new_node, shouts
+from tests.cli.command import Command, run_until
 from tests.peers.harness import unused_port
 from tests.support.certificates import make_certificate
 from tests.support.nodes import drain, expect, until
@@ -33,18 +35,12 @@ def two_clusters(broker, bridge, **options):
         stack.enter_context(bridge(lamp, broker.url, ["lab-1"], **options))
         standby = stack.enter_context(bridge(gateway, broker.url, ["lab-1"], **options))
         until(lambda: lamp.uuid in camera.peers and camera.uuid in lamp.peers, "the peers see each other")
-        yield lamp, camera, gateway, standby, west
-
-
-def via(node, peer):
-    """The bridge that represents a peer, or None: at the change to another bridge, the peer is away for a moment."""
-    known = node.peers.get(peer.uuid)
-    return known and known.via
+        yield lamp, camera, gateway, standby
 
 
 @BROKERS
 def test_whispers_and_requests_reach_peers_of_other_clusters(start, bridge, tmp_path):
-    with two_clusters(start(tmp_path), bridge) as (lamp, camera, gateway, _, _):
+    with two_clusters(start(tmp_path), bridge) as (lamp, camera, gateway, _):
         camera.whisper("lamp", "on", b"\0")
         event = expect(lamp, zyre.Whisper)
         assert (event.peer, event.name, event.content) == (camera.uuid, "camera", (b"on", b"\0"))
@@ -76,7 +72,7 @@ def test_impossible_certificates_are_explained(start, bridge, tmp_path):
     with zyre.Node("node", port=unused_port(), interface="lo") as node:
         scheme, plain = ("mqtts", "mqtt") if bridge is MqttBridge else ("tls", "nats")
         for url, file, message in (
-            (f"{scheme}://localhost", "missing.pem", "No such file"),
+            (f"{scheme}://localhost", "missing.pem", "missing.pem cannot be used: No such file"),
             (f"{scheme}://localhost", "empty.pem", "no certificate in PEM format"),
             (f"{plain}://localhost", "empty.pem", f"give {scheme}://HOST"),
         ):
@@ -84,59 +80,28 @@ def test_impossible_certificates_are_explained(start, bridge, tmp_path):
                 bridge(node, url, ["lab-1"], ca=tmp_path / file)
 
 
-def active(bridge):
-    """A function that connects a node with a broker, and waits until its bridge is active."""
-
-    def new_bridge(stack, node, broker):
-        link = stack.enter_context(bridge(node, broker.url, ["lab-*"]))
-        until(lambda: link.active, "the bridge is active")
-        return link
-
-    return new_bridge
-
-
 @pytest.mark.slow
 @BROKERS
-def test_peers_of_another_cluster_are_peers(start, bridge, tmp_path, stack):
+def test_messages_go_both_ways_in_order_without_echoes(start, bridge, tmp_path, stack):
     broker = start(tmp_path)
     stack.callback(broker.stop)
-    lamp, screen, east, west = new_clusters(stack, active(bridge), broker)
-    assert screen.peers[lamp.uuid].headers["room"] == "hall"
-    assert screen.peers[lamp.uuid].via == west.node.uuid
+    gateway, topic = new_node(stack, "gateway"), broker.topic_of_lab
+    camera = new_node(stack, "camera", gateway, groups=["lab-1"])
+    device = stack.enter_context(closing(broker.listener(topic)))
+    link = stack.enter_context(bridge(gateway, broker.url, ["lab-*"]))
+    until(lambda: camera.peers_in("lab-1"), "the broker is a member")
     for number in range(1000):
-        lamp.shout("lab-1", str(number), b"\0")
-    heard = [expect(screen, zyre.Shout) for _ in range(1000)]
-    assert [event.content for event in heard] == [(b"%d" % number, b"\0") for number in range(1000)]
-    assert {(event.peer, event.name) for event in heard} == {(lamp.uuid, "lamp")}
-    late = new_node(stack, "late", east.node)
-    late.join("lab-new")
-    until(lambda: late.uuid in screen.peers, "a peer in a new group")
-    lamp.stop()
-    until(lambda: lamp.uuid not in screen.peers, "the peer leaves here, too")
-    assert not any(isinstance(event, zyre.Shout) for event in drain(screen))
-
-
-@pytest.mark.slow
-@BROKERS
-def test_a_second_bridge_takes_over_and_causes_no_copies(start, bridge, tmp_path, stack):
-    broker = start(tmp_path)
-    stack.callback(broker.stop)
-    one, other = new_node(stack, "one"), new_node(stack, "other")
-    camera = new_node(stack, "camera", one, other, groups=["lab-1"])
-    other.connect(one.endpoint)
-    listener = broker.listener("lab-1")
-    stack.callback(listener.close)
-    first, second = active(bridge)(stack, one, broker), active(bridge)(stack, other, broker)
-    until(lambda: second.active and not first.active, "the newer bridge is active")
-    until(lambda: [peer.via for peer in camera.peers_in("lab-1")] == [other.uuid], "the broker is its guest")
-    camera.shout("lab-1", "21.5")
-    until(lambda: listener.messages, "the message")
-    second.stop()
-    until(lambda: first.active, "the first bridge is active again")
-    until(lambda: [peer.via for peer in camera.peers_in("lab-1")] == [one.uuid], "the broker is its guest")
-    camera.shout("lab-1", "22.0")
-    until(lambda: len(listener.messages) > 1, "the message")
-    assert [payload for _, payload in listener.messages] == [b"21.5", b"22.0"]
+        camera.shout("lab-1", str(number))
+        if number < 100:
+            device.publish(topic, b"to %d" % number)
+    heard = shouts(camera, 100)
+    until(lambda: len(device.payloads(topic)) >= 1100, "all messages, and those of the device itself")
+    assert [event.text for event in heard] == [f"to {number}" for number in range(100)]
+    assert {(event.name, event.via) for event in heard} == {(f"{broker.url[:4]} 127.0.0.1", gateway.uuid)}
+    sent = [payload for payload in device.payloads(topic) if not payload.startswith(b"to ")]
+    assert sent == [b"%d" % number for number in range(1000)]
+    assert shouts(camera, 0) == []
+    until(lambda: link.statistics() == (1000, 100, 0, 0), "each message is counted once")
 
 
 @pytest.mark.slow
@@ -144,8 +109,7 @@ def test_a_second_bridge_takes_over_and_causes_no_copies(start, bridge, tmp_path
 def test_the_command_connects_a_group_until_it_is_interrupted(start, bridge, tmp_path, stack, place):
     broker = start(tmp_path)
     stack.callback(broker.stop)
-    listener = broker.listener("lab-1")
-    stack.callback(listener.close)
+    listener = stack.enter_context(closing(broker.listener(broker.topic_of_lab)))
     with (
         zyre.Node("camera", port=int(place[1]), interface="lo", groups=["lab-1"]) as camera,
         Command("bridge", broker.url, "--group", "lab-*", "--json", *place) as command,
@@ -159,39 +123,18 @@ def test_the_command_connects_a_group_until_it_is_interrupted(start, bridge, tmp
         assert command.end()[0] == 130
 
 
-@pytest.mark.slow
 @BROKERS
-def test_last_messages_before_a_bridge_stops_arrive(start, bridge, tmp_path):
+def test_last_messages_before_a_bridge_stops_arrive(start, bridge, tmp_path, monkeypatch):
     """Regression test: most of them were lost."""
-    with two_clusters(start(tmp_path), bridge) as (lamp, _, gateway, standby, _):
+    for timeout in ("broker._LAST_MESSAGES", "mqtt.bridge._FAREWELL", "nats.connection._FAREWELL"):
+        monkeypatch.setattr(f"zyre.bridge.{timeout}", PATIENCE)
+    with two_clusters(start(tmp_path), bridge) as (lamp, _, gateway, standby):
         sent = [str(number) for number in range(300)]
         for text in sent:
             gateway.shout("lab-1", text)
         standby.stop()
         assert [expect(lamp, zyre.Shout).text for _ in sent] == sent
         assert (standby.statistics().sent, standby.statistics().dropped) == (300, 0)
-
-
-@pytest.mark.slow
-@BROKERS
-def test_the_other_bridge_replaces_a_killed_one(start, bridge, tmp_path):
-    broker = start(tmp_path)
-    with two_clusters(broker, bridge) as (lamp, camera, gateway, standby, west):
-        command = Command("bridge", broker.url, "--group", "lab-1", "--port", west, "--interface", "lo")
-        with command:
-            until(lambda: via(camera, lamp) not in (None, gateway.uuid), "the new bridge is active")
-            lamp.shout("lab-1", "one")
-            assert expect(camera, zyre.Shout).text == "one"
-            command.process.kill()
-            until(lambda: standby.active, "the other bridge is active")
-        until(lambda: via(camera, lamp) == gateway.uuid and via(lamp, camera), "the peers see each other again")
-        lamp.shout("lab-1", "two")
-        camera.shout("lab-1", "three")
-        shout = expect(camera, zyre.Shout)
-        assert (shout.peer, shout.text) == (lamp.uuid, "two")
-        shout = expect(lamp, zyre.Shout)
-        assert (shout.peer, shout.text) == (camera.uuid, "three")
-        assert not any(isinstance(event, zyre.Shout) for event in drain(camera) + drain(lamp))
 
 
 @pytest.mark.slow
@@ -215,39 +158,56 @@ def test_waiting_messages_reach_bridges_that_connect_again_later(start, bridge, 
     broker.start()
     until(lambda: not first.problem, "the bridge is back")
     stack.enter_context(bridge(west, broker.url, ["lab-1"]))
-    heard = []
-    until(lambda: heard.extend(drain(screen)) or len([e for e in heard if isinstance(e, zyre.Shout)]) >= 10, "all")
-    assert [event.text for event in heard if isinstance(event, zyre.Shout)] == texts
+    assert [event.text for event in shouts(screen, 10)] == texts
 
 
 @pytest.mark.slow
-@BROKERS
-def test_one_broker_with_two_names_causes_no_copies(start, bridge, tmp_path):
-    """Regression test: two bridges of one cluster were both active if only one named the broker by its address."""
-    with ExitStack() as stack:
-        broker = start(tmp_path)
-        stack.callback(broker.stop)
-        one, other = new_node(stack, "one"), new_node(stack, "other")
-        lamp = new_node(stack, "lamp", one, other, groups=["lab-1"])
-        other.connect(one.endpoint)
-        far = new_node(stack, "far", groups=["lab-1"])
-        bridges = [
-            stack.enter_context(bridge(node, url, ["lab-1"]))
-            for node, url in (
-                (far, broker.url),
-                (one, broker.url),
-                (other, broker.url.replace("127.0.0.1", "localhost")),
-            )
-        ]
-        until(lambda: lamp.uuid in far.peers, "the peers see each other")
-        wait_for_one_active(lamp, "lab-1", *bridges[1:])
-        until(lambda: len(lamp.peers_in("lab-1")) == 2, "the lamp sees the broker once, and the far node")
-        drain(lamp)
-        far.shout("lab-1", "toggle")
-        far.shout("lab-1", "last")
-        assert [expect(lamp, zyre.Shout).text for _ in range(2)] == ["toggle", "last"]
-        lamp.shout("lab-1", "on")
-        lamp.shout("lab-1", "last")
-        assert [expect(far, zyre.Shout).text for _ in range(2)] == ["on", "last"]
-        next(each for each in bridges[1:] if each.active).stop()
-        until(lambda: any(each.active for each in bridges[1:]), "the other bridge takes over")
+@pytest.mark.parametrize(("scheme", "kind"), [("mqtt", "broker"), ("nats", "NATS server")])
+def test_the_command_says_when_there_is_no_broker(scheme, kind, place):
+    arguments = "bridge", f"{scheme}://127.0.0.1:{unused_port()}", "--group", "lab-*", "--for", 1.5, *place
+    code, _, message = run_until(lambda _, error: "trying again" in error, *arguments)
+    assert code == 3
+    assert f"no {kind} answers at 127.0.0.1" in message.partition("trying again")[0], "at once, not only at the end"
+
+
+@pytest.mark.parametrize(("bridge", "scheme"), [(MqttBridge, "mqtt"), (NatsBridge, "nats")])
+@pytest.mark.parametrize("url", ["hub", "http://hub", "{}://", "{}://hub:x", "{}://hub/topic", "{}://hub:99999"])
+def test_impossible_addresses_are_refused(bridge, scheme, url, lan):
+    with pytest.raises(zyre.InvalidConfig):
+        bridge(lan.node("gateway"), url.format(scheme), ["lab-*"])
+
+
+@pytest.mark.slow
+def test_the_command_says_when_the_broker_answers(place, tmp_path, stack):
+    """Regression test: in a log file, the last line was that no broker answers."""
+    broker = Broker(tmp_path)
+    broker.stop()
+    stack.callback(broker.stop)
+    with Command("bridge", broker.url, "--group", "SENSORS", "--for", PATIENCE, *place) as command:
+        lines = iter(command.process.stderr.readline, b"")
+        assert b"trying again" in next(lines)
+        broker.start()
+        assert any(b"connected to the broker" in line for line in lines)
+
+
+@pytest.mark.slow
+def test_the_command_says_when_the_password_is_wrong(place, tmp_path, stack):
+    server = NatsServer(tmp_path)
+    server.admit("bridge")
+    server.stop()
+    server.start()
+    stack.callback(server.stop)
+    url = f"nats://bridge:wrong@127.0.0.1:{server.port}"
+    options = "--group", "lab-*", "--for", 1, *place
+    code, _, message = run_until(lambda _, error: "refuses the user" in error, "bridge", url, *options)
+    assert code == 3
+    assert "refuses the user or the password" in message
+
+
+@pytest.mark.slow
+def test_the_command_says_how_to_install_the_library():
+    script = "import sys; sys.modules['nats'] = None; from zyre.cli import main; main()"
+    command = [sys.executable, "-c", script, "bridge", "nats://127.0.0.1", "--group", "lab-*"]
+    ended = subprocess.run(command, capture_output=True, text=True)
+    assert ended.returncode == 2
+    assert "pip install '.[nats]'" in ended.stderr

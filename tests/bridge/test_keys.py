@@ -9,9 +9,10 @@ from zyre.bridge.pairing import CodeInvitation
 from zyre.errors import InvalidConfig, StoreError
 
 
-@pytest.mark.parametrize("content", ["", "# zyre bridge 1\n", "half of a certificate"])
+@pytest.mark.parametrize("content", ["", "# zyre bridge 1\n", "half of a certificate", "{certificate}"])
 def test_a_damaged_key_is_kept_and_replaced(content, tmp_path, caplog):
     before = BridgeKeys(tmp_path).certificate
+    content = content.format(certificate=before)  # without its key
     (tmp_path / "own.pem").write_text(content)
     keys = BridgeKeys(tmp_path)
     assert keys.certificate != before
@@ -19,12 +20,6 @@ def test_a_damaged_key_is_kept_and_replaced(content, tmp_path, caplog):
     assert kept.read_text() == content
     assert str(kept) in caplog.text
     assert BridgeKeys(tmp_path).certificate == keys.certificate
-
-
-def test_a_certificate_without_its_key_is_damaged(tmp_path):
-    keys = BridgeKeys(tmp_path)
-    (tmp_path / "own.pem").write_text(keys.certificate)
-    assert BridgeKeys(tmp_path).certificate != keys.certificate
 
 
 @pytest.mark.parametrize("content", ["", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"])
@@ -37,7 +32,7 @@ def test_one_damaged_certificate_refuses_no_other_bridge(content, tmp_path, capl
     assert list(keys.known().values()) == [other.certificate]
     assert list(keys.damaged) == [broken]
     keys.context(is_server=True)
-    assert caplog.text.count(str(broken)) <= 2, "it is reported once"
+    assert caplog.text.count("pair with it again") == 1, "it is reported once"
     assert broken.read_text() == content
 
 

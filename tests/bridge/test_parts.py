@@ -2,7 +2,7 @@
 
 from collections import deque
 from itertools import count
-from types import SimpleNamespace
+from unittest.mock import Mock, PropertyMock
 
 import pytest
 from hypothesis import given
@@ -13,14 +13,18 @@ from zyre.bridge import wire
 from zyre.bridge.flow_control import Pace
 from zyre.bridge.outbox import Outbox, Urgency
 from zyre.bridge.relay import SiteStatus
-from zyre.bridge.route import Crossing, Selection, claim_of
+from zyre.bridge.route import Crossing, Selection, claim_of, offered, returns
+from zyre.bridge.site import Site
 from zyre.bridge.wire import PIECE, FarPeer, Gone, Hello, Part, Received, Shout, Whisper, decode, encode
 from zyre.cli.bridge import _follow
 from zyre.core.guests.resending import ShoutNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.wire.guests import ROUTE_HEADER
 
 A, B = PeerId("0A" * 16), PeerId("0B" * 16)
+SHOUT = encode(Shout(A, "G", (b"hello",)))
 
 MESSAGES = [
     Hello(1, A, b"s" * 16, "office", ("lab-*", "*"), b"k" * 16, 7, ("in",), ()),
@@ -81,6 +85,8 @@ def test_what_was_not_confirmed_is_repeated_in_order():
     assert sent(outbox) == messages[3:]
     outbox.resume(3)
     assert outbox.next() == messages[3]
+    outbox.confirm(5)
+    assert (outbox.confirmed, outbox.last_sent) == (4, 4), "the last one was not sent on this connection"
     outbox.resume(4)
     assert sent(outbox) == messages[4:]
     outbox.confirm(5)
@@ -89,20 +95,28 @@ def test_what_was_not_confirmed_is_repeated_in_order():
 
 def test_a_full_queue_drops_messages_and_counts_them():
     outbox = Outbox(capacity=100)
-    assert outbox.put(b"\x06" + b"x" * 80, Urgency.MESSAGE)
-    assert not outbox.put(b"\x06" + b"x" * 80, Urgency.MESSAGE)
+    for size, is_accepted, is_half_full in ((50, True, False), (50, True, True), (1, False, True)):
+        assert (outbox.put(b"\x06" * size, Urgency.MESSAGE), outbox.is_half_full) == (is_accepted, is_half_full)
     assert outbox.put(b"\x03" + b"x" * 80, Urgency.MEMBERSHIP), "membership is never dropped"
     assert outbox.dropped == 1
 
 
+def test_the_longest_messages_that_are_sent_whole_and_in_parts(monkeypatch):
+    monkeypatch.setattr("zyre.bridge.outbox.MOST_AT_ONCE", 2 * PIECE)
+    for size, parts in ((PIECE, [PIECE]), (2 * PIECE, [PIECE + 2] * 2), (2 * PIECE + 1, [])):
+        outbox = Outbox()
+        outbox.put(b"\x06" * size, Urgency.MESSAGE)
+        assert (outbox.has_long, list(map(len, sent(outbox)))) == (len(parts) > 1, parts)
+
+
 def test_another_bridge_gets_the_messages_that_wait():
     outbox = Outbox()
-    messages = [encode(Shout(A, "G", (b"x" * size,))) for size in (1, 2 * PIECE, 3)]
+    messages = [encode(Shout(A, "G", (b"x" * size,))) for size in (1, 2 * PIECE, 3, 3 * PIECE)]
     outbox.put(encode(MESSAGES[2]), Urgency.MEMBERSHIP)
     for message in messages:
         outbox.put(message, Urgency.MESSAGE)
-    outbox.next()
-    outbox.next()
+    for _ in range(4):  # the last one is the first part of the long message
+        outbox.next()
     assert sorted(outbox.take_messages()) == sorted(messages)
     assert (outbox.size, outbox.next()) == (0, None)
 
@@ -165,6 +179,53 @@ def test_the_shortest_route_wins_and_both_directions_agree():
     assert claim_of(detour) == claim_of(tuple(reversed(detour)))
 
 
+@pytest.mark.parametrize(("connections", "known", "is_offered"), [(7, 8, True), (8, 9, False), (2, 2, False)])
+def test_a_peer_is_offered_on_a_shorter_route_of_at_most_8_connections(connections, known, is_offered):
+    route = tuple(f"{number:032X}" for number in range(18))
+    peer = Peer(A, "alice", "", {ROUTE_HEADER: " ".join(route[: 2 * connections])}, frozenset("G"), "gateway")
+    described = {A: FarPeer(1, A, "alice", {}, ("G",), route[: 2 * known])}
+    found = offered([peer], Crossing(ALL, ALL), talkers=(), far=B, described=described)
+    assert list(found.values()) == [FarPeer(0, A, "alice", {}, ("G",), route[: 2 * connections])] * is_offered
+    assert [returns(described[A], here.__eq__) for here in (A, route[1], B)] == [True, True, False]
+
+
+def connected_sites():
+    one, other = (Site(bridge, "bridge", ALL, lambda: b"s" * 16) for bridge in (A, B))
+    hellos = other.hello(), one.hello()
+    one.begin(hellos[0])
+    other.begin(hellos[1])
+    return one, other
+
+
+def test_each_part_and_each_64th_message_is_confirmed_at_once():
+    (site, _), confirmed = connected_sites(), []
+    for encoded in [encode(Part(False, b"x"))] + 130 * [SHOUT]:
+        site.receive(encoded)
+        if confirmation := site.confirmation():
+            confirmed.append(decode(confirmation).total)
+    assert confirmed == [1, 65, 129]
+
+
+def test_outdated_and_unwanted_messages_of_the_other_bridge_are_ignored():
+    site, _ = connected_sites()
+    site.crossing = Crossing(Selection(outgoing=("G",)), ALL)
+    for message in (Gone(1, B), FarPeer(3, A, "a", {}, (), ()), Gone(2, A), decode(SHOUT)):
+        assert site.receive(encode(message)) is None
+    assert list(site.peers) == [A]
+
+
+def test_another_bridge_cannot_fill_the_memory(monkeypatch):
+    monkeypatch.setattr("zyre.bridge.site.MOST_PEERS", 1)
+    monkeypatch.setattr("zyre.bridge.site.MOST_AT_ONCE", 10)
+    site, _ = connected_sites()
+    for peer, name in ((A, "a"), (B, "b"), (A, "c")):
+        site.receive(encode(FarPeer(1, peer, name, {}, (), ())))
+    site.receive(encode(Part(False, bytes(10))))
+    assert [peer.name for peer in site.peers.values()] == ["c"]
+    with pytest.raises(DecodeError, match="without an end"):
+        site.receive(encode(Part(False, b"x")))
+
+
 def test_a_long_message_begins_again_when_the_other_bridge_has_restarted():
     outbox = Outbox()
     long, short = encode(Shout(A, "G", (b"x" * 3 * PIECE,))), encode(Shout(A, "G", (b"x",)))
@@ -194,29 +255,19 @@ def test_many_photos_that_are_sent_together_have_room():
     assert all(outbox.put(photo, Urgency.MESSAGE) for _ in range(60))
 
 
-class Wire:
-    """A line with a rate in bytes per second, a delay, and an endless queue."""
-
-    def __init__(self, rate, delay):
-        self.rate, self.delay = rate, delay
-        self.free_at = 0.0
-
-    def arrival(self, size, now):
-        self.free_at = max(now, self.free_at) + size / self.rate
-        return self.free_at + self.delay
-
-
 @pytest.mark.parametrize(("rate", "delay"), [(125_000, 0.01), (125_000, 0.2), (12_500_000, 0.02)])
 def test_long_messages_fill_a_line_but_not_its_queue(rate, delay):
-    line, pace, now = Wire(rate, delay), Pace(0.0), 0.0
+    """The line has a rate in bytes per second, a delay, and an endless queue."""
+    pace, now, free_at = Pace(0.0), 0.0, 0.0
     arrivals, under_way, number, confirmed, queues = deque(), 0, 0, 0, []
     while now < 60:
         while under_way < pace.window:
             number += 1
             pace.sent(number, now)
-            arrivals.append((line.arrival(pace.piece, now) + delay, pace.piece))
+            free_at = max(now, free_at) + pace.piece / rate
+            arrivals.append((free_at + 2 * delay, pace.piece))
             under_way += pace.piece
-        queues.append(line.free_at - now)
+        queues.append(free_at - now)
         now, size = arrivals.popleft()
         under_way, confirmed = under_way - size, confirmed + size
         pace.confirmed(number - len(arrivals), now)
@@ -234,23 +285,11 @@ def test_parts_of_long_messages_are_short_at_a_low_rate():
 
 
 def test_the_command_tells_bridges_with_the_same_name_apart():
-    class ClosedAtTheThirdLook(SimpleNamespace):
-        @property
-        def is_closed(self):
-            return next(looks) == 3
-
-    looks = count(1)
     sites = [SiteStatus("pi", True, peers, ("G",), 0, 0, bridge=str(peers)) for peers in (1, 2)]
-    trunk = ClosedAtTheThirdLook(sites=sites, code=None, problem="", is_refused=False)
-    printed = []
-    output = SimpleNamespace(result=lambda kind, text, **fields: printed.append(text))
-    unread = list(range(5))
-
-    def recv_nowait():
-        if not unread:
-            raise zyre.WouldBlock
-        unread.pop()
-
-    _follow(SimpleNamespace(recv_nowait=recv_nowait), trunk, output, None)
+    node, trunk, output = Mock(), Mock(sites=sites, code=None, problem="", is_refused=False), Mock()
+    type(trunk).is_closed = PropertyMock(side_effect=[False, False, True])
+    node.recv_nowait.side_effect = 5 * [None] + 2 * [zyre.WouldBlock]
+    _follow(node, trunk, output, None)
+    printed = [call.args[1] for call in output.result.call_args_list]
     assert printed == ["pi: 1 peer, 1 group cross: G", "pi: 2 peers, 1 group cross: G"]
-    assert not unread, "messages of joined groups do not fill the memory"
+    assert node.recv_nowait.call_count == 7, "messages of joined groups do not fill the memory"

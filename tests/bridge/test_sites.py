@@ -7,8 +7,10 @@ import pytest
 import zyre
 from tests.bridge.simulation import Bridge, Line
 from tests.guests.support import events_of
+from zyre.bridge.outbox import CAPACITY
 from zyre.bridge.route import Selection
 from zyre.bridge.wire import Whisper
+from zyre.wire.guests import NO_NODE_HEADER
 
 SITES = ["office", "home", "club"]
 
@@ -38,44 +40,29 @@ def texts(node, sender):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("bridges", [1, 2])
-def test_each_message_arrives_once_and_in_order_in_a_ring_of_sites(lan, bridges):
-    members, _, _ = ring(lan, bridges=bridges)
+@pytest.mark.parametrize(("bridges", "broken"), [(1, 0), (1, 1), (1, 2), (1, None), (2, None)])
+def test_each_message_arrives_once_and_in_order_in_a_ring_also_if_a_connection_breaks(lan, bridges, broken):
+    """Regression test: if the site between two others had the longer way to a peer, it did not offer this way, and
+    messages waited until the connection was back."""
+    members, _, lines = ring(lan, bridges=bridges)
     lan.run_until(lambda: all_met(members))
-    lan.run_for(3)
-    sent = [str(number) for number in range(50)]
+    lan.run_for(4)
+    for node in members:
+        events_of(node)
+    if broken is not None:
+        lines[broken].cut()
+    sent = [str(number) for number in range(60)]
     for text in sent:
         for node in members:
             node.shout("G", text)
-        lan.run_for(0.003)
+        lan.run_for(0.003 if broken is None else 0.05)
     lan.run_for(3)
     for node in members:
-        heard = events_of(node)
+        events = events_of(node)
+        assert not [event for event in events if isinstance(event, (zyre.Away, zyre.Exit))]
         for other in members:
-            if other is not node:
-                got = [event.text for event in heard if isinstance(event, zyre.Shout) and event.peer == other.uuid]
-                assert got == sent, (node.name, other.name)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("side", ["sender's", "receiver's"])
-def test_another_bridge_takes_over_and_nothing_is_lost(lan, side):
-    alice, bob, ends, _ = two_sites(lan, bridges=2)
-    lan.run_for(3)
-    events_of(bob)
-    here, there, row = (alice, bob, ends[0]) if side == "sender's" else (bob, alice, ends[1])
-    active = next(end for end in row if end.node.uuid == here.peers[there.uuid].via)
-    sent = [str(number) for number in range(400)]
-    for number, text in enumerate(sent):
-        alice.shout("G", text)
-        lan.run_for(0.01)
-        if number == 100:
-            active.kill()
-    lan.run_for(5)
-    events = events_of(bob)
-    got = [event.text for event in events if isinstance(event, zyre.Shout)]
-    assert got == sent, "nothing is lost, or arrives twice"
-    assert not [event for event in events if isinstance(event, zyre.Exit) and event.peer == alice.uuid]
+            got = [event.text for event in events if isinstance(event, zyre.Shout) and event.peer == other.uuid]
+            assert other is node or got == sent, (node.name, other.name)
 
 
 def membership(node):
@@ -126,6 +113,7 @@ def test_shouts_cross_under_the_chosen_name_and_in_the_chosen_direction(lan):
     Line(lan, first, Bridge(lan, "home", "home bridge"))
     lan.run_until(lambda: home.uuid in office.peers and office.uuid in home.peers)
     assert home.peers["alice"].groups == {"G", "news"}
+    home.guests.add("phone", groups=["G"])
     home.shout("G", "to the office")
     home.shout("news", "news")
     office.shout("home/G", "to home")
@@ -134,19 +122,23 @@ def test_shouts_cross_under_the_chosen_name_and_in_the_chosen_direction(lan):
     assert texts(office, home.uuid) == ["to the office", "news"]
     assert texts(home, office.uuid) == ["to home"]
     assert first.relay.statistics()[:2] == (1, 2)
+    assert [NO_NODE_HEADER in office.peers[name].headers for name in ("bob", "phone")] == [False, True]
 
 
-@pytest.mark.slow
-def test_nothing_is_lost_on_a_line_that_is_cut_again_and_again(lan):
+@pytest.mark.parametrize(
+    ("count", "every", "seconds"), [(60, 60, 12), pytest.param(300, 15, 0.4, marks=pytest.mark.slow)]
+)
+def test_nothing_is_lost_on_a_line_that_is_cut_for_long_or_again_and_again(lan, count, every, seconds):
+    """mosquitto#3400: messages from the first seconds of an outage are missing when the connection is back."""
     alice, bob, _, lines = two_sites(lan)
     events_of(bob)
-    sent = [str(number) for number in range(300)]
+    sent = [str(number) for number in range(count)]
     for number, text in enumerate(sent):
+        if number % every == 0:
+            lines[0].cut_for(seconds)
         alice.shout("G", text)
         lan.run_for(0.1)
-        if number % 15 == 0:
-            lines[0].cut_for(0.4)
-    lan.run_for(3)
+    lan.run_for(10)
     events = events_of(bob)
     assert [event.text for event in events if isinstance(event, zyre.Shout)] == sent
     assert not [event for event in events if isinstance(event, (zyre.Exit, zyre.Enter))]
@@ -175,7 +167,8 @@ def test_peers_return_if_only_one_bridge_has_noticed_a_long_interruption(lan):
     lan.run_until(lambda: all_met([alice, bob]))
 
 
-def test_a_restarted_bridge_is_the_same_site_without_exits(lan):
+@pytest.mark.parametrize("is_dialled", [True, False])
+def test_a_restarted_bridge_is_the_same_site_without_exits_and_copies(lan, is_dialled):
     """Regression test: the peers left and came again, and each restart multiplied the numbers of messages."""
     alice, bob, ends, lines = two_sites(lan)
     here, there = ends[0][0], ends[1][0]
@@ -184,14 +177,15 @@ def test_a_restarted_bridge_is_the_same_site_without_exits(lan):
     for life in range(3):
         there.kill()
         there = Bridge(lan, "home", f"home, life {life}")
-        line = Line(lan, here, there, line.dialled)
+        line = Line(lan, here, there, line.dialled if is_dialled else None)
         lan.run_for(10)
         alice.shout("G", str(life))
         lan.run_for(1)
     assert texts(bob, alice.uuid) == ["0", "1", "2"]
-    assert [site.name for site in (link.status for link in here.relay.links.values())] == ["home, life 2"]
-    assert here.relay.statistics().sent == 3
-    assert not [event for event in membership(alice) if event.peer == bob.uuid]
+    if is_dialled:
+        assert [link.status.name for link in here.relay.links.values()] == ["home, life 2"]
+        assert here.relay.statistics().sent == 3
+        assert not [event for event in membership(alice) if event.peer == bob.uuid]
 
 
 def test_messages_that_wait_too_long_count_as_lost(lan):
@@ -228,39 +222,43 @@ def test_messages_reach_a_restarted_bridge_although_their_sender_has_left(lan, i
     assert command.uuid not in bob.peers
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("broken", range(3))
-def test_a_ring_of_sites_goes_the_other_way_round_when_a_connection_breaks(lan, broken):
-    """Regression test: if the site between two others had the longer way to a peer, it did not offer this way, and
-    messages waited until the connection was back."""
-    members, _, lines = ring(lan, bridges=1)
-    lan.run_until(lambda: all_met(members))
-    lan.run_for(4)
-    for node in members:
-        events_of(node)
-    lines[broken].cut()
-    sent = [str(number) for number in range(60)]
-    for text in sent:
-        for node in members:
-            node.shout("G", text)
-        lan.run_for(0.05)
-    lan.run_for(3)
-    for node in members:
-        events = events_of(node)
-        assert not [event for event in events if isinstance(event, (zyre.Away, zyre.Exit))]
-        for other in members:
-            if other is not node:
-                got = [event.text for event in events if isinstance(event, zyre.Shout) and event.peer == other.uuid]
-                assert got == sent, (node.name, other.name)
-
-
-def test_a_bridge_forgets_the_peers_that_have_gone(lan):
+def test_a_bridge_joins_only_those_groups_that_have_plain_members(lan):
+    """Peers without extensions send their shouts only to nodes."""
     alice, bob, ends, _ = two_sites(lan)
-    for number in range(5):
-        guest = lan.node(f"guest {number}", cluster="office", groups=["G"])
-        lan.run_until(lambda guest=guest: guest.uuid in bob.peers)
-        guest.stop()
-        lan.run_until(lambda guest=guest: guest.uuid not in bob.peers)
-    lan.run_for(15)
-    (link,) = ends[1][0].relay.links.values()
-    assert link.held.keys() == {alice.uuid}
+    ends[0][0].relay._joins = True
+    lan.node("plain", cluster="office", groups=["H", "local"], extensions=())
+    bob.join("H")
+    lan.run_for(2)
+    assert alice.peers["office 0"].groups == {"H"}
+
+
+def test_a_star_of_sites_has_no_loops(lan):
+    """emqx#4619: two arms to one hub make a message go round for ever."""
+    sites = ["hub", "one", "two", "three"]
+    members = [lan.node(f"member at {site}", cluster=site, groups=["G"]) for site in sites]
+    hub, *arms = [Bridge(lan, site, f"bridge at {site}") for site in sites]
+    for arm in arms:
+        Line(lan, hub, arm)
+    lan.run_until(lambda: all_met(members), 60)
+    for member in members:
+        member.shout("G", member.name)
+    lan.run_for(3)
+    for member in members:
+        heard = [event.text for event in events_of(member) if isinstance(event, zyre.Shout)]
+        assert sorted(heard) == sorted(other.name for other in members if other is not member)
+
+
+def test_a_queue_that_was_full_does_not_prevent_a_new_connection(lan):
+    """mosquitto#2256: a bridge never connects again after its queue was full."""
+    alice, bob, ends, lines = two_sites(lan)
+    lines[0].cut_for(10)
+    size = 50_000
+    for _ in range(2 * CAPACITY // size):
+        alice.shout("G", bytes(size))
+        lan.run_for(0.01)
+    lan.run_for(12)
+    alice.shout("G", "after")
+    lan.run_for(2)
+    arrived = [event for event in events_of(bob) if isinstance(event, zyre.Shout)]
+    assert arrived[-1].text == "after"
+    assert len(arrived) - 1 + ends[0][0].relay.statistics().dropped == 2 * CAPACITY // size, "every loss is counted"

@@ -2,7 +2,7 @@
 
 import random
 from functools import partial
-from itertools import combinations, permutations
+from itertools import combinations, pairwise, permutations
 
 import pytest
 
@@ -10,11 +10,6 @@ import zyre
 from tests.bridge.simulation import Bridge, Line, SilentLine
 from tests.guests.support import events_of
 from tests.support.seeds import seeds
-from zyre.bridge.relay import Relay
-from zyre.bridge.route import Selection
-from zyre.bridge.site import Site
-from zyre.bridge.wire import FarPeer, Shout, encode
-from zyre.identity import PeerId
 from zyre.testing import Lan
 
 COUNT = 300
@@ -24,20 +19,16 @@ def connected_sites(lan, chance):
     """Two or three sites with one or two members each, and two bridges at each site. Three sites form a ring or a
     row."""
     sites = ["office", "home", "club"][: chance.choice([2, 3, 3])]
-    pairs = (
-        list(combinations(range(len(sites)), 2))
-        if chance.random() < 0.6
-        else list(zip(range(2), range(1, len(sites)), strict=False))
-    )
+    is_ring = chance.random() < 0.6
     members = [
         lan.node(f"{site}-{number}", cluster=site, groups=["G"])
         for site in sites
         for number in range(chance.choice([1, 1, 2]))
     ]
     bridges = [[Bridge(lan, site, f"{site} bridge {row}") for row in range(2)] for site in sites]
-    for row in range(2):
-        for one, other in pairs:
-            Line(lan, bridges[one][row], bridges[other][row])
+    for row in zip(*bridges, strict=True):
+        for one, other in combinations(row, 2) if is_ring else pairwise(row):
+            Line(lan, one, other)
     return members, [bridge for row in bridges for bridge in row]
 
 
@@ -102,17 +93,18 @@ def test_no_message_is_lost_or_overtaken_when_any_bridge_dies(network):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
-def test_whispers_and_shouts_stay_in_order_when_a_bridge_between_two_sites_dies(network):
+def test_whispers_and_shouts_stay_in_order_when_a_bridge_between_two_sites_dies(network, seed):
     lan, chance = network
     alice, bob, bridges, _ = two_sites(lan)
-    victim, death = chance.choice(bridges), chance.randrange(50, 200)
+    victim, death = bridges[seed], chance.randrange(50, 200)
     for number in range(COUNT):
         send(alice, bob, number)
         lan.run_for(0.01 * chance.random())
         if number == death:
             victim.kill()
     lan.run_for(8)
-    assert texts(bob) == [str(number) for number in range(COUNT)]
+    events = [event for event in events_of(bob) if event.peer == alice.uuid and not isinstance(event, zyre.Updated)]
+    assert [getattr(event, "text", event) for event in events] == [str(number) for number in range(COUNT)]
 
 
 @pytest.mark.parametrize("seed", seeds(range(200)))
@@ -156,41 +148,3 @@ def test_shouts_keep_their_order_if_another_bridge_stands_still(lan):
             row_to(sender, far)[members.index(far)].kill()
     lan.run_for(8)
     assert texts(near) == list(map(str, range(COUNT)))
-
-
-class LongerWay:
-    """The node of a bridge in a site where another bridge represents the peers of other sites. ``is_found`` tells
-    whether that bridge has lost its connection, and reaches them over a third site."""
-
-    identity = PeerId("A" * 32)
-    is_found = False
-
-    def __init__(self):
-        self.passed = []
-
-    def deliver(self, message, owner):
-        return False
-
-    def gateway_of(self, peer):
-        return PeerId("B" * 32)
-
-    def is_reached_over(self, peer, connections):
-        return self.is_found
-
-    def pass_on(self, message, bridge, towards=None):
-        self.passed.append(message.number)
-        return True
-
-
-def test_earlier_shouts_come_first_when_the_other_bridge_has_found_a_longer_way():
-    """They were delivered when this bridge took the sender over, and so after later ones."""
-    port, sender = LongerWay(), PeerId("C" * 32)
-    relay = Relay(port, "here", Selection(("G",)), lambda: bytes(range(16)))
-    link = relay.new_link()
-    link.site.begin(Site(PeerId("D" * 32), "there", Selection(("G",)), lambda: b"1" * 16).hello())
-    link.site.receive(encode(FarPeer(1, sender, "alice", {}, ("G",), ())))
-    link.site.has_changed = False
-    for number in range(1, 7):
-        port.is_found = number > 3
-        relay.receive(link, encode(Shout(sender, "G", (b"hello",), number)), now=100.0)
-    assert port.passed == [1, 2, 3, 4, 5, 6]

@@ -13,59 +13,49 @@ import zyre
 import zyre.bridge
 from tests.cli.command import Command, run
 from tests.peers.harness import unused_port
-from tests.support.nodes import until
+from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre.bridge.check import check
+from zyre.bridge.connection import listening_socket
 from zyre.cli.options import Size
 
 pytestmark = pytest.mark.lan
 
 
-@pytest.fixture
-def sites(tmp_path):
-    """Two bridges that know each other, and a node at each site."""
-    office, home = unused_port(), unused_port()
-    with (
-        zyre.Node("office", port=office) as one,
-        zyre.Node("home", port=home) as other,
-        zyre.Node("alice", port=office, groups=["lab-1", "private"]) as alice,
-        zyre.Node("bob", port=home, groups=["lab-1"]) as bob,
-        zyre.bridge.trunk(one, groups=["lab-*", "zyre.share/photos"], port=0, keys=tmp_path / "office") as listening,
-        zyre.bridge.trunk(
-            other,
-            "127.0.0.1",
-            groups=["*", "zyre.share/*"],
-            port=listening.port,
-            keys=tmp_path / "home",
-            code=listening.code,
-        ) as calling,
-    ):
-        until(lambda: "alice" in bob.peers and "bob" in alice.peers)
-        yield alice, bob, listening, calling
+@pytest.fixture(autouse=True)
+def without_delay(monkeypatch):
+    """The tests wait for the peers themselves."""
+    monkeypatch.setattr(sys.modules["zyre.bridge.trunk"], "_DISCOVERY", 0)
 
 
 @pytest.fixture
-def listening(tmp_path):
+def listening(tmp_path, port):
     """A bridge that waits for others."""
     with (
-        zyre.Node("office", port=unused_port()) as office,
-        zyre.bridge.trunk(office, groups=["*"], port=0, keys=tmp_path / "office") as listening,
+        zyre.Node("office", port=port) as office,
+        zyre.bridge.trunk(office, groups=["lab-*", "zyre.share/photos"], port=0, keys=tmp_path / "office") as listening,
     ):
         yield listening
 
 
 @pytest.fixture
-def call(tmp_path, listening):
+def call(tmp_path, listening, place):
     """A function that connects another bridge to the listening one."""
-    with zyre.Node("home", port=unused_port()) as home:
-        place = {"groups": ["*"], "port": listening.port, "keys": tmp_path / "home"}
-        yield partial(zyre.bridge.trunk, home, "127.0.0.1", **place)
+    with zyre.Node("home", port=int(place[1])) as home:
+        options = {"groups": ["*", "zyre.share/*"], "port": listening.port, "keys": tmp_path / "home"}
+        yield partial(zyre.bridge.trunk, home, "127.0.0.1", **options)
 
 
-def received(node, kind):
-    while not isinstance(event := node.recv(PATIENCE), kind):
-        pass
-    return event
+@pytest.fixture
+def sites(listening, call, port, place):
+    """Two bridges that know each other, and a node at each site."""
+    with (
+        zyre.Node("alice", port=port, groups=["lab-1", "private"]) as alice,
+        zyre.Node("bob", port=int(place[1]), groups=["lab-1"]) as bob,
+        call(code=listening.code) as calling,
+    ):
+        until(lambda: "alice" in bob.peers and "bob" in alice.peers)
+        yield alice, bob, listening, calling
 
 
 def test_far_peers_are_peers(sites):
@@ -74,10 +64,14 @@ def test_far_peers_are_peers(sites):
     assert far.via == bob.peers["home"].uuid
     assert far.groups == {"lab-1"}, "a group that only one side names does not cross"
     bob.shout("lab-1", "hello", b"x" * 300_000)
-    shout = received(alice, zyre.Shout)
+    shout = expect(alice, zyre.Shout)
     assert (shout.name, shout.content) == ("bob", (b"hello", b"x" * 300_000))
     alice.whisper("bob", "hi")
-    assert received(bob, zyre.Whisper).text == "hi"
+    assert expect(bob, zyre.Whisper).text == "hi"
+    for receiver in ("office", "bob"):  # messages without frames harm no bridge
+        alice.whisper(receiver)
+    alice.shout("lab-1")
+    assert expect(bob, zyre.Whisper).content == expect(bob, zyre.Shout).content == (b"",)
 
     @alice.service("double")
     def double(request):
@@ -85,18 +79,7 @@ def test_far_peers_are_peers(sites):
 
     assert bob.request("alice", "double", "21", timeout=PATIENCE).text == "42"
     assert listening.code is None, "a code works once"
-    assert [site.groups for site in listening.sites] == [("lab-1",)]
-
-
-@pytest.mark.slow
-def test_messages_without_frames_cross_and_harm_no_bridge(sites):
-    alice, bob, listening, _ = sites
-    alice.whisper("office")
-    alice.whisper("bob")
-    assert received(bob, zyre.Whisper).content == (b"",)
-    alice.shout("lab-1")
-    assert received(bob, zyre.Shout).content == (b"",)
-    assert [site.dropped for site in listening.sites] == [0]
+    assert [(site.groups, site.dropped) for site in listening.sites] == [(("lab-1",), 0)]
 
 
 @pytest.mark.slow
@@ -137,7 +120,7 @@ def test_offered_files_are_no_messages_of_a_far_program(sites, tmp_path):
     assert transfer.wait(PATIENCE)
     assert transfer.reasons["alice"].startswith("alice receives no files: run 'zyre receive' there")
     bob.whisper("alice", "last")
-    assert received(alice, zyre.Whisper).text == "last"
+    assert expect(alice, zyre.Whisper).text == "last"
 
 
 @pytest.mark.slow
@@ -153,7 +136,7 @@ def test_last_messages_of_a_program_with_a_bridge_arrive(sites, what):
         listening.close()
     else:
         node.stop()
-    assert [received(bob, zyre.Shout).text for _ in sent] == sent
+    assert [expect(bob, zyre.Shout).text for _ in sent] == sent
 
 
 @pytest.mark.slow
@@ -179,20 +162,6 @@ def test_a_broken_connection_is_replaced_and_nobody_notices(sites):
     assert event.text == "still there"
 
 
-@pytest.mark.slow
-def test_an_idle_connection_with_a_rate_shows_signs_of_life(sites, monkeypatch):
-    """Regression test: the other bridge ended it after 45 seconds without messages."""
-    _, bob, _, calling = sites
-    (connection,) = calling._connections.values()
-    until(lambda: not calling._relay.statistics().waiting)
-    monkeypatch.setattr("zyre.bridge.connection._KEEPALIVE", 0.6)  # longer than the interval of the bridge's checks
-    sent = []
-    monkeypatch.setattr(connection, "send", sent.append)
-    calling._rate = 1e6
-    bob.shout("lab-1", "wakes the task that sends")
-    until(lambda: len(sent) > 3, "keep-alive messages")
-
-
 @pytest.mark.parametrize(
     "mistake", [{"groups": "lab-*"}, {"groups": ["lab"], "rate": 0}, {"groups": ["lab"], "port": 70_000}]
 )
@@ -202,7 +171,6 @@ def test_impossible_arguments_are_refused(mistake, tmp_path):
         zyre.bridge.trunk(home, "127.0.0.1", keys=tmp_path, **mistake)
 
 
-@pytest.mark.slow
 def test_strangers_and_wrong_codes_are_refused(listening, call):
     with socket.create_connection(("127.0.0.1", listening.port)) as browser:
         browser.sendall(b"GET / HTTP/1.1\r\n\r\n")
@@ -222,11 +190,13 @@ def test_strangers_and_wrong_codes_are_refused(listening, call):
     assert not listening.sites
 
 
-@pytest.mark.slow
 def test_a_lost_certificate_is_explained_at_both_sides(listening, call, tmp_path):
     """Regression test: an empty file ended the attempts to connect, and ``problem`` stayed empty."""
     with call(code=listening.code) as calling:
         until(lambda: calling.sites and calling.sites[0].is_up and listening.sites)
+        assert (calling.has_ended_code, calling.is_closed) == (False, False)
+        with pytest.raises(zyre.AddressInUse):
+            listening_socket(listening.port)
     until(lambda: not any(site.is_up for site in listening.sites))
     (known,) = (tmp_path / "home" / "known").iterdir()
     content = known.read_text()
@@ -286,22 +256,16 @@ def test_the_command_connects_two_networks(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_doctor_explains_why_there_is_no_connection(tmp_path, monkeypatch):
-    with (
-        zyre.Node("office", port=unused_port()) as one,
-        zyre.Node("home", port=unused_port()) as other,
-        zyre.bridge.trunk(one, groups=["lab-*"], port=0, keys=tmp_path / "office") as listening,
-        socket.create_server(("127.0.0.1", 0)) as silent,
-    ):
+def test_the_doctor_explains_why_there_is_no_connection(listening, call, tmp_path, monkeypatch):
+    with listening, socket.create_server(("127.0.0.1", 0)) as silent:
         port, keys = listening.port, tmp_path / "home"
         assert "does not know this computer" in check("localhost", port, keys)[0]
-        place = {"groups": ["*"], "port": port, "keys": keys}
-        with zyre.bridge.trunk(other, "localhost", **place, code=listening.code) as calling:
+        with call(code=listening.code) as calling:
             until(lambda: calling.sites and listening.sites)
             reason, hello = check("localhost", port, keys)
-            assert (reason, hello.name, hello.groups) == ("", "office", ("lab-*",))
+            assert (reason, hello.name, hello.groups) == ("", "office", ("lab-*", "zyre.share/photos"))
             assert [site.name for site in listening.sites] == ["home"], "the question leaves no trace"
-            assert calling.sites[0].patterns == ("lab-*",)
+            assert calling.sites[0].patterns == ("lab-*", "zyre.share/photos")
         monkeypatch.setattr("zyre.bridge.wire.VERSION", 2)
         assert "update zyre on the other side" in check("localhost", port, keys)[0]
         with monkeypatch.context() as hasty:
@@ -321,32 +285,25 @@ def test_the_clocks_of_bridges_may_be_wrong(request, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("arguments", "message"),
+    ("arguments", "typed", "message"),
     [
-        ([], "give either the HOST of the other bridge, or --listen"),
-        (["--listen"], "name the groups that may cross"),
-        (["a:b:c", "--group", "x"], "is not of the form HOST or HOST:PORT"),
-        (["--listen", "--group", "x", "--rate", "fast"], "is no number of bytes per second"),
+        ("", b"", "give either the HOST of the other bridge, or --listen"),
+        ("--listen", b"", "name the groups that may cross"),
+        ("a:b:c --group x", b"", "is not of the form HOST or HOST:PORT"),
+        ("--listen --group x --rate fast", b"", "is no number of bytes per second"),
+        ("127.0.0.1 --group x --keys {keys}", b"", "needs the code that 'zyre bridge --listen' shows"),
+        ("127.0.0.1 --group x --keys {keys}", b"walnut\n", "a number and two words"),
+        ("mqtt://broker/topic --group x --interface lo --port {port}", b"", "give mqtt://HOST"),
     ],
 )
-def test_mistakes_are_explained(arguments, message):
-    code, _, error = run("bridge", *arguments)
-    assert code == 2
+def test_mistakes_are_explained(arguments, typed, message, tmp_path, port):
+    code, output, error = run(
+        "bridge", *(word.format(keys=tmp_path, port=port) for word in arguments.split()), stdin=typed
+    )
+    assert (code, output) == (2, [])
     assert message in error
 
 
 @pytest.mark.parametrize(("text", "rate"), [("500k", 5e5), ("500K", 5e5), ("1.5m", 1.5e6), ("2 GB", 2e9), ("800", 800)])
 def test_a_rate_may_be_typed_in_upper_and_lower_case(text, rate):
     assert Size("").convert(text, None, None) == rate
-
-
-@pytest.mark.slow
-def test_the_first_connection_needs_a_valid_code(tmp_path):
-    command = ["bridge", "127.0.0.1", "--group", "x", "--keys", tmp_path]
-    for typed, message in (
-        (b"", "needs the code that 'zyre bridge --listen' shows"),
-        (b"walnut\n", "a number and two words"),
-    ):
-        code, output, error = run(*command, stdin=typed)
-        assert (code, output) == (2, [])
-        assert message in error

@@ -14,6 +14,7 @@ class Broker(Server):
     """A broker that can be stopped and started again at the same port."""
 
     program = "mosquitto"
+    topic_of_lab = "zyre/group/lab-1"
 
     def __init__(self, folder, certificate=None):
         """``certificate`` is a file with a key and a certificate, for TLS."""
@@ -33,9 +34,8 @@ class Broker(Server):
         self.process = subprocess.Popen([self.path, "-c", self.settings], stderr=subprocess.DEVNULL)
         until(self.answers, "the broker answers")
 
-    def listener(self, group):
-        """A client that gets the messages of a group."""
-        return Device(self, f"zyre/group/{group}")
+    def listener(self, topic):
+        return Device(self, topic)
 
     def restart(self, setting):
         """Start again with another setting."""

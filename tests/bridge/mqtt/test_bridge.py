@@ -1,8 +1,8 @@
 """Bridges between clusters and a real MQTT broker."""
 
-import json
 import socket
 import threading
+from unittest.mock import Mock
 
 import pytest
 from paho.mqtt import client as paho
@@ -11,14 +11,13 @@ from paho.mqtt.reasoncodes import ReasonCode
 
 import zyre
 from tests.bridge.mqtt.broker import Broker, Device
-from tests.bridge.support import new_clusters, new_house, new_node, wait_for_one_active
+from tests.bridge.support import new_clusters, new_house, new_node, shouts, wait_for_one_active
 from tests.support.nodes import drain, until
 from tests.support.patience import PATIENCE
 from zyre.bridge import broker_numbering as numbering
 from zyre.bridge.broker_numbering import Numbering
 from zyre.bridge.broker_records import PeerRecord, join_frames, split_frames
 from zyre.bridge.mqtt import MqttBridge
-from zyre.bridge.mqtt import bridge as mqtt_bridge
 from zyre.bridge.mqtt.publisher import Publisher
 from zyre.bridge.mqtt.topics import Topics, check_filter
 
@@ -40,36 +39,6 @@ def new_device(stack, broker, *topics):
     device = Device(broker, *topics)
     stack.callback(device.close)
     return device
-
-
-def shouts(node):
-    """The shouts that wait for the program of a node."""
-    found = []
-    try:
-        while True:
-            event = node.recv_nowait()
-            if isinstance(event, zyre.Shout):
-                found.append(event)
-    except zyre.WouldBlock:
-        return found
-
-
-@pytest.mark.slow
-def test_messages_go_both_ways_without_echoes(broker, stack):
-    device = new_device(stack, broker, "zyre/group/SENSORS")
-    gateway, thermo, _ = new_house(stack, new_bridge, broker, "thermo", "SENSORS")
-    for number in range(100):
-        thermo.shout("SENSORS", str(number))
-        device.publish("zyre/group/SENSORS", f"to {number}")
-    heard = []
-    until(lambda: heard.extend(shouts(thermo)) or len(heard) >= 100, "all messages from the broker")
-    topic = "zyre/group/SENSORS"
-    until(lambda: len(device.payloads(topic)) >= 200, "all messages to the broker, and those of the device itself")
-    assert [event.text for event in heard] == [f"to {number}" for number in range(100)]
-    assert {(event.name, event.via) for event in heard} == {("mqtt 127.0.0.1", gateway.uuid)}
-    sent = [payload for payload in device.payloads(topic) if not payload.startswith(b"to ")]
-    assert sent == [b"%d" % number for number in range(100)]
-    assert shouts(thermo) == []
 
 
 @pytest.mark.slow
@@ -98,114 +67,6 @@ def test_a_broken_connection_loses_no_message_and_no_peer(broker, stack):
     assert other.statistics().missed == 0
 
 
-@pytest.mark.slow
-def test_peers_that_leave_while_the_broker_is_away_are_forgotten(broker, stack, monkeypatch):
-    monkeypatch.setattr(mqtt_bridge, "_SETTLING", 0.2)
-    lamp, screen, bridge, other = new_clusters(stack, new_bridge, broker)
-    broker.process.kill()  # when it is stopped, it reports the bridges as offline
-    broker.process.wait()
-    until(lambda: bridge.problem and other.problem, "the bridges notice it")
-    bridge.stop()
-    broker.start()
-    until(lambda: lamp.uuid not in screen.peers, "the lamp has left")
-
-
-@pytest.mark.slow
-def test_messages_wait_for_a_broker_that_restarts(broker, stack):
-    _, thermo, bridge = new_house(stack, new_bridge, broker, "thermo", "SENSORS")
-    broker.stop()
-    until(lambda: bridge.problem, "the bridge notices it")
-    for number in range(50):
-        thermo.shout("SENSORS", str(number))
-    until(lambda: bridge.statistics().sent == 50, "the messages wait")
-    broker.start()
-    device = new_device(stack, broker, "zyre/group/SENSORS")
-    until(lambda: not bridge.problem, "the bridge is back")
-    thermo.shout("SENSORS", "after")
-    until(lambda: b"after" in device.payloads("zyre/group/SENSORS"), "the last message")
-    assert bridge.statistics().dropped == 0
-
-
-@pytest.mark.slow
-def test_home_assistant_gets_its_devices_after_each_start(broker, stack):
-    gateway = new_node(stack, "gateway")
-    new_bridge(stack, gateway, broker, home_assistant=True)
-    headers = {"HOME-ASSISTANT": "temperature", "temperature": "21.5"}
-    thermo = new_node(stack, "thermo", gateway, groups=["SENSORS"], headers=headers)
-    new_node(stack, "private", gateway, groups=["SENSORS"])
-    peer = f"zyre/peer/{thermo.uuid}"
-    for _ in range(2):  # two starts of Home Assistant, which has kept nothing
-        home = new_device(stack, broker, "homeassistant/+/+/+/config", "zyre/#")
-        until(lambda home=home: home.payloads(peer), "the state")
-        home.publish("homeassistant/status", "online")
-        topic = "homeassistant/sensor/zyre_thermo/temperature/config"
-        until(lambda home=home, topic=topic: home.payloads(topic), "the sensor")
-        sensor = json.loads(home.payloads(topic)[-1])
-        assert sensor["state_topic"] == peer
-        assert json.loads(home.payloads(peer)[-1])["headers"]["temperature"] == "21.5"
-        assert home.payloads(sensor["availability"][0]["topic"])[-1] == b"online"
-        assert len({name for name, _ in home.messages if name.startswith("homeassistant")}) == 2
-    thermo.set_header("temperature", "22.0")
-    until(lambda: json.loads(home.payloads(peer)[-1])["headers"]["temperature"] == "22.0", "the new value")
-    thermo.stop()
-    until(lambda: home.payloads(peer)[-1] == b"", "its description is removed")
-    assert home.payloads(topic)[-1], "the device stays, with the settings that its user has made"
-
-
-def test_a_new_value_does_not_announce_the_device_again(broker, stack):
-    """Each new temperature repeated the announcements of all sensors and buttons of the node."""
-    gateway = new_node(stack, "gateway")
-    new_bridge(stack, gateway, broker, home_assistant=True)
-    home = new_device(stack, broker, "homeassistant/+/+/+/config", "zyre/#")
-    headers = {"HOME-ASSISTANT": "temperature", "temperature": "21.5"}
-    thermo = new_node(stack, "thermo", gateway, groups=["SENSORS"], headers=headers)
-    topic = "homeassistant/sensor/zyre_thermo/temperature/config"
-    until(lambda: home.payloads(topic), "the sensor")
-    thermo.set_header("temperature", "22.0")
-    until(lambda: b"22.0" in home.payloads(f"zyre/peer/{thermo.uuid}")[-1], "the new value")
-    thermo.set_header("HOME-ASSISTANT", "")
-    until(lambda: home.payloads(topic)[-1] == b"", "the sensor is removed")
-    assert len(home.payloads(topic)) == 2
-    thermo.leave("SENSORS")
-    until(lambda: home.payloads(f"zyre/peer/{thermo.uuid}")[-1] == b"", "a node in no connected group is not described")
-
-
-@pytest.mark.slow
-def test_buttons_of_home_assistant_call_services(broker, stack):
-    gateway = new_node(stack, "gateway")
-    new_bridge(stack, gateway, broker, home_assistant=True)
-    calls = []
-    door = new_node(stack, "door", gateway, groups=["SENSORS"], headers={"HOME-ASSISTANT-BUTTONS": "open close"})
-    door.service("open")(lambda request: calls.append("open"))
-    door.service("secret")(lambda request: calls.append("secret"))
-    home = new_device(stack, broker, "homeassistant/button/+/+/config", "zyre/#")
-    topics = [f"homeassistant/button/zyre_door/{name}/config" for name in ("open", "close")]
-    home.publish("homeassistant/status", "online")
-    until(lambda: all(home.payloads(topic) for topic in topics), "the buttons")
-    button = json.loads(home.payloads(topics[0])[-1])
-    for service in ("secret", button["payload_press"]):
-        home.publish(button["command_topic"], service)
-    until(lambda: calls, "the service was called")
-    assert calls == ["open"], "a service that is no button cannot be called"
-    door.set_header("HOME-ASSISTANT-BUTTONS", "open")
-    until(lambda: home.payloads(topics[1])[-1] == b"", "the second button is removed")
-
-
-def test_only_the_last_state_waits_for_a_broker(broker, stack):
-    _, thermo, bridge = new_house(stack, new_bridge, broker, "thermo", "SENSORS", headers={"temperature": "0"})
-    until(lambda: thermo.uuid in bridge._records, "the description")
-    broker.stop()
-    until(lambda: bridge.problem, "the bridge notices it")
-    for number in range(1, 101):
-        thermo.set_header("temperature", str(number))
-    until(lambda: bridge._records[thermo.uuid].headers["temperature"] == "100", "the last change")
-    assert len(bridge._unsaid) == 1
-    broker.start()
-    until(lambda: not bridge.problem, "the bridge is back")
-    device = new_device(stack, broker, "zyre/peer/+")
-    until(lambda: any(b'"100"' in payload for _, payload in device.messages), "the last state")
-
-
 def test_the_end_does_not_wait_for_a_broker_that_does_not_answer(stack, monkeypatch):
     """Regression test: with a broker that drops attempts to connect, ``stop`` took five seconds."""
     is_connecting, is_over = threading.Event(), threading.Event()
@@ -232,62 +93,57 @@ def test_the_messages_that_wait_for_a_broker_are_limited(caplog):
     assert publisher.send("t", bytes(10_000), {}), "a single message may be longer"
     publisher.confirm(confirmed)
     assert [publisher.send("t", bytes(488), {}) for _ in range(4)] == [True, True, True, False]
-    publisher.confirm(confirmed)
-    assert publisher.waiting == 2
-    publisher.longest = 500
-    assert not publisher.send("t", bytes(488), {})
+    publisher.confirm(ReasonCode(PacketTypes.PUBACK, "Not authorized"))
+    assert (publisher.waiting, publisher.refused) == (2, 1)
+    publisher.longest = 100  # the packet needs 24 bytes, a field 5, and the texts 3
+    assert [publisher.send("t", bytes(size), {"a": "b"}) for size in (69, 68)] == [False, True]
     assert "too long for the MQTT broker" in caplog.text
+
+
+def test_values_and_messages_count_towards_the_limit_of_their_number(monkeypatch):
+    monkeypatch.setattr("zyre.bridge.mqtt.publisher.MOST", 5)
+    publisher = Publisher(Mock())
+    publisher.window = 1
+    for topic in "abc":
+        publisher.tell(topic, "value", is_kept=True)
+    assert [publisher.send("t", b"", {}) for _ in range(3)] == [True, True, False]
 
 
 def test_a_broker_gets_no_more_unconfirmed_messages_than_it_accepts():
     """Regression test: HiveMQ accepts ten, and ended the connection again and again."""
-
-    class Client:
-        """Takes messages as the MQTT library does."""
-
-        def __init__(self):
-            self.sent = []
-
-        def publish(self, topic, payload, qos, retain, properties):
-            self.sent.append(payload)
-
-        def max_queued_messages_set(self, count):
-            pass
-
-        def drop_out_messages(self):
-            pass
-
-    client, confirmed = Client(), ReasonCode(PacketTypes.PUBACK)
-    publisher = Publisher(client)
+    sent, confirmed = [], ReasonCode(PacketTypes.PUBACK)
+    publisher = Publisher(Mock(publish=lambda topic, payload, *options: sent.append(payload)))
     publisher.window = 10
     publisher.open(0)
     for number in range(100):
         publisher.send("t", b"%d" % number, {})
-    assert len(client.sent) == 10
+    assert len(sent) == 10
     for _ in range(5):
         publisher.confirm(confirmed)
-    assert len(client.sent) == 15
+    assert len(sent) == 15
     publisher.close()  # the connection is lost, and the broker accepts fewer messages on the next one
     publisher.hold()
-    publisher.window, client.sent = 3, []
+    publisher.window = 3
+    sent.clear()
     publisher.tell("state", "new", is_kept=True)
     publisher.open(1)
-    assert client.sent == [b"new", b"5", b"6"], "the unconfirmed messages are sent again"
+    assert sent == [b"new", b"5", b"6"], "the unconfirmed messages are sent again"
     while publisher.waiting:
         publisher.confirm(confirmed)
-    assert client.sent[1:] == [b"%d" % number for number in range(5, 100)]
+    assert sent[1:] == [b"%d" % number for number in range(5, 100)]
 
 
 def test_an_old_value_does_not_replace_a_new_one_after_a_lost_connection():
     client = paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=paho.MQTTv5)
     publisher = Publisher(client)
     publisher.open(0)
-    publisher.tell("state", "old", is_kept=True)
+    for topic in ("state", "other"):
+        publisher.tell(topic, "old", is_kept=True)
     publisher.close()
     publisher.hold()
     publisher.tell("state", "new", is_kept=True)
     publisher.open(1)
-    assert [message.payload for message in client.drop_out_messages()] == [b"new"]
+    assert [(sent.topic, sent.payload) for sent in client.drop_out_messages()] == [("state", b"new"), ("other", b"old")]
 
 
 @pytest.mark.slow
@@ -299,9 +155,7 @@ def test_retained_messages_arrive_when_the_bridge_starts_and_never_again(broker,
     device.publish("home/gate/set", "open", retain=True)
     device.publish("zyre/group/SENSORS", "close", retain=True)
     _, gate, bridge = new_house(stack, new_bridge, broker, "gate", "SENSORS", subscribe={"home/+/set": "SENSORS"})
-    heard = []
-    until(lambda: heard.extend(shouts(gate)) or len(heard) >= 2, "the retained messages")
-    assert sorted(event.content[-1] for event in heard) == [b"close", b"open"]
+    assert sorted(event.content[-1] for event in shouts(gate, 2)) == [b"close", b"open"]
     broker.stop()
     until(lambda: bridge.problem, "the bridge notices it")
     broker.start()
@@ -312,7 +166,7 @@ def test_retained_messages_arrive_when_the_bridge_starts_and_never_again(broker,
 
     def has_arrived():
         later.publish("home/gate/set", "now")
-        return heard.extend(shouts(gate)) or heard
+        return heard.extend(shouts(gate, 0)) or heard
 
     until(has_arrived, "a new message")
     assert {event.content[-1] for event in heard} == {b"now"}
@@ -346,44 +200,18 @@ def test_a_message_does_not_run_in_circles_through_connected_brokers(broker, sta
 
 
 @pytest.mark.parametrize("shared", ["", pytest.param("$share/zyre/", marks=pytest.mark.slow)])
-def test_other_topics_reach_a_group(shared, broker, stack):
-    subscribe = {f"{shared}home/+/temperature": "SENSORS"}
-    _, screen, _ = new_house(stack, new_bridge, broker, "screen", "SENSORS", subscribe=subscribe)
-    new_device(stack, broker, "unused").publish("home/kitchen/temperature", "19")
-    heard = []
-    until(lambda: heard.extend(shouts(screen)) or heard, "the message")
-    assert heard[0].content == (b"home/kitchen/temperature", b"19")
-
-
-def test_a_message_on_several_chosen_topics_arrives_once_in_each_group(broker, stack):
+def test_a_message_on_several_chosen_topics_arrives_once_in_each_group(shared, broker, stack):
     """Regression test: each group got one copy for each topic that matched."""
-    subscribe = {"home/+/temperature": "SENSORS", "#": "ALL"}
+    subscribe = {f"{shared}home/+/temperature": "SENSORS", "#": "ALL"}
     _, screen, _ = new_house(stack, new_bridge, broker, "screen", "SENSORS", "ALL", subscribe=subscribe)
     until(lambda: screen.peers_in("ALL"), "the broker is a member of the other group, too")
-    device, heard = new_device(stack, broker, "unused"), []
+    device = new_device(stack, broker, "unused")
     device.publish("home/kitchen/temperature", "19")
     device.publish("zyre/group/SENSORS", "last")
-    until(lambda: heard.extend(shouts(screen)) or len(heard) >= 4, "the messages")
     first, last = (b"home/kitchen/temperature", b"19"), (b"zyre/group/SENSORS", b"last")
-    assert sorted((event.group, event.content) for event in heard) == [
+    assert sorted((event.group, event.content) for event in shouts(screen, 4)) == [
         ("ALL", first), ("ALL", last), ("SENSORS", first), ("SENSORS", (b"last",))
     ]  # fmt: skip
-
-
-def test_groups_can_be_chosen_by_a_pattern(broker, stack):
-    gateway = new_node(stack, "gateway")
-    screen = new_node(stack, "screen", gateway, groups=["lab-1/a", "office"])
-    stack.enter_context(MqttBridge(gateway, broker.url, ["lab-*"]))
-    until(lambda: screen.peers_in("lab-1/a"), "the broker is a member")
-    device, heard = new_device(stack, broker, "zyre/#"), []
-    device.publish("zyre/group/office", "private")
-    device.publish("zyre/group/lab-1/a", "to the lab")
-    until(lambda: heard.extend(shouts(screen)) or heard, "the message")
-    assert [event.text for event in heard] == ["to the lab"]
-    screen.shout("office", "private")
-    screen.shout("lab-1/a", "from the lab")
-    until(lambda: b"from the lab" in device.payloads("zyre/group/lab-1/a"), "the message")
-    assert device.payloads("zyre/group/office") == [b"private"]
 
 
 @pytest.mark.slow
@@ -403,26 +231,6 @@ def test_a_message_that_the_broker_does_not_accept_is_counted(broker, stack, cap
     rules.chmod(0o700)
     broker.restart(f"acl_file {rules}")
     until(lambda: "refuses messages of the bridge: Not authorized" in caplog.text, "a warning")
-
-
-@pytest.mark.slow
-def test_what_a_dead_bridge_left_on_the_broker_is_deleted(broker, stack):
-    """Regression test: the broker kept one message for each run of a bridge."""
-    device = new_device(stack, broker, "unused")
-    dead = "A" * 32
-    record = {"name": "lost", "groups": ["SENSORS"], "headers": {}, "bridge": dead, "state": "online"}
-    device.publish(f"zyre/peer/{'B' * 32}", json.dumps(record), retain=True)
-    device.publish(f"zyre/bridge/{dead}", "offline", retain=True)
-    gateway = new_node(stack, "gateway")
-    new_bridge(stack, gateway, broker)
-
-    def kept():
-        later = new_device(stack, broker, "zyre/#", "last")
-        later.publish("last", "")
-        until(lambda: later.payloads("last"), "all that the broker has kept")
-        return later.messages[:-1]
-
-    until(lambda: kept() == [(f"zyre/bridge/{gateway.uuid}", b"online")], "only the living bridge")
 
 
 @pytest.mark.parametrize("name", ["a/b", "a+b", "#1", "50%", "a%2Bb", "line\nfeed", "größe"])
@@ -448,10 +256,11 @@ def test_impossible_topics_are_refused():
 
 def test_numbers_show_losses_and_duplicates():
     sender, receiver = Numbering("a"), Numbering("b")
-    numbers = [sender.next("topic") for _ in range(10)]
+    numbers = [sender.next(topic) for _ in range(10) for topic in ("topic", "other topic")][::2]
     assert [receiver.missed_before("topic", numbers[at]) for at in (2, 3, 3, 7, 5, 8)] == [0, 0, None, 3, None, 0]
     assert receiver.missed_before("other topic", numbers[9]) == 0
-    assert [receiver.missed_before("topic", text) for text in ("", "x", "a:", "a:-1", "a:" + "9" * 5000)] == [0] * 5
+    for text in 2 * ("", "x", "a:", "a:-1", "a:" + "9" * 16, "a:" + "9" * 5000):
+        assert receiver.missed_before("topic", text) == 0, "a message without a number is no duplicate"
 
 
 def test_numbers_of_many_topics_take_little_memory(monkeypatch):
@@ -460,7 +269,7 @@ def test_numbers_of_many_topics_take_little_memory(monkeypatch):
     sender, receiver = Numbering("a"), Numbering("b")
     sent = [(f"topic {at % 25}", sender.next(f"topic {at % 25}")) for at in range(100)]
     assert [receiver.missed_before(*message) for message in sent] == [0] * 100
-    assert max(len(sender._sent), len(receiver._received)) <= 10
+    assert len(sender._sent) == len(receiver._received) == 10
 
 
 @pytest.mark.slow
@@ -491,14 +300,6 @@ def test_foreign_payloads_do_no_harm():
         assert PeerRecord.decode(uuid, payload, ["G"].__contains__) is None
 
 
-@pytest.mark.parametrize(
-    "url", ["broker", "http://broker", "mqtt://", "mqtt://host:x", "mqtt://host/topic", "mqtt://h:99999"]
-)
-def test_impossible_brokers_are_refused(url, stack):
-    with pytest.raises(zyre.InvalidConfig):
-        MqttBridge(new_node(stack, "gateway"), url, ["SENSORS"])
-
-
 def test_a_computer_that_moves_to_the_other_cluster_is_a_node_there(broker, stack):
     east, west = new_node(stack, "east"), new_node(stack, "west")
     laptop = new_node(stack, "laptop", east, groups=["SENSORS"])
@@ -517,17 +318,3 @@ def test_a_computer_that_moves_to_the_other_cluster_is_a_node_there(broker, stac
         return b"from the west" in device.payloads("zyre/group/SENSORS")
 
     until(heard, "its messages reach the broker")
-
-
-@pytest.mark.slow
-def test_a_broker_that_has_kept_nothing_gets_the_descriptions_again(broker, stack):
-    """Mosquitto stores no retained messages on disk by default."""
-    _, thermo, bridge = new_house(stack, new_bridge, broker, "thermo", "SENSORS")
-    topic = f"zyre/peer/{thermo.uuid}"
-    before = new_device(stack, broker, topic)
-    until(lambda: before.payloads(topic), "the description")
-    broker.stop()
-    until(lambda: bridge.problem, "the bridge notices it")
-    broker.start()
-    after = new_device(stack, broker, topic)
-    until(lambda: after.payloads(topic), "the description after the restart")

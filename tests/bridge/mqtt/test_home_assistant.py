@@ -36,26 +36,19 @@ class Home:
         return sorted(entity["unique_id"] for entity in self.entities.values())
 
 
-def test_a_restarted_node_is_the_same_device():
+@pytest.mark.parametrize("is_missed_late", [False, True])
+def test_a_restarted_node_is_the_same_device(is_missed_late):
     """Regression test: it was a new device, and its room, its names and its history were lost."""
     home = Home()
     home.bridge.show(node(1, temperature="21"))
     before = home.ids
-    home.bridge.leave(node(1).uuid)
+    if not is_missed_late:
+        home.bridge.leave(node(1).uuid)
     home.bridge.show(node(2, temperature="22"))
+    assert len(home.ids) == (4 if is_missed_late else 2), "two nodes with one name are two devices"
+    home.bridge.leave(node(1).uuid)
     assert home.ids == before == ["zyre_cellar_connection", "zyre_cellar_temperature"]
-    assert home.removed == []
-    assert {entity["state_topic"] for entity in home.entities.values()} == {TOPICS.peer(node(2).uuid)}
-
-
-def test_a_node_that_restarts_before_its_end_was_noticed_is_the_same_device():
-    home = Home()
-    home.bridge.show(node(1, temperature="21"))
-    before = home.ids
-    home.bridge.show(node(2, temperature="22"))
-    assert len(home.ids) == 4, "two nodes with one name are two devices"
-    home.bridge.leave(node(1).uuid)
-    assert home.ids == before
+    assert not set(home.removed) & set(before)
     assert {entity["state_topic"] for entity in home.entities.values()} == {TOPICS.peer(node(2).uuid)}
 
 
@@ -103,14 +96,15 @@ def test_a_sensor_gets_its_number_before_its_curve():
     """Home Assistant wrote an error into its log: the curve was announced while the sensor still had a text."""
     said = []
     bridge = HomeAssistant(TOPICS, lambda topic, payload: said.append("state_class" in payload))
-    bridge.show(node(1, a="none"), lambda: said.append("state"))
-    assert said == [False, False, "state"]
-    said.clear()
-    bridge.show(node(1, a="22"), lambda: said.append("state"))
-    assert said == ["state", True]
-    said.clear()
-    bridge.show(node(1, a="none"), lambda: said.append("state"))
-    assert said == [False, "state"]
+    for headers, order in (
+        ({"a": "none"}, [False, False, "state"]),
+        ({"a": "22"}, ["state", True]),
+        ({"a": "none"}, [False, "state"]),
+        ({"b": "1"}, [False, True, "state"]),  # a new sensor has never had a text
+    ):
+        said.clear()
+        bridge.show(node(1, **headers), lambda: said.append("state"))
+        assert said == order
 
 
 def test_any_name_gives_a_topic_that_home_assistant_accepts():

@@ -16,6 +16,7 @@ class NatsServer(Server):
     """A server that can be stopped and started again at the same port."""
 
     program = "nats-server"
+    topic_of_lab = "zyre.lab-1"
 
     def __init__(self, folder, certificate=None):
         """``certificate`` is a file with a key and a certificate, for TLS."""
@@ -34,9 +35,8 @@ class NatsServer(Server):
         )
         until(self.answers, "the server answers")
 
-    def listener(self, group):
-        """A client that gets the messages of a group."""
-        return Program(self.url, f"zyre.{group}")
+    def listener(self, topic):
+        return Program(self.url, topic)
 
     def admit(self, *users):
         """Admit only these users. Their passwords are their names."""
@@ -78,16 +78,8 @@ class Program:
     async def _keep(self, message):
         self.messages.append((message.subject, message.data))
 
-    def publish(self, subject, *payloads):
-        async def publish():
-            for payload in payloads:
-                await self._client.publish(subject, payload)
-            await self._client.flush(PATIENCE)
-
-        self._run(publish())
-
-    def request(self, subject):
-        return self._run(self._client.request(subject, timeout=PATIENCE)).data
+    def publish(self, subject, payload):
+        self._run(self._client.publish(subject, payload))
 
     def payloads(self, subject):
         return [payload for name, payload in self.messages[:] if name == subject]

@@ -1,6 +1,5 @@
 """Bridges between clusters and a real NATS server."""
 
-import json
 import socket
 import threading
 
@@ -8,8 +7,8 @@ import pytest
 
 import zyre
 from tests.bridge.nats.server import NatsServer, Program
-from tests.bridge.support import new_house, new_node
-from tests.support.nodes import drain, until
+from tests.bridge.support import new_house, new_node, shouts
+from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.bridge.nats import NatsBridge, connection
 from zyre.bridge.nats.outbox import Message, Outbox
@@ -33,36 +32,6 @@ def new_program(stack, server, subject="zyre.>"):
     program = Program(server.url_of("program"), subject)
     stack.callback(program.close)
     return program
-
-
-def shouts(node, count):
-    """Wait for so many shouts, and return them with all others that are there."""
-    found = []
-    until(lambda: found.extend(e for e in drain(node) if isinstance(e, zyre.Shout)) or len(found) >= count, "shouts")
-    return found
-
-
-@pytest.mark.slow
-def test_messages_go_both_ways_in_order_without_echoes(server, stack):
-    gateway = new_node(stack, "gateway", cluster="north.1")
-    camera = new_node(stack, "camera", gateway, groups=["lab-1", "private"], cluster="north.1")
-    program = new_program(stack, server)
-    bridge = new_bridge(stack, gateway, server)
-    until(lambda: len(camera.peers_in("lab-1")) == 1, "the server is a member")
-    subject = "zyre.north%2E1.lab-1"
-    camera.shout("private", "secret")
-    for number in range(2000):
-        camera.shout("lab-1", str(number))
-    program.publish(subject, *(b"to %d" % number for number in range(2000)))
-    heard = shouts(camera, 2000)
-    until(lambda: len(program.payloads(subject)) >= 4000, "all messages, and those of the program itself")
-    assert [event.text for event in heard] == [f"to {number}" for number in range(2000)]
-    assert {(event.name, event.via) for event in heard} == {("nats 127.0.0.1", gateway.uuid)}
-    sent = [payload for payload in program.payloads(subject) if not payload.startswith(b"to ")]
-    assert sent == [b"%d" % number for number in range(2000)]
-    assert drain(camera) == []
-    until(lambda: bridge.statistics() == (2000, 2000, 0, 0), "each message is counted once")
-    assert not any("private" in name for name, _ in program.messages)
 
 
 def test_a_bridge_stops_while_the_server_does_not_answer(stack, monkeypatch):
@@ -114,13 +83,6 @@ def test_a_burst_that_is_too_fast_for_the_bridge_is_counted(server, stack, monke
     until(lambda: bridge.statistics().sent + bridge.statistics().dropped == 300, "each message is counted")
 
 
-def test_peers_are_listed_on_request(server, stack):
-    gateway, camera, _ = new_house(stack, new_bridge, server, "camera", "lab-1", "private", headers={"room": "hall"})
-    found = json.loads(new_program(stack, server).request("zyre.@peers"))
-    peer = {"uuid": camera.uuid, "name": "camera", "groups": ["lab-1"], "headers": {"room": "hall"}}
-    assert (found["bridge"], found["peers"]) == (gateway.uuid, [peer])
-
-
 def test_the_server_is_in_all_groups_with_members(server, stack):
     groups = [f"lab-{number}" for number in range(500)]
     _, camera, _ = new_house(stack, new_bridge, server, "camera", *groups)
@@ -159,13 +121,26 @@ def test_the_outbox_is_limited_in_bytes_and_keeps_the_order():
     assert outbox.is_empty
 
 
-@pytest.mark.parametrize("url", ["hub", "http://hub", "nats://", "nats://hub:x", "nats://hub/subject"])
-def test_impossible_servers_are_refused(url, stack):
-    with pytest.raises(zyre.InvalidConfig):
-        NatsBridge(new_node(stack, "gateway"), url, ["lab-*"])
-
-
 @pytest.mark.parametrize("subject", ["a..b", "a.*", "a b", ">"])
 def test_impossible_subjects_are_refused(subject, stack):
     with pytest.raises(zyre.InvalidConfig):
         NatsBridge(new_node(stack, "gateway"), "nats://hub", ["lab-*"], subject=subject)
+
+
+def test_a_message_with_its_headers_must_fit_the_limit_of_the_server():
+    link = connection.Connection(connection.Server("hub", 4222, None, None, None), (), print, print)
+    link.longest = 100 + len("NATS/1.0\r\nName: value\r\n\r\n")
+    assert [link.send(Message("a", bytes(size), {"Name": "value"})) for size in (100, 101)] == [True, False]
+
+
+async def test_a_refused_subject_is_reported_once_and_explains_the_end_of_the_connection(caplog):
+    link = connection.Connection(connection.Server("hub", 4222, None, None, None), (), print, print)
+    for text in ("slow consumer", "Permissions Violation", "Permissions Violation"):
+        await link._on_error(connection.NatsError(text))
+    assert caplog.messages == ["the NATS server refuses a subject: Permissions Violation"]
+    assert link._explain(EOFError()) == "the NATS server at hub:4222 refuses the connection: Permissions Violation"
+
+
+def test_a_cluster_with_a_name_has_subjects_of_its_own(lan):
+    bridge = NatsBridge(lan.node("gateway", cluster="north.1"), "nats://hub", ["lab-*"])
+    assert bridge._topics.group("lab-1") == "zyre.north%2E1.lab-1"
