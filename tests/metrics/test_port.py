@@ -3,7 +3,6 @@
 import asyncio
 import json
 import re
-import signal
 import socket
 import subprocess
 import sys
@@ -11,6 +10,7 @@ import threading
 import urllib.error
 import urllib.request
 from contextlib import contextmanager
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -21,7 +21,10 @@ from tests.peers.harness import unused_port
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from zyre.metrics import Metrics
+from zyre.metrics.collector import collect
+from zyre.metrics.families import Report, Row, Sample
 from zyre.metrics.port import SharedPort
+from zyre.metrics.server import Server, _Process
 
 PROGRAM = """
 import sys, zyre, zyre.metrics
@@ -92,25 +95,33 @@ def test_a_forked_process_does_not_keep_the_port(http):
         assert 'node="next"' in get(http)
 
 
-@pytest.mark.slow
-def test_a_stopped_process_delays_nothing_but_its_own_numbers(http):
-    port = unused_port()
-    with (
-        zyre.Node("here", port=port, interface="lo") as node,
-        zyre.metrics.serve(node, port=http),
-        program("frozen", port, http) as frozen,
-    ):
-        until(lambda: 'node="frozen"' in get(http))
-        frozen.send_signal(signal.SIGSTOP)
-        until(lambda: 'zyre_processes{kind="silent"} 1' in get(http))
-        assert 'zyre_nodes{node="frozen"} 1' in get(http), "its last numbers stay"
-        frozen.send_signal(signal.SIGCONT)
-        until(lambda: 'zyre_processes{kind="silent"} 0' in get(http))
+@contextmanager
+def like_a_program(name, http, *hosts):
+    """Serve a node with a thread of its own, as another process would."""
+    with zyre.Node(name, port=0, interface="lo") as node, Metrics(http, hosts) as metrics:
+        metrics._add(node)
+        metrics._start()
+        yield node, metrics
+
+
+def test_the_program_with_most_addresses_answers_for_all(http):
+    with like_a_program("inside", http) as (_, inside):
+        with like_a_program("open", http, "0.0.0.0") as (node, wide):
+            until(lambda: has_all(get(http), ["inside", "open"]), "the other program followed")
+            assert (inside.is_answering, wide.is_answering, node.headers["X-METRICS"]) == (False, True, str(http))
+            wide.close()
+            assert "X-METRICS" not in node.headers
+        until(lambda: 'node="inside"' in get(http), "the first program has the port again")
 
 
 def test_the_numbers_of_a_node(http):
     with meeting("ann", "ben", groups=["CREW"]) as (ann, ben), zyre.metrics.serve(ann, port=http):
-        assert zyre.metrics.serve(ben, port=http).is_answering, "a second node uses the same thread"
+        for _ in range(2):
+            assert zyre.metrics.serve(ben, port=http).is_answering, "a second node uses the same thread"
+        assert has_all(text := get(http), ["ann", "ben"]), "each is counted once"
+        # To Prometheus, a series that begins with 1 has not grown: alerts would miss the first crash and loss.
+        assert 'zyre_exits_total{reason="crashed"} 0\n' in text
+        assert 'zyre_messages_dropped_total{node="ann",reason="mailbox_full"} 0\n' in text
         for _ in range(5):
             ann.whisper(ben, b"hello")
         until(lambda: 'zyre_peer_messages_total{peer="ben",kind="sent"} 5' in get(http))
@@ -131,14 +142,6 @@ def test_the_groups_of_a_node_itself_are_always_listed(http):
             ben.join(f"G{number}")
         until(lambda: 'zyre_group_members{group="G0"} 1' in get(http))
         assert 'zyre_group_members{group="zoo"} 1' in get(http)
-
-
-def test_alerts_see_the_first_crash_and_the_first_loss(http):
-    """To Prometheus, a series that begins with 1 has not grown."""
-    with zyre.Node("ann", port=0, interface="lo") as node, zyre.metrics.serve(node, port=http):
-        text = get(http)
-    assert 'zyre_exits_total{reason="crashed"} 0\n' in text
-    assert 'zyre_messages_dropped_total{node="ann",reason="mailbox_full"} 0\n' in text
 
 
 def test_the_port_is_free_when_the_nodes_have_stopped(http):
@@ -227,19 +230,6 @@ def test_clients_that_speak_nonsense_or_nothing_keep_nobody_out(http):
 
 
 @pytest.mark.slow
-def test_a_process_that_listens_at_all_addresses_gets_the_port(http):
-    port = unused_port()
-    with program("inside", port, http), zyre.Node("open", port=port, interface="lo") as node:
-        with zyre.metrics.serve(node, port=http, host="0.0.0.0") as metrics:
-            assert metrics.is_answering
-            until(lambda: 'node="inside"' in get(http), "the other process followed")
-            assert node.headers["X-METRICS"] == str(http)
-            assert json.loads(get(http, "/targets"))[0]["targets"] == [f"127.0.0.1:{http}"]
-        until(lambda: 'node="inside"' in get(http), "the other process has the port again")
-        assert "X-METRICS" not in node.headers
-
-
-@pytest.mark.slow
 def test_the_command(http):
     port = unused_port()
     with (
@@ -258,6 +248,7 @@ def test_the_command(http):
 def test_every_loopback_address_can_be_served(http, host):
     """Regression test: the metrics could be read only at 127.0.0.1."""
     with zyre.Node("here", port=0, interface="lo") as node, zyre.metrics.serve(node, port=http, host=host):
+        assert zyre.metrics.serve(node, port=http) is zyre.metrics.serve(node, port=http, host=host)
         with socket.create_connection((host, http), PATIENCE) as client:
             client.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
             assert client.recv(15) == b"HTTP/1.1 200 OK"
@@ -266,10 +257,40 @@ def test_every_loopback_address_can_be_served(http, host):
 
 
 def test_another_address_than_that_of_the_process_with_the_port_is_a_warning(http, caplog):
-    with zyre.Node("here", port=0, interface="lo") as node:
-        reader = SharedPort(http, ("10.0.0.1", "10.0.0.2"), lambda: [node])
-        reader._compare(b"HTTP/1.1 101 Switching Protocols\r\nX-Listen: 10.0.0.2\r\n\r\n")
-    assert "listens at 10.0.0.2, not at 10.0.0.1" in caplog.text
+    with like_a_program("first", http, "127.0.0.2"), like_a_program("second", http, "127.0.0.3"):
+        assert "listens at 127.0.0.2, not at 127.0.0.3" in caplog.text
+
+
+def test_a_port_that_is_lost_later_causes_one_warning_and_rare_attempts(caplog, monkeypatch):
+    shared, pauses = SharedPort(5669, (), list), AsyncMock(side_effect=[None] * 60 + [asyncio.CancelledError])
+    shared._has_begun, shared._listen, shared._join = True, *(AsyncMock(return_value=False) for _ in range(2))
+    monkeypatch.setattr("zyre.metrics.port.asyncio", Mock(sleep=pauses))
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(shared.run(print))
+    assert [call.args[0] for call in pauses.call_args_list] == 49 * [0.02] + 12 * [5.0]
+    assert len(caplog.messages) == 1
+
+
+async def test_a_process_that_does_not_answer_counts_as_silent(monkeypatch):
+    monkeypatch.setattr("zyre.metrics.server._ANSWER_TIME", 0)
+    server, process = Server(5669, (), Report), _Process(Mock(), Mock())
+    server._processes[process], process.report = None, Report((Sample("", Row("zyre_nodes", ("frozen",)), 7),))
+    for _ in range(2):
+        counts = {row.labels[0]: value for row, value in (await server._collect()).items()}
+        assert counts == {"answering": 1, "silent": 1, "frozen": 7}, "its last numbers stay"
+    process.answered.set()
+    await server._collect()
+    assert process.writer.write.call_count == 2, "it is asked again only after its answer"
+
+
+async def test_the_targets_are_this_computer_and_the_other_ones_that_announce_metrics(lan):
+    node, camera, _ = lan.node("here"), lan.node("cam", headers={"X-METRICS": "80"}), lan.node("private")
+    lan.settle()
+    assert collect([node]).targets == ((f"{camera.endpoint.split(':')[1].strip('/')}:80", "cam"),)
+    announced = dict.fromkeys(["198.51.100.7:80", "127.0.0.1:80", "[::1]:80", "cam.invalid:80"], "cam")
+    answer = await Server(5669, (), lambda: Report((), tuple(announced.items())))._respond("GET", "/targets", "::1")
+    listed = [entry["targets"] for entry in json.loads(answer.partition(b"\r\n\r\n")[2])]
+    assert listed == [["[::1]:5669"], ["198.51.100.7:80"], ["cam.invalid:80"]]
 
 
 async def test_an_async_node_can_be_served(http):

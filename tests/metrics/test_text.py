@@ -1,5 +1,6 @@
 """The sums of several nodes and their text: pure functions."""
 
+import json
 import shutil
 import subprocess
 
@@ -62,19 +63,11 @@ def test_only_the_busiest_peers_have_series_of_their_own():
     assert values["other"] == 7
 
 
-@given(st.text(), st.text())
-def test_names_of_strangers_cannot_leave_their_quotes(one, two):
-    values = {Row(SENT, (one,)): 1.0, Row(TRAFFIC, (two, "sent")): 2.0}
-    text = encode(values).decode()
-    lines = [line for line in text.split("\n") if line and not line.startswith("#")]
-    assert len(lines) == 2
-    for line, name in zip(lines, (one, two), strict=True):
-        quoted = line.split('="', 1)[1].rsplit('",kind=' if "kind" in FAMILIES[line.split("{")[0]].labels else '"}', 1)[
-            0
-        ]
-        plain = quoted.replace("\\\\", "\0").replace("\\n", "\n").replace('\\"', '"').replace("\0", "\\")
-        if "\0" not in name and name.isprintable():
-            assert plain == name
+@given(st.text())
+def test_names_of_strangers_cannot_leave_their_quotes(name):
+    _, _, line, end = encode({Row(TRAFFIC, (name, "sent")): 2.0}).decode().split("\n")
+    quoted = line.removeprefix(f"{TRAFFIC}{{peer=").removesuffix(',kind="sent"} 2')
+    assert (json.loads(quoted, strict=False), end) == (name, ""), "JSON has the same escapes"
 
 
 def test_a_report_survives_its_way_and_a_defective_one_is_refused():
@@ -98,7 +91,7 @@ def test_a_report_survives_its_way_and_a_defective_one_is_refused():
 def test_a_peer_names_a_port_and_no_other_computer():
     assert address_of("tcp://10.0.0.7:49152", "5669") == "10.0.0.7:5669"
     assert address_of("tcp://[fe80::1]:49152", "5669") == "[fe80::1]:5669"
-    for port in ("", "0", "-1", "65536", "80/admin", "evil.example:80", "٣", "1" * 5000):
+    for port in ("", "0", "-1", "65536", "005669", "80/admin", "evil.example:80", "٣", "1" * 5000):
         assert address_of("tcp://10.0.0.7:49152", port) is None
     assert address_of("ipc:///tmp/x", "5669") is None
 
@@ -137,3 +130,10 @@ def test_promtool_has_no_complaint_about_50_nodes_in_their_worst_state():
     assert (done.returncode, done.stdout, done.stderr) == (0, b"", b"")
     series = [line for line in text.decode().splitlines() if not line.startswith("#")]
     assert len(series) <= 1000
+
+
+def test_each_metric_has_its_help_and_its_type():
+    lines = encode({Row(SENT, ("cam",)): 3, Row("zyre_peers", ("cam",)): 2}).decode().splitlines()
+    assert [line.split()[1] for line in lines[::3]] == ["HELP", "HELP"]
+    assert lines[1::3] == ["# TYPE zyre_peers gauge", f"# TYPE {SENT} counter"]
+    assert lines[2::3] == ['zyre_peers{node="cam"} 2', f'{SENT}{{node="cam"}} 3']
