@@ -7,25 +7,23 @@ import pytest
 
 import zyre
 from tests.cli.command import Command, run
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect, until
 from tests.triggers.test_program import is_running, script
 
 
 @pytest.fixture
-def place():
-    return "--port", str(unused_port()), "--interface", "lo"
+def place(port):
+    return "--port", str(port), "--interface", "lo"
 
 
 @pytest.mark.slow
 def test_500_joins_start_few_programs_and_none_is_lost(place, tmp_path):
     """serf#8, with real processes: each line of ``starts`` is one program."""
     wake = script(tmp_path / "wake", f"echo $ZYRE_COUNT >> {tmp_path}/starts\ncat >> {tmp_path}/lines\n")
+    config = zyre.NodeConfig(limits=zyre.Limits(groups=1000))
     with (
         Command("on", "join", "--from", "crowd", *place, "--", wake),
-        zyre.Node(
-            "crowd", port=int(place[1]), interface="lo", config=zyre.NodeConfig(limits=zyre.Limits(groups=1000))
-        ) as node,
+        zyre.Node("crowd", port=int(place[1]), interface="lo", config=config) as node,
     ):
         expect(node, zyre.Enter)
         began = time.monotonic()
@@ -58,20 +56,8 @@ def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
 
 def test_messages_and_exit_codes(place):
     with zyre.Node("bell", port=int(place[1]), interface="lo") as node:
-        arguments = (
-            "shout",
-            "--group",
-            "DOORS",
-            "--json",
-            "--count",
-            "1",
-            *place,
-            "--",
-            "sh",
-            "-c",
-            "cat; exit $ZYRE_CONTENT",
-        )
-        with Command("on", *arguments) as command:
+        options, program = ("--group", "DOORS", "--json", "--count", 1), ("sh", "-c", "cat; exit $ZYRE_CONTENT")
+        with Command("on", "shout", *options, *place, "--", *program) as command:
             expect(node, zyre.Join, group="DOORS")
             node.shout("DOORS", "4")
             code, error = command.end()

@@ -117,6 +117,7 @@ def test_quiet_is_the_time_between_two_alerts_and_loses_nothing():
             Leader(peer(2), "b", "G"),
         ),
         ("away", [enter(1, "a"), Away(peer(1), "a", "farm", 3)], Back(peer(1), "a", "farm")),
+        ("away", [enter(1, "a"), Away(peer(1), "a", "farm", 3)], Exit(peer(1), "a", "left")),
         ("back", [enter(1, "a"), Back(peer(1), "a", "farm")], Away(peer(1), "a", "farm", 3)),
     ],
 )
@@ -125,6 +126,15 @@ def test_each_state_lasts_until_its_opposite(kind, events, end):
     history = [(0.0, event) for event in events]
     assert play(rule, history, 20) == [(5.0, ["a"])]
     assert [names for _, names in play(rule, [*history, (3.0, end)], 7)] == []
+
+
+def test_a_program_starts_exactly_at_the_announced_time():
+    machine = TriggerMachine(Rule("exit", lasting=5, quiet=10))
+    for number, due in ((1, 5.0), (2, 15.0)):
+        machine.take(Exit(peer(number), "cam", "crashed"), lambda event: b"{}", 0.0)
+        assert (machine.next_timeout, machine.start(due - 0.001)) == (due, None)
+        assert machine.start(due)
+        machine.ended()
 
 
 def test_peers_with_equal_names_are_reported_one_by_one():
@@ -185,11 +195,12 @@ def test_waiting_events_are_bounded_and_the_missing_ones_counted():
         machine.take(Whisper(peer(1), str(number), (b"",)), lambda event: b"{}", 0.0)
     batch = machine.start(0.0)
     assert (len(batch.items), batch.dropped, batch.items[0].event.name) == (10_000, 7, "7")
-    machine.ended()
-    for _ in range(3):
-        machine.take(Whisper(peer(1), "large", (b"",)), lambda event: bytes(17 * 1024 * 1024), 1.0)
-    batch = machine.start(1.0)
-    assert (len(batch.items), batch.dropped) == (1, 2), "a single event may have any size"
+    for megabytes, kept in ((8, 2), (17, 1)):  # 16 fit, but a single event may have any size
+        machine.ended()
+        for _ in range(3):
+            machine.take(Whisper(peer(1), "large", (b"",)), lambda event, size=megabytes << 20: bytes(size), megabytes)
+        batch = machine.start(megabytes)
+        assert (len(batch.items), batch.dropped) == (kept, 3 - kept)
 
 
 @pytest.mark.parametrize(

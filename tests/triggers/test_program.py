@@ -62,8 +62,10 @@ def test_the_environment_names_the_kind_and_the_reason(tmp_path, event, shown):
     assert (tmp_path / "out").read_text() == shown + "\n"
 
 
-def test_a_program_that_reads_nothing_gets_large_messages(tmp_path):
-    run = Program(["true"], 60).run(batch(Whisper(PEER, "a", (b"x" * 5_000_000,))))
+@pytest.mark.parametrize(("size", "passed"), [(32 * 1024, 32 * 1024), (32 * 1024 + 1, 0), (5_000_000, 0)])
+def test_a_program_that_reads_nothing_gets_messages_up_to_32_kib_in_its_environment(size, passed):
+    program = Program(["sh", "-c", f"test ${{#ZYRE_CONTENT}} = {passed}"], 60)
+    run = program.run(batch(Whisper(PEER, "a", (b"x" * size,))))
     assert (run.code, run.trouble, run.seconds < PATIENCE) == (0, "", True)
 
 
