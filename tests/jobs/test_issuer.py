@@ -88,7 +88,7 @@ def test_a_job_has_failed_when_ten_workers_have_vanished_while_they_did_it(farm)
 def test_the_first_result_counts_and_each_one_is_confirmed(farm):
     for worker in (BEN, ANN):
         farm.issuer.done(worker, [Report(1, 0, Outcome.DONE, pack_content((worker.octets,)))], 1.0)
-    assert farm.cancel("RENDER", [1], 1.0) == []
+    assert (farm.cancel("RENDER", [1], 1.0), farm.begin("RENDER", 1, 1.0)) == ([], None)
     assert farm.book.outcome(1)[1] == pack_content((BEN.octets,))
     assert (farm.told(wire.CANCEL, 1.1), farm.told(wire.CONFIRM, 1.1)) == ([ANN], [BEN, ANN])
 
@@ -123,4 +123,4 @@ def test_the_jobs_of_a_dead_worker_are_assigned_again(farm):
     assert (farm.states(34.0), list(farm.silent)) == ("running running waiting", [ANN])
     farm.judge_silent(ANN, False, 34.0)
     assert (farm.states(34.0), farm.silent) == ("waiting waiting waiting", {})
-    assert [job.tries for job in farm.jobs(34.0)] == [1, 1, 0]
+    assert [farm.begin("RENDER", number, 34.0).tries for number in (1, 2, 3)] == [1, 1, 0]

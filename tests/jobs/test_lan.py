@@ -74,7 +74,8 @@ def test_the_list_of_another_member_is_read_page_by_page_up_to_the_limit(lan, mo
     other = lan.node("other").jobs("RENDER")
     for text in "abcde":
         issuer.put(text)
-    assert other.wait_for_members(10)
+    assert other.wait_for_members(1000)
+    assert lan.now < 10
     assert ["".join(info.text for info in other.list_all(limit=limit)) for limit in (4, 5)] == ["abcd", "abcde"]
 
 

@@ -18,7 +18,7 @@ from tests.jobs.test_lan import poll
 from tests.support.loops import LOOPS
 from tests.support.nodes import maker, meeting, until, unused_port
 from tests.support.patience import PATIENCE
-from zyre.jobs import JobCancelled, JobFailed, JobTimeout, nesting
+from zyre.jobs import Job, JobCancelled, JobFailed, JobTimeout, nesting
 
 
 def in_background(function, *arguments):
@@ -243,10 +243,11 @@ def test_tasks(loop):
 def test_a_node_that_stops_tells_which_jobs_are_lost(caplog, tmp_path):
     with zyre.Node("issuer", port=unused_port(), interface="lo") as issuer:
         jobs = issuer.jobs("RENDER")
-        _, cancelled, lost = [jobs.put(text) for text in ("hall", "garden", "kitchen")]
+        done, cancelled, lost = [jobs.put(text) for text in ("hall", "garden", "kitchen")]
         jobs.get(PATIENCE).done()
         cancelled.cancel()
     assert "its unfinished jobs are lost (1)" in caplog.text
+    assert done.result(0).name == "issuer"
     with pytest.raises(zyre.NodeStopped):
         lost.result(PATIENCE)
     caplog.clear()
@@ -337,14 +338,16 @@ def test_a_result_that_cannot_be_sent_fails_once(pair, result, reason):
     assert (calls, ticket.info.tries) == (["film"], 1)
 
 
-@pytest.mark.parametrize("catches", [False, True])
-def test_a_refused_result_fails_once_in_a_loop(pair, catches):
+@pytest.mark.parametrize("on_error", [lambda *_: 1 / 0, lambda *_: None, Job.fail], ids=["ends", "goes on", "reports"])
+def test_a_refused_result_fails_once_in_a_loop(pair, on_error):
     issuer, worker = pair
 
     def work():
         for job in worker:
-            with suppress(zyre.UsageError if catches else ()):
+            try:
                 job.done({"frames": 3})
+            except zyre.UsageError as error:
+                on_error(job, str(error))
 
     ticket = issuer.put("film")
     in_background(_quietly, work)
@@ -354,7 +357,7 @@ def test_a_refused_result_fails_once_in_a_loop(pair, catches):
 
 
 def _quietly(function):
-    with suppress(zyre.UsageError):
+    with suppress(zyre.UsageError, ZeroDivisionError):
         function()
 
 

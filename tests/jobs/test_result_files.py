@@ -15,16 +15,12 @@ def job(text, number):
     return SimpleNamespace(text=text, id=f"0a1b2c3d4e-{number}")
 
 
-def test_equal_names_get_different_files(tmp_path):
+def test_equal_names_get_different_files_and_only_the_suffix_of_a_file_is_left_out(tmp_path):
     files = ResultFiles(f"{tmp_path}/{{}}.png")
-    paths = [files.path(job(text, number)) for number, text in enumerate(("a.pgm", "A.txt", "a", "../b/c"))]
-    assert paths == [f"{tmp_path}/{name}.png" for name in ("a", "A-0a1b2c3d4e-1", "a-0a1b2c3d4e-2", ".._b_c")]
-
-
-def test_only_the_suffix_of_a_file_is_left_out(tmp_path):
-    files = ResultFiles(f"{tmp_path}/{{}}.png")
-    paths = [files.path(job(text, 0)) for text in ("scene.v2.blend", "0.25", "0.5", "Mr. Smith")]
-    assert paths == [f"{tmp_path}/{name}.png" for name in ("scene.v2", "0.25", "0.5", "Mr. Smith")]
+    names = {"a.pgm": "a", "A.txt": "A-0a1b2c3d4e-1", "a": "a-0a1b2c3d4e-2", "../b/c": ".._b_c"}
+    names |= {"scene.v2.blend": "scene.v2", "0.25": "0.25", "0.5": "0.5", "Mr. Smith": "Mr. Smith"}
+    for number, (text, name) in enumerate(names.items()):
+        assert files.path(job(text, number)) == f"{tmp_path}/{name}.png"
 
 
 def test_a_long_job_such_as_an_address_has_a_file(tmp_path):

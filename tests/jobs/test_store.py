@@ -23,6 +23,17 @@ from zyre.jobs.wire import pack_content
 VERSION_1 = Path(__file__).parent / "version-1.jobs"
 
 
+@pytest.fixture
+def jobs():
+    with maker() as new:
+        yield new("alone").jobs("RENDER")
+
+
+def change(path, *statement):
+    with closing(sqlite3.connect(path, isolation_level=None)) as database:
+        database.execute(*statement)
+
+
 def test_a_file_of_version_1_opens(tmp_path):
     path = tmp_path / "issuer.db.jobs"
     shutil.copyfile(VERSION_1, path)
@@ -43,9 +54,7 @@ def test_a_file_of_version_1_opens(tmp_path):
 def test_a_file_of_a_later_version_is_left_as_it_is(tmp_path):
     path = tmp_path / "later.jobs"
     shutil.copyfile(VERSION_1, path)
-    with sqlite3.connect(path) as database:
-        database.execute("UPDATE about SET value = '2' WHERE key = 'version'")
-    database.close()
+    change(path, "UPDATE about SET value = '2' WHERE key = 'version'")
     with pytest.raises(zyre.StoreError, match=r"another version of zyre \(2\)"):
         Book(str(path))
 
@@ -78,11 +87,7 @@ def test_the_numbers_of_jobs_do_not_run_out(tmp_path, monkeypatch):
     path = tmp_path / "old.jobs"
     Book(str(path)).close()
     for last in ((1 << 62) - (1 << 30), (1 << 62) - 1000):
-        with sqlite3.connect(path) as database:
-            database.execute(
-                "INSERT INTO jobs VALUES (?, 'RENDER', 0, 0, 3, 0, 0, 0, 0, zeroblob(16), '', '', '')", (last,)
-            )
-        database.close()
+        change(path, "INSERT INTO jobs VALUES (?, 'RENDER', 0, 0, 3, 0, 0, 0, 0, zeroblob(16), '', '', '')", (last,))
         stored = Book(str(path))
         assert last < stored.put("RENDER", pack_content(()), 0, 3, 0.0) < 1 << 62
         stored.close()
@@ -109,9 +114,7 @@ def test_a_damaged_file_is_kept_beside_a_new_one(tmp_path, caplog, damage):
             _jobs_with_a_damaged_page(path)
         else:
             Book(str(path)).close()
-            with sqlite3.connect(path) as database:
-                database.execute("DELETE FROM about WHERE key != 'format'")
-            database.close()
+            change(path, "DELETE FROM about WHERE key != 'format'")
         data = path.read_bytes()
         stored = Book(str(path))
         assert stored.put("RENDER", pack_content((b"new",)), 0, 3, 0.0) == 1
@@ -142,52 +145,46 @@ def test_a_full_disk_refuses_new_jobs_and_loses_no_old_ones(tmp_path):
         assert tickets[1].result(PATIENCE).text == "b"
 
 
-def test_memory_is_limited_and_old_results_are_removed_first(monkeypatch):
+def test_memory_is_limited_and_old_results_are_removed_first(jobs, monkeypatch):
     monkeypatch.setattr("zyre.jobs.store.MOST_IN_MEMORY", 1 << 20)
     monkeypatch.setattr("zyre.jobs.store.MOST_FINISHED", 10)
-    with maker() as new:
-        jobs = new("alone").jobs("RENDER")
-        while not jobs._group.service.book.is_full:
-            jobs.put(bytes(100_000))
-        with pytest.raises(zyre.WouldBlock, match="store="):
-            jobs.put("one more")
-        assert 8 < jobs.count("waiting") < 15
-        for ticket in jobs.list():
-            jobs.cancel(ticket.id)
-        for number in range(30):
-            jobs.put(f"{number}")
-            jobs.get(PATIENCE).done()
-        assert [int(info.text) for info in jobs.list("done")] == list(range(20, 30))
+    while not jobs._group.service.book.is_full:
+        jobs.put(bytes(100_000))
+    with pytest.raises(zyre.WouldBlock, match="store="):
+        jobs.put("one more")
+    assert 8 < jobs.count("waiting") < 15
+    for ticket in jobs.list():
+        jobs.cancel(ticket.id)
+    for number in range(25):
+        jobs.put(f"{number}")
+        jobs.get(PATIENCE).done()
+    assert [int(info.text) for info in jobs.list("done")] == list(range(15, 25))
 
 
-def test_no_result_is_removed_before_the_program_has_it(monkeypatch):
+def test_no_result_is_removed_before_the_program_has_it(jobs, monkeypatch):
     """Jobs end in another order than they were put, while the memory is full. A lost result was waited for forever."""
     monkeypatch.setattr("zyre.jobs.store.MOST_IN_MEMORY", 1 << 20)
-    with maker() as new:
-        jobs = new("alone").jobs("RENDER")
-        tickets = [jobs.put(bytes(200_000)) for _ in range(5)]
-        while not jobs._group.service.book.is_full:
-            jobs.put(bytes(100_000))
-        begun = [jobs.get(PATIENCE) for _ in tickets]
-        for job in reversed(begun):
-            job.done(bytes(200_000))
-        assert [len(ticket.result(PATIENCE).content[0]) for ticket in tickets] == [200_000] * 5
+    tickets = [jobs.put(bytes(200_000)) for _ in range(5)]
+    while not jobs._group.service.book.is_full:
+        jobs.put(bytes(100_000))
+    begun = [jobs.get(PATIENCE) for _ in tickets]
+    for job in reversed(begun):
+        job.done(bytes(200_000))
+    assert [len(ticket.result(PATIENCE).content[0]) for ticket in tickets] == [200_000] * 5
 
 
-def test_a_failed_job_can_be_tried_again():
-    with maker() as new:
-        jobs = new("alone").jobs("RENDER")
-        ticket = jobs.put("scene", tries=1)
-        assert not ticket.retry()
-        jobs.get(PATIENCE).fail("the server was down")
-        with pytest.raises(JobFailed):
-            ticket.result(PATIENCE)
-        assert ticket.retry()
-        assert not ticket.finished
-        jobs.get(PATIENCE).done("picture")
-        assert not ticket.retry()
-        assert ticket.result(PATIENCE).text == "picture"
-        assert (jobs.ticket(ticket.id), jobs.ticket(f"{ticket.id}0")) == (ticket, None)
+def test_a_failed_job_can_be_tried_again(jobs):
+    ticket = jobs.put("scene", tries=1)
+    assert not ticket.retry()
+    jobs.get(PATIENCE).fail("the server was down")
+    with pytest.raises(JobFailed):
+        ticket.result(PATIENCE)
+    assert ticket.retry()
+    assert not ticket.finished
+    jobs.get(PATIENCE).done("picture")
+    assert not ticket.retry()
+    assert ticket.result(PATIENCE).text == "picture"
+    assert (jobs.ticket(ticket.id), jobs.ticket(f"{ticket.id}0")) == (ticket, None)
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="the system has no fork")
@@ -216,28 +213,26 @@ os.kill(os.getpid(), signal.SIGKILL)
     stored.close()
 
 
-def test_a_slow_reader_of_changes_gets_each_job_once(monkeypatch):
+def test_a_slow_reader_of_changes_gets_each_job_once(jobs, monkeypatch):
     """Finished jobs were removed from the list before the reader had them, and it got others twice instead. So
     ``zyre jobs put`` waited forever for the results of a long list of quick jobs."""
     monkeypatch.setattr("zyre.jobs.store.MOST_FINISHED", 50)
-    with maker() as new:
-        jobs = new("alone").jobs("RENDER")
-        changes = jobs.changes()
-        put = []
-        for number in range(300):
-            put.append(jobs.put(f"{number}").id)
-            jobs.get(PATIENCE).done(f"{number}")
-        ended = []
-        while len(ended) < len(put):
-            info = changes.get(PATIENCE)
-            assert jobs.ticket(info.id).result(0).text == info.text
-            ended.append(info.id)
-        assert ended == put
-        for _ in range(10):
-            jobs.put("more")
-            jobs.get(PATIENCE).done()
-            changes.get(PATIENCE)
-        assert jobs.count("done") < 100
+    changes = jobs.changes()
+    put = []
+    for number in range(300):
+        put.append(jobs.put(f"{number}").id)
+        jobs.get(PATIENCE).done(f"{number}")
+    ended = []
+    while len(ended) < len(put):
+        info = changes.get(PATIENCE)
+        assert jobs.ticket(info.id).result(0).text == info.text
+        ended.append(info.id)
+    assert ended == put
+    for _ in range(10):
+        jobs.put("more")
+        jobs.get(PATIENCE).done()
+        changes.get(PATIENCE)
+    assert jobs.count("done") < 100
 
 
 def test_finished_jobs_of_one_group_leave_room_for_those_of_another_one(monkeypatch):
@@ -271,6 +266,9 @@ def test_a_page_of_a_long_list_is_found_without_reading_all_jobs():
     assert stored.row("RENDER", 1002).preview == b"1001"
     assert stored.row("RENDER", 1001) is stored.row("RENDER", 5000) is None
     assert steps < 100
+    assert len(stored.next("RENDER", 10, most_bytes=2 * len(pack_content((b"1",))))) == 2
+    stored.undo()
+    assert stored.row("RENDER", 1002) is None
     stored.close()
 
 

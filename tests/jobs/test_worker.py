@@ -9,18 +9,45 @@ from zyre.jobs import wire
 from zyre.jobs.wire import Assignment, Outcome
 from zyre.jobs.worker import Worker
 
-ISSUER = PeerId.parse(bytes(15) + b"\1")
+ANN, BEN = PeerId("A" * 32), PeerId("B" * 32)
 QUEUE = b"queue"
+
+
+def begin(takes_final=True):
+    """A worker with the jobs 1 and 2 of both issuers, and its messages: receiver, kind, group, cursor, frames."""
+    sent = []
+    worker = Worker("RENDER", QUEUE, lambda peer, frames: sent.append((peer, *wire.open_message(frames[0]), frames)))
+    for issuer in (ANN, BEN):
+        worker.member_here(issuer, "issuer", 10.0, QUEUE, takes_final)
+        worker.assign(issuer, 0, QUEUE, False, [Assignment(1, 0, b""), Assignment(2, 0, b"")], 10.0)
+    return worker, sent
 
 
 @pytest.mark.parametrize(("takes_final", "outcome"), [(True, Outcome.FINAL), (False, Outcome.FAILED)])
 def test_issuers_of_earlier_versions_get_an_ordinary_failure(takes_final, outcome):
     """They take an unknown outcome for a returned job, and would assign it again without end."""
-    sent = []
-    worker = Worker("RENDER", QUEUE, lambda peer, frames: sent.append(frames))
-    worker.member_here(ISSUER, "issuer", 0.0, QUEUE, takes_final)
-    worker.assign(ISSUER, 0, QUEUE, False, [Assignment(1, 0, b"")], 0.0)
-    worker.finish(worker.take(0.0, False), Outcome.FINAL, b"too large", 1.0)
-    _, _, cursor = wire.open_message(sent[-1][0])
-    (report,) = wire.decode_done(cursor, sent[-1][1:])
-    assert (report.outcome, report.content) == (outcome, b"too large")
+    worker, sent = begin(takes_final)
+    worker.finish(worker.take(10.0, False), Outcome.FINAL, b"too large", 11.0)
+    *_, cursor, frames = sent[-1]
+    assert wire.decode_done(cursor, frames[1:]) == [wire.Report(1, 0, outcome, b"too large")]
+
+
+def test_jobs_that_have_not_begun_are_dropped_on_request_with_their_issuer_and_after_a_tenth_of_a_second():
+    worker, _ = begin()
+    worker.cancel(ANN, [1])
+    assert [(task.peer, task.number) for task in worker._queue] == [(ANN, 2), (BEN, 1), (BEN, 2)]
+    worker.member_left(BEN, 10.0)
+    worker.handle_timeout(10.09)
+    assert [task.peer for task in worker._queue] == [ANN]
+    worker.handle_timeout(10.1)
+    assert not worker.has_jobs
+
+
+def test_a_worker_asks_the_next_issuer_after_two_seconds_without_an_answer():
+    worker, sent = begin()
+    worker.wait(5, 10.0)
+    for issuer in (ANN, BEN):
+        worker.offer(issuer, 10.0)
+    for now, asked in ((11.9, ANN), (12.0, BEN)):
+        worker.handle_timeout(now)
+        assert sent[-1][:2] == (asked, wire.WANT)
