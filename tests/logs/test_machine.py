@@ -133,21 +133,6 @@ def test_filters_are_applied_by_the_node():
     assert [entry.text for entry in lines(other)] == ["odd 0"]
 
 
-def test_missing_lines_that_no_filter_has_seen_are_not_called_exact():
-    room = Room()
-    node = room.source("cam2")
-    viewer = room.viewer(text="7")
-    room.run_for(2)
-    room.log(node, "cam2 7")
-    room.run_for(1)
-    room.pause(viewer, 30)
-    room.chatter(node, 2000, 20, size=500)
-    room.run_for(60)
-    (lost,) = [entry for _, entry in viewer.seen if hasattr(entry, "lines")]
-    assert lost.is_exact is False
-    assert lost.lines > 30_000
-
-
 def test_levels_are_lowered_while_a_viewer_looks():
     room = Room()
     node = room.source("cam2")

@@ -7,7 +7,7 @@ import pytest
 from tests.logs.test_wire import LINE, REQUEST
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.logs.merging import Merger, Stream
+from zyre.logs.merging import Merger, Missing, Stream
 from zyre.logs.sender import LogSource
 from zyre.logs.store import LineStore
 from zyre.logs.viewer import LogView, Wish
@@ -73,13 +73,14 @@ def test_the_first_lines_are_shown_after_the_nodes_had_time_to_answer(changes, d
     clock = ClockReading(1000.0, 0.5, "scale", 5.0)
     view = LogView(1, Wish(follows=False), lambda: clock, lambda peer: False, lambda *_: None, 0.0)
     view.peer_entered(ANN, "ann", 0.0)
-    batch = Batch(1, 1, 1, 1, 1, 0, True, True, 1.0, clock, (LINE._replace(time=1.0),))
+    batch = Batch(1, 1, 1, 1, 1, 7, False, True, 1.0, clock, (LINE._replace(time=1.0),))
     view.receive(ANN, batch._replace(**changes), 1.0)
     assert view.next_timeout > 1.0
     assert not view.is_due(due - 0.1)
     view.handle_timeout(due)
     assert (view.is_due(due), view.is_over) == (True, False)
-    (line,) = view.take(due)
+    remark, line = view.take(due)
+    assert remark == Missing(ANN, "ann", 7, is_exact=False)
     assert (line.time, line.local_time, line.error, view.is_over) == (1001.0, 1006.0, error, True)
 
 
