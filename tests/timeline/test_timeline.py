@@ -20,18 +20,13 @@ ME = PeerId("0" * 32)
 
 def test_commands_follow_each_other_at_their_moments():
     plan = Plan(0.0, ME).with_cue(Cue(10, 0, 1), ME, now=5)
-    plan = plan.with_cue(Cue(20, 10, 0), ME, now=6)
+    plan = plan.with_cue(Cue(20, 10, 0), ME, now=12)  # the film plays on until then
     positions = [plan.cue_at(time).position_at(time) for time in (10, 15, 20, 30)]
     assert positions == [0, 5, 10, 10]
-    assert plan.with_cue(Cue(15, 100, 1), ME, now=7).cues == (Cue(10, 0, 1), Cue(15, 100, 1)), "later ones are replaced"
-    again = plan.with_cue(Cue(20, 50, 0), ME, now=6)
+    assert plan.with_cue(Cue(15, 99, 1), ME, now=13).cues == (Cue(10, 0, 1), Cue(15, 99, 1)), "later ones are replaced"
+    again = plan.with_cue(Cue(20, 50, 0), ME, now=12)
     assert (again.cues, again.rank > plan.rank) == ((Cue(10, 0, 1), Cue(20, 50, 0)), True), "also at the same moment"
     assert plan.with_cue(Cue(30, 0, 1), ME, now=20).cues == (Cue(20, 10, 0), Cue(30, 0, 1)), "past ones are dropped"
-
-
-def test_a_playing_film_plays_on_until_a_command_for_later():
-    plan = Plan(0.0, ME).with_cue(Cue(10, 0, 1), ME, now=10).with_cue(Cue(100, 0, 0), ME, now=50)
-    assert plan.cue_at(99).position_at(99) == 89
 
 
 def test_too_many_commands_do_not_disturb_the_present_one(lan):
