@@ -36,7 +36,7 @@ from zyre.files.own_node import OwnNode
 from zyre.files.packs import MOST_IN_PACK, InPieces, PackedFiles, SmallFile, is_small
 from zyre.files.partial import PartialFile, is_in_use, remove_forgotten
 from zyre.files.pieces import PIECE, Pieces
-from zyre.files.values import Offer, Tracked
+from zyre.files.values import Ended, Offer, Tracked, summary
 from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
 from zyre.identity import PeerId
@@ -76,21 +76,11 @@ _CLOSING: Final = 60.0
 _KEEP_FREE: Final = 100 << 20
 #: Errors that mean that the disk is full.
 _FULL: Final = (errno.ENOSPC, errno.EDQUOT)
-#: Number of files that are named in the reason why a transfer has failed.
-_SHOWN: Final = 3
 #: Whether a file of the sender's list is here: with the right content; perhaps, because one with its size and time is
 #: here; no; or never, because its name is not allowed.
 _HERE, _SIMILAR, _MISSING, _REFUSED = "here", "similar", "missing", "refused"
 
 _log = logging.getLogger("zyre")
-
-
-class _Ended(Exception):
-    """Raised to end the transfer. ``status`` is its result, such as ``cancelled``."""
-
-    def __init__(self, status: str, why: str = "") -> None:
-        super().__init__(status, why)
-        self.status, self.why = status, why
 
 
 class _Skipped(Exception):
@@ -214,11 +204,6 @@ class Incoming(Tracked):
 
         return Film(self, name)
 
-    def fetch_piece(self, number: int, file: InPieces, piece: int) -> None:
-        """Fetch a piece of a file now, before the pieces that are planned next. ``number`` is the number of the file in
-        the sender's list."""
-        self._fetch_piece(number, file, piece)
-
     # -- the whole transfer ---------------------------------------------------------------------------------------
 
     def may_write_the_files_of(self, offer: Offer) -> bool:
@@ -234,7 +219,7 @@ class Incoming(Tracked):
         for one in former:
             while not one.wait(_LOOK):
                 if self._cancelled.is_set():
-                    raise _Ended("cancelled", self._cancelled_by)
+                    raise Ended("cancelled", self._cancelled_by)
                 if self._own_node.peers.get(one.offer.peer) is None:
                     one.cancel_for_sender("the sender was restarted, and sends the files again")
                     one.close_connections()
@@ -248,7 +233,7 @@ class Incoming(Tracked):
                 self._look += 1  # a file has changed: use the sender's new list, and skip files that have arrived
                 self._alone |= self._look >= _ALONE_FROM
             status, why = "done", ""
-        except _Ended as end:
+        except Ended as end:
             status, why = end.status, end.why
         except NodeStopped:
             status, why = "gone", "this node was stopped"
@@ -279,7 +264,7 @@ class Incoming(Tracked):
                 self._places = Places(self.folder, windows=forbids_characters(self.folder))
                 return self._pull()
             except FileExistsError as error:
-                raise _Ended("failed", f"{self.folder} is no folder any more") from error
+                raise Ended("failed", f"{self.folder} is no folder any more") from error
             except OSError as error:
                 why = error.strerror or str(error)
             self._landing = Landing(self.folder, self._landed, self._refuse)  # compare what has arrived: it may be lost
@@ -354,13 +339,8 @@ class Incoming(Tracked):
                 self._let_other_program_finish(path, entry)
             return self._pull()
         if self._skipped:
-            raise _Ended("failed", self._reasons())
+            raise Ended("failed", summary(map(str, self._skipped.values())))
         return True
-
-    def _reasons(self) -> str:
-        reasons = list(dict.fromkeys(map(str, self._skipped.values())))
-        more = f"; and {len(reasons) - _SHOWN:,} more files" if len(reasons) > _SHOWN else ""
-        return "; ".join(reasons[:_SHOWN]) + more
 
     def _let_other_program_finish(self, path: Path, entry: Entry) -> None:
         """Wait while another program receives a file into the same folder."""
@@ -514,7 +494,7 @@ class Incoming(Tracked):
         if not self._alone:
             self._fetch_any(job.first, job.file)
             return
-        self._fetch_piece(job.first, job.file, job.piece)
+        self.fetch_piece(job.first, job.file, job.piece)
 
     # -- what an earlier transfer has left ------------------------------------------------------------------------
 
@@ -574,7 +554,8 @@ class Incoming(Tracked):
 
     # -- what has to be fetched -----------------------------------------------------------------------------------
 
-    def _fetch_piece(self, number: int, file: InPieces, piece: int) -> None:
+    def fetch_piece(self, number: int, file: InPieces, piece: int) -> None:
+        """Fetch a piece from the sender now. ``number`` is the number of the file in the sender's list."""
 
         def fetch(offset: int, length: int) -> tuple[bytes, ...]:
             return self._ask_sender(Message("read", self.offer.transfer, first=number, offset=offset, length=length))
@@ -608,7 +589,7 @@ class Incoming(Tracked):
                 with self._waits:
                     self._cancelled.wait(_SWARM_WAIT)
             if self._cancelled.is_set():
-                raise _Ended("cancelled", self._cancelled_by)
+                raise Ended("cancelled", self._cancelled_by)
         if share.piece < 0:
             return
         checksum = reply[1]
@@ -784,17 +765,17 @@ class Incoming(Tracked):
         except CallError as error:  # the next call tells the sender
             reply = ()
             if time.monotonic() - self._heard > _PATIENCE:
-                raise _Ended("gone", str(error)) from None
+                raise Ended("gone", str(error)) from None
         else:
             self._heard = time.monotonic()
         if reply and reply[0] == ENDED:
-            raise _Ended("gone", f"{self.offer.name} no longer sends these files: {_text(reply[1:])}")
+            raise Ended("gone", f"{self.offer.name} no longer sends these files: {_text(reply[1:])}")
         self._pause(why, _DISK_RETRY)
 
     def _pause(self, why: str, seconds: float) -> None:
         self._status, self._why = "paused", why
         if self._cancelled.wait(seconds):
-            raise _Ended("cancelled", self._cancelled_by)
+            raise Ended("cancelled", self._cancelled_by)
 
     def _exchange(self, message: Message, attempt: int) -> tuple[bytes, ...]:
         """Send a request to the sender. If too many requests already wait for their replies, wait first. ``attempt`` is
@@ -817,7 +798,7 @@ class Incoming(Tracked):
         self._heard = began
         while True:
             if self._cancelled.is_set():
-                raise _Ended("cancelled", self._cancelled_by)
+                raise Ended("cancelled", self._cancelled_by)
             try:
                 reply = self._exchange(message, attempt)
             except (PeerGone, RequestTimeout, ServiceBusy) as error:
@@ -826,16 +807,16 @@ class Incoming(Tracked):
                 if not why:
                     return ()
                 if time.monotonic() - began > _PATIENCE:
-                    raise _Ended("gone", str(error) if instead is None else why) from None
+                    raise Ended("gone", str(error) if instead is None else why) from None
                 self._pause(why, delay)
                 delay = min(2 * delay, 2.0)
             except NoSuchService:
-                raise _Ended("gone", f"{self.offer.name} no longer sends these files: it was restarted") from None
+                raise Ended("gone", f"{self.offer.name} no longer sends these files: it was restarted") from None
             except ServiceError as error:
                 raise _Skipped(f"{self.offer.name} cannot read the files: {error.text}") from None
             else:
                 if reply[0] == ENDED:
-                    raise _Ended("gone", f"{self.offer.name} no longer sends these files: {_text(reply[1:])}")
+                    raise Ended("gone", f"{self.offer.name} no longer sends these files: {_text(reply[1:])}")
                 if reply[0] == CHANGED:
                     raise _Changed
                 self._status, self._why = "running", ""

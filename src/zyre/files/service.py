@@ -244,7 +244,7 @@ class Files:
     def _answer(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
         """Answer a request about a transfer, from a receiver or from the sender. Raises OSError, LookupError,
         ValueError."""
-        if message.length > max(BLOCK, 1000):
+        if message.length > BLOCK:
             raise ValueError(f"at most {BLOCK} bytes at a time")
         if message.do in self._answers:
             return self._answers[message.do](peer, message)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -13,7 +13,7 @@ from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker
 from zyre.support.deadline import deadline_of
 
-__all__ = ["RECEIVES_NO_FILES", "Begun", "Offer", "Progress", "Tracked"]
+__all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
 
 T = TypeVar("T")
 
@@ -26,6 +26,23 @@ _MOST_UNREAD: Final = 1000
 _UPDATE: Final = 0.1
 #: Seconds over which the rate is measured.
 _SPAN: Final = 3.0
+#: Number of files that are named in the reason why a transfer has failed.
+_SHOWN: Final = 3
+
+
+class Ended(Exception):
+    """Raised within a transfer to end it. ``status`` is its result, such as ``cancelled``."""
+
+    def __init__(self, status: str, why: str = "") -> None:
+        super().__init__(status, why)
+        self.status, self.why = status, why
+
+
+def summary(reasons: Iterable[str]) -> str:
+    """Return the first reasons why files have not arrived, and the number of the others."""
+    different = list(dict.fromkeys(reasons))
+    more = f"; and {len(different) - _SHOWN:,} more files" if len(different) > _SHOWN else ""
+    return "; ".join(different[:_SHOWN]) + more
 
 
 @dataclass(frozen=True, slots=True)

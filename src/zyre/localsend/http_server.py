@@ -252,12 +252,9 @@ class _Handler(BaseHTTPRequestHandler):
     server: HttpServer
 
     def do_GET(self) -> None:
-        self._serve()
+        self.do_POST()
 
     def do_POST(self) -> None:
-        self._serve()
-
-    def _serve(self) -> None:
         parts = urlsplit(self.path)
         try:
             encoding = self.headers.get("Transfer-Encoding", "")

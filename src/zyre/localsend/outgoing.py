@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.source import BLOCK, Changed, Source
-from zyre.files.values import Tracked
+from zyre.files.values import Ended, Tracked, summary
 from zyre.localsend.http_client import Connection, OtherDevice
 from zyre.localsend.wire import File, RemoteDevice, decode_object
 
@@ -24,9 +24,6 @@ _IDLE: Final = 60.0
 #: When a transfer is cancelled, the sender tells the receiver. This is the timeout of that request in seconds.
 _GOODBYE: Final = 2.0
 
-#: Number of files that are named in the reason why a transfer has failed.
-_SHOWN: Final = 3
-
 _REFUSALS: Final = {
     401: "{name} asks for a PIN, or for another one: send(..., pin=...)",
     403: "{name} refused",
@@ -37,12 +34,6 @@ _REFUSALS: Final = {
 
 class _Refused(Exception):
     """Raised if one file could not be sent. The others are still sent."""
-
-
-class _Ended(Exception):
-    def __init__(self, status: str, why: str = "") -> None:
-        super().__init__(status, why)
-        self.status, self.why = status, why
 
 
 class Outgoing(Tracked):
@@ -76,7 +67,8 @@ class Outgoing(Tracked):
     def cancel(self) -> None:
         """Cancel the transfer. The receiver keeps the files that are complete."""
         self._is_cancelled = True
-        self._interrupt()
+        if self._connection is not None:
+            self._connection.interrupt()
 
     def cancel_for_receiver(self) -> None:
         """End the transfer because the receiver has cancelled it."""
@@ -84,15 +76,11 @@ class Outgoing(Tracked):
             self._cancelled_by = "the receiver"
             self.cancel()
 
-    def _interrupt(self) -> None:
-        if self._connection is not None:
-            self._connection.interrupt()
-
     def _run(self) -> None:
         try:
             self._transfer()
             status, why = "done", self._why
-        except _Ended as end:
+        except Ended as end:
             status, why = end.status, end.why
         except (OtherDevice, DecodeError) as error:
             status, why = "failed", str(error)
@@ -130,8 +118,7 @@ class Outgoing(Tracked):
         finally:
             connection.close()
         if failed:
-            more = f"; and {len(failed) - _SHOWN:,} more files" if len(failed) > _SHOWN else ""
-            raise _Ended("failed", "; ".join(failed[:_SHOWN]) + more)
+            raise Ended("failed", summary(failed))
 
     def _open(self, timeout: float) -> Connection:
         """Open a connection to the receiver, which ``cancel`` can close while it is used."""
@@ -139,7 +126,7 @@ class Outgoing(Tracked):
         try:
             connection.connect()
             if self._is_cancelled:  # ``cancel`` was called before there was a connection to close
-                raise _Ended("cancelled")
+                raise Ended("cancelled")
         except BaseException:
             connection.close()
             raise
@@ -157,7 +144,7 @@ class Outgoing(Tracked):
         if status == 204:  # the receiver needs none of them
             return {}
         if status != 200:
-            raise _Ended("refused", _why(self.device, status, answer))
+            raise Ended("refused", _why(self.device, status, answer))
         accepted = decode_object(answer)
         tokens = accepted.get("files")
         if not isinstance(tokens, dict):
@@ -171,12 +158,12 @@ class Outgoing(Tracked):
         if status >= 500 or status == 422:
             raise _Refused(f"{file.name}: {_why(self.device, status, answer)}")
         if status not in (200, 204):
-            raise _Ended("failed", _why(self.device, status, answer))
+            raise Ended("failed", _why(self.device, status, answer))
 
     def _blocks(self, file: File) -> Iterator[bytes]:
         for offset in range(0, file.size, BLOCK):
             if self._is_cancelled:
-                raise _Ended("cancelled")
+                raise Ended("cancelled")
             try:
                 data = self._source.read(0, int(file.id), offset, BLOCK)
             except (Changed, OSError) as error:
