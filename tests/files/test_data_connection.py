@@ -6,17 +6,20 @@ import os
 import socket
 import threading
 import time
+from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
-from tests.files.conftest import MIB, deliver
+from tests.files.conftest import MIB, deliver, write
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from zyre.errors import DecodeError
 from zyre.files import data_connection
-from zyre.files.data_connection import DataConnections, DataServer
+from zyre.files.data_connection import DataConnections
 from zyre.files.service import Files
+from zyre.files.wire import Message
 from zyre.wire.direct_stream import HEADER, Offer
 
 
@@ -53,13 +56,11 @@ def requests(monkeypatch):
     return sent
 
 
-def send(a, b, folder, size=20 * MIB):
+def send(a, b, folder):
     """Send a file from one node to the other, and compare the copy."""
-    source = folder / "film"
-    source.write_bytes(os.urandom(size))
     b.files.receive(folder / "in", accept="always")
-    deliver(a, "b", source)
-    assert (folder / "in" / "film").read_bytes() == source.read_bytes()
+    deliver(a, "b", write(folder, film=os.urandom(8 * MIB)) / "film")
+    assert (folder / "in" / "film").read_bytes() == (folder / "film").read_bytes()
 
 
 @pytest.mark.parametrize("kind", ["unix", "tcp"])
@@ -67,11 +68,10 @@ def test_large_files_travel_on_data_connections(pair, tmp_path, requests, monkey
     if kind == "tcp":
         monkeypatch.setattr("zyre.files.own_node.OwnNode.is_near", lambda self, peer: False)
     send(*pair, tmp_path)
-    assert requests.count("read") >= 21
+    assert requests.count("read") >= 9
 
 
-def test_a_transfer_survives_the_loss_of_its_data_connections(pair, tmp_path, requests, monkeypatch):
-    a, b = pair
+def test_a_transfer_survives_the_loss_of_its_data_connections(a, b, tmp_path, requests, monkeypatch):
     cut = []
     answer = Files._answer
 
@@ -85,14 +85,50 @@ def test_a_transfer_survives_the_loss_of_its_data_connections(pair, tmp_path, re
     monkeypatch.setattr(Files, "_answer", cut_some)
     send(a, b, tmp_path)
     assert len(cut) == 5
-    assert len(requests) >= 21
+    assert len(requests) >= 9
     until(lambda: not a.files._data_server._count)
 
 
-def test_without_data_connections_files_travel_as_messages(pair, tmp_path, monkeypatch):
-    monkeypatch.setattr(DataServer, "offer", lambda self, peer: ())
-    monkeypatch.setattr(DataConnections, "_exchange_on", None)
-    send(*pair, tmp_path)
+@pytest.fixture
+def linked(site, monkeypatch):
+    """Two offline nodes with a direct link. The first one serves data connections, of which the second has none yet."""
+    a, b, _ = site
+    monkeypatch.setattr(data_connection, "_OPENING", PATIENCE)
+    a.peer = replace(a.peer, link="direct")
+    a.files.own_node.spawn = lambda job: threading.Thread(target=job).start()
+    connections = DataConnections(b.files.own_node, "unknown")
+    yield a, b, lambda: connections.exchange(a.uuid, Message("have", "unknown"), PATIENCE)
+    connections.close()
+    until(lambda: not a.files._data_server._count)
+
+
+def test_a_connection_is_opened_in_the_background_and_then_carries_all_requests(linked, clock, monkeypatch):
+    _, b, ask = linked
+    deadlines = []
+    for name in ("read", "write"):
+        call = getattr(data_connection._Channel, name)
+        monkeypatch.setattr(
+            data_connection._Channel, name, lambda *some, call=call: deadlines.append(some[2]) or call(*some)
+        )
+    for _ in range(3):
+        assert ask() == ask() == (b"[]",)
+        b.work()
+    assert b.requests == ["have", "have", "open"]
+    assert min(deadlines) > clock.now
+
+
+@pytest.mark.parametrize("obstacle", ["secured", "busy", "stopped"])
+def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, monkeypatch, obstacle):
+    a, b, ask = linked
+    a._protection = Mock() if obstacle == "secured" else None
+    monkeypatch.setattr(data_connection, "_MOST_SERVED", 0 if obstacle == "busy" else 1)
+    if obstacle == "stopped":
+        a.files._data_server.close()
+    for seconds in (0, 29, 1):
+        clock.now += seconds
+        assert ask() == (b"[]",)
+        b.work()
+    assert b.requests == ["have", "open", "have", "have", "open"]
 
 
 def test_strangers_at_the_port_of_a_data_connection_change_nothing():
@@ -113,7 +149,7 @@ def test_strangers_at_the_port_of_a_data_connection_change_nothing():
 
 @pytest.mark.parametrize("frames", [(b"one",), (b"sum", b"x" * 3 * MIB), (b"a", b"", b"ccc", b"d")])
 def test_messages_of_any_form_arrive(ends, frames, monkeypatch):
-    monkeypatch.setattr(data_connection, "_LONGEST", 4 * MIB)
+    monkeypatch.setattr(data_connection, "_LONGEST", len(b"sum") + 3 * MIB)
     deadline = time.monotonic() + PATIENCE
     sender = threading.Thread(target=ends[0].send, args=(frames, deadline))
     sender.start()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import socket
+from contextlib import closing
 from unittest.mock import Mock
 from urllib.parse import urlsplit
 
@@ -30,20 +31,17 @@ class Film:
 
 @pytest.fixture
 def server():
-    made = PlayServer()
-    yield made
-    made.close()
+    with closing(PlayServer()) as made:
+        yield made
 
 
 def get(url, method="GET", **headers):
     parts = urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc)
-    try:
+    with closing(http.client.HTTPConnection(parts.netloc)) as connection:
         connection.request(method, parts.path, headers=headers)
         response = connection.getresponse()
-        return response, response.read()
-    finally:
-        connection.close()
+        with response:
+            return response, response.fp.read()  # up to the end of the connection, whatever the headers announce
 
 
 def test_a_player_gets_the_whole_file_and_its_type(server):
@@ -64,7 +62,7 @@ def test_a_player_that_jumps_gets_that_part_at_once(server, asked, begin, end):
     response, data = get(server.url(film), Range=f"bytes={asked}")
     assert (response.status, data) == (206, DATA[begin:end])
     assert response.headers["Content-Range"] == f"bytes {begin}-{end - 1}/10240"
-    assert film.asked[0] == begin
+    assert film.asked == list(range(begin, end, 1000))
 
 
 def test_a_range_beyond_the_end_is_refused_and_an_unknown_form_ignored(server):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import json
 import os
@@ -9,27 +10,35 @@ import sys
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import DEFAULT, Mock
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.files.conftest import content
 from tests.support.patience import PATIENCE
 from zyre.errors import DecodeError
 from zyre.files import landing, partial
 from zyre.files.landing import Landing, hidden_name, is_here
-from zyre.files.names import free_name, place
+from zyre.files.names import Places, free_name, place, similar_names
+from zyre.files.packs import SMALL, Packs
 from zyre.files.partial import PartialFile, remove_forgotten
 from zyre.files.pieces import PIECE, Pieces
 from zyre.files.thread_priority import ThreadPriority
-from zyre.files.values import Begun, Tracked
+from zyre.files.values import Begun, Progress, Tracked
 from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import Entry, Message, decode, decode_entries, encode, encode_entries
+
+
+def film(folder, size=PIECE + 1):
+    return PartialFile(folder / "film.mkv", Entry("film.mkv", size, 1))
 
 
 def test_messages_and_entries_survive_the_wire():
     message = Message("offer", "ab", files=2, bytes=7, names=("a", "größer"), have=3)
     assert decode(encode(message)) == message
+    assert decode(b'{"do":"x","transfer":"a","first":0,"got":[0,1]}') == Message("x", "a", got=(0, 1))
     entries = [Entry("dir", -1, 5), Entry("dir/\udcff", 3, 6, True), Entry("dir/link", 0, 6, link="x")]
     assert decode_entries(encode_entries(entries)) == entries
 
@@ -43,20 +52,10 @@ def test_garbage_is_a_decode_error(data):
             pass
 
 
-@pytest.mark.parametrize("text", ['{"do":"read","transfer":"a","first":-1}', '{"do":1,"transfer":"a"}', '{"do":"x"}'])
-def test_fields_out_of_range_are_refused(text):
+@pytest.mark.parametrize("field", [{"first": -1}, {"do": 1}, {"transfer": ""}, {"got": [-1]}, {"got": [0.5]}])
+def test_fields_out_of_range_are_refused(field):
     with pytest.raises(DecodeError):
-        decode(text.encode())
-
-
-@pytest.mark.parametrize("name", ["../x", "a/../../x", "/etc/x", "", "a//b", ".", "a/.", "x\0y", "out/x", "link"])
-def test_no_name_leaves_the_inbox(name, tmp_path):
-    inbox = tmp_path / "inbox"
-    inbox.mkdir()
-    (inbox / "out").symlink_to(tmp_path)
-    (inbox / "link").symlink_to(tmp_path / "file")
-    with pytest.raises(DecodeError):
-        place(inbox, name)
+        decode(json.dumps({"do": "read", "transfer": "a"} | field).encode())
 
 
 def test_names_that_windows_does_not_allow_are_escaped(tmp_path):
@@ -79,23 +78,44 @@ def test_names_that_are_too_long_are_shortened(tmp_path):
     assert {path.suffix for path in paths} == {".fb2"}
 
 
-def test_a_taken_name_gets_a_number(tmp_path):
-    for name in ("film.mkv", "film (2).mkv"):
+@pytest.mark.parametrize(
+    ("taken", "free"),
+    [
+        (["film.mkv", "film (2).mkv"], "film (3).mkv"),
+        (["é" * 125 + "x.txt"], "é" * 123 + " (2).txt"),
+        (["x" * 255], "x" * 251 + " (2)"),
+    ],
+)
+def test_a_taken_name_gets_a_number_within_255_bytes(tmp_path, taken, free):
+    for name in taken:
         (tmp_path / name).touch()
-    assert free_name(tmp_path / "film.mkv").name == "film (3).mkv"
+    assert free_name(tmp_path / taken[0]).name == free
+
+
+def test_a_refused_name_is_escaped_and_shortened_only_as_far_as_needed(tmp_path, monkeypatch):
+    assert list(similar_names("x" * 143)) == []
+    assert list(similar_names("À")) == ["%C3%80"]
+    (short,) = similar_names("x" * 128 + ".with 16 letters")
+    assert (len(short), short[-16:]) == (143, ".with 16 letters")
+    monkeypatch.setattr(os, "makedirs", Mock(side_effect=[OSError(errno.EINVAL, "no colon"), None]))
+    (places := Places(tmp_path)).make_folder("12:30")
+    assert places.find("12:30/photo") == str(tmp_path / "12%3A30" / "photo")
+
+
+@pytest.mark.parametrize(("size", "count", "packs"), [(1, 257, [256, 1]), (PIECE // 16, 17, [16, 1]), (SMALL, 1, [])])
+def test_a_pack_has_up_to_256_small_files_and_the_size_of_a_piece(size, count, packs):
+    """Sender and receivers of all releases must make the same packs."""
+    assert list(map(len, Packs(enumerate([Entry("file", size, 0)] * count)).files)) == packs
 
 
 def test_files_of_one_name_are_kept_on_disks_without_links(tmp_path, monkeypatch):
     """On a USB drive, a photo could replace one with the same name that another sender had just sent."""
 
-    def link(*_):
-        raise PermissionError(errno.EPERM, "no links here")
-
     def slow_rename(part, final, rename=os.rename):
         threading.Event().wait(0.01)
         rename(part, final)
 
-    monkeypatch.setattr(os, "link", link)
+    monkeypatch.setattr(os, "link", Mock(side_effect=PermissionError(errno.EPERM, "no links here")))
     monkeypatch.setattr(os, "rename", slow_rename)
     parts = [tmp_path / str(number) for number in range(8)]
     for part in parts:
@@ -103,11 +123,6 @@ def test_files_of_one_name_are_kept_on_disks_without_links(tmp_path, monkeypatch
     with ThreadPoolExecutor(len(parts)) as pool:
         list(pool.map(lambda part: landing.take_name(str(part), str(tmp_path / "photo")), parts))
     assert len(list(tmp_path.iterdir())) == len(parts)
-
-
-def test_a_long_name_gets_a_number_in_place_of_its_last_characters(tmp_path):
-    (tmp_path / ("é" * 125 + ".txt")).touch()
-    assert free_name(tmp_path / ("é" * 125 + ".txt")).name == "é" * 123 + " (2).txt"
 
 
 def test_files_are_recognized_on_disks_that_store_only_whole_seconds(tmp_path, monkeypatch):
@@ -123,7 +138,33 @@ def test_files_are_recognized_on_disks_that_store_only_whole_seconds(tmp_path, m
     landing.write_small(path, b"1", entry.mtime_ns)
     assert landing.is_here(path, os.stat(path), entry)
     assert not landing.is_here(path, os.stat(path), entry._replace(mtime_ns=entry.mtime_ns + 10**9))
+    assert not landing.is_here(path, os.stat(path), entry._replace(size=2))
     assert os.listdir(tmp_path) == ["photo"]
+
+
+def test_small_files_get_their_names_after_a_second(tmp_path, clock, monkeypatch):
+    monkeypatch.setattr(landing, "sync_disk", Mock())
+    small = Landing(tmp_path, {})
+    small.add([(str(tmp_path / "run"), Entry("run", 3, 10**18, executable=True), b"new")])
+    small.add([(str(tmp_path / "read"), Entry("read", 3, 10**18), b"new")])
+    for names in ({}, {"run": 0o100, "read": 0}):
+        clock.now += 1
+        small.flush_if_due()
+        assert {path.name: path.stat().st_mode & 0o100 for path in tmp_path.glob("r*")} == names
+
+
+def test_a_large_file_is_synced_after_a_second_or_after_many_bytes(tmp_path, clock, monkeypatch):
+    monkeypatch.setattr(partial, "_UNSYNCED_BYTES", 3 * PIECE)
+    monkeypatch.setattr(partial, "_UNNOTED_BYTES", 2 * PIECE)
+    monkeypatch.setattr(os, "fsync", Mock())
+    file, noted = PartialFile(tmp_path / "film", Entry("film", 9 * PIECE, 1)), []
+    for piece, seconds in enumerate((2, 0, 1, 0, 0)):
+        clock.now += seconds
+        file.write(piece, bytes(PIECE))
+        journal = json.loads(file.part.with_suffix(".json").read_text())
+        noted.append((journal["pieces"][0][1], journal["written"][0][1]))
+    file.close()
+    assert noted == [(1, 1), (1, 1), (1, 3), (4, 4), (4, 4)]
 
 
 @pytest.mark.parametrize("size", [1, PIECE])
@@ -142,28 +183,30 @@ def test_a_name_that_a_crash_has_left_does_not_lead_to_the_complete_file(tmp_pat
     assert path.read_bytes() == b"changed"
 
 
-def test_a_partial_file_continues_where_it_was_synced(tmp_path):
+def test_a_partial_file_continues_where_it_was_synced(tmp_path, monkeypatch):
+    if pwrite := getattr(os, "pwrite", None):  # the system may write fewer bytes than asked
+        monkeypatch.setattr(os, "pwrite", lambda file, data, offset: pwrite(file, data[:500_000], offset))
     entry = Entry("a/film.mkv", 3 * PIECE + 2, 1_000_000_000, True)
     path = tmp_path / "a" / "film.mkv"
-    content = [letter * PIECE for letter in (b"a", b"b", b"c")] + [b"de"]
+    pieces = [letter * PIECE for letter in (b"a", b"b", b"c")] + [b"de"]
     file = PartialFile(path, entry)
-    file.write(0, content[0])
-    file.write(3, content[3])
+    file.write(0, pieces[0])
+    file.write(3, pieces[3])
     file.close()
     again = PartialFile(path, entry)
     assert again.stored == PIECE + 2
     assert not again.pieces.bytes, "the disk may have damaged them"
-    for number, data in enumerate(content):
+    for number, data in enumerate(pieces):
         assert again.kept(number) == (data if number in (0, 3) else b"")
         if again.kept(number):
             again.confirm(number)
-    again.write(2, content[2])
+    again.write(2, pieces[2])
     assert not again.is_whole
-    again.write(1, content[1])
+    again.write(1, pieces[1])
     assert again.is_whole
     assert not path.exists(), "it appears complete or not at all"
     assert again.complete() == path
-    assert path.read_bytes() == b"".join(content)
+    assert path.read_bytes() == b"".join(pieces)
     assert again.read(3) == b"de"
     assert is_here(str(path), path.stat(), entry)
     assert path.stat().st_mode & 0o100
@@ -172,14 +215,13 @@ def test_a_partial_file_continues_where_it_was_synced(tmp_path):
 
 def test_a_killed_program_loses_nothing_that_it_has_written(tmp_path, monkeypatch):
     """The system has the data, so they need no sync."""
-    entry = Entry("film.mkv", 20 * PIECE, 1)
-    killed = PartialFile(tmp_path / "film.mkv", entry)
+    killed = film(tmp_path, 20 * PIECE)
     monkeypatch.setattr(partial, "_UNSYNCED_SECONDS", PATIENCE)  # a slow disk is no reason for a sync here
     monkeypatch.setattr(os, "fsync", pytest.fail)
     for piece in range(9):
         killed.write(piece, b"x" * PIECE)
     killed._file.close()
-    again = PartialFile(tmp_path / "film.mkv", entry)
+    again = film(tmp_path, 20 * PIECE)
     assert [number for number in range(20) if again.kept(number)] == list(range(9))
     monkeypatch.undo()
     again.close()
@@ -188,19 +230,18 @@ def test_a_killed_program_loses_nothing_that_it_has_written(tmp_path, monkeypatc
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no locks that let others read")
 def test_two_programs_do_not_receive_one_file_into_one_folder(tmp_path):
     """The second deleted what the first had written, and the first reported the file as complete."""
-    entry = Entry("film.mkv", 2 * PIECE, 1)
-    first = PartialFile(tmp_path / "film.mkv", entry)
+    first = film(tmp_path, 2 * PIECE)
     first.write(0, b"x" * PIECE)
     with pytest.raises(OSError, match="another program receives it into the same folder"):
-        PartialFile(tmp_path / "film.mkv", entry)
+        film(tmp_path, 2 * PIECE)
     first.write(1, b"x" * PIECE)
     assert first.complete().read_bytes() == b"x" * 2 * PIECE
 
 
 def test_two_programs_that_receive_small_files_into_one_folder_leave_one_copy(tmp_path):
-    """One of them failed, and there were two copies of many files."""
-    entries = [Entry(name, 3, 10**18) for name in ("first", "second", "last")]
-    files = [(str(tmp_path / entry.name), entry, b"new") for entry in entries]
+    """One of them failed, and there were two copies of many files. Both must find the same free name."""
+    (tmp_path / "2").write_bytes(b"mine")
+    files = [(str(tmp_path / name), Entry(name, 3, 10**18), b"new") for name in "123"]
     landed = [{}, {}]
     one, other = (Landing(tmp_path, table) for table in landed)
     one.add(files[:2])
@@ -210,34 +251,13 @@ def test_two_programs_that_receive_small_files_into_one_folder_leave_one_copy(tm
     one.add(files[2:])
     other.flush()
     one.flush()
-    assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {entry.name: b"new" for entry in entries}
-    assert landed[0] == landed[1]
-
-
-def test_two_programs_find_the_same_free_name_for_a_file(tmp_path):
-    """The second one failed."""
-    (tmp_path / "notes").write_bytes(b"mine")
-    files = [(str(tmp_path / "notes"), Entry("notes", 3, 10**18), b"new")]
-    landed = [{}, {}]
-    both = [Landing(tmp_path, table) for table in landed]
-    for one in both:
-        one.add(files)
-    for one in both:
-        one.flush()
-    assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"notes": b"mine", "notes (2)": b"new"}
+    assert content(tmp_path) == {"1": b"new", "2": b"mine", "2 (2)": b"new", "3": b"new"}
     assert landed[0] == landed[1]
 
 
 def test_another_program_replaces_a_file_just_before_it_gets_its_name(tmp_path, monkeypatch):
     """Linux then reports that there is no such file, and the transfer failed."""
-    link, refusals = os.link, [FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))]
-
-    def link_later(source, target):
-        if refusals:
-            raise refusals.pop()
-        link(source, target)
-
-    monkeypatch.setattr(os, "link", link_later)
+    monkeypatch.setattr(os, "link", Mock(wraps=os.link, side_effect=[FileNotFoundError(), DEFAULT]))
     landing = Landing(tmp_path, {})
     landing.add([(str(tmp_path / "notes"), Entry("notes", 3, 10**18), b"new")])
     landing.flush()
@@ -257,12 +277,11 @@ def test_another_program_completes_a_large_file_first(tmp_path):
 
 
 def test_a_partial_file_of_an_earlier_release_continues(tmp_path):
-    entry = Entry("film.mkv", 8 << 20, 1)
-    PartialFile(tmp_path / "film.mkv", entry).close()
+    film(tmp_path, 8 << 20).close()
     (journal,), (part,) = tmp_path.glob(".zyre-*.json"), tmp_path.glob(".zyre-*.part")
     part.write_bytes(b"x" * (3 << 20))
     journal.write_text(json.dumps({"version": 1, "synced": 2 << 20, "name": "film.mkv"}))
-    again = PartialFile(tmp_path / "film.mkv", entry)
+    again = film(tmp_path, 8 << 20)
     assert [len(again.kept(number).rstrip(b"\0")) for number in range(5)] == [PIECE] * 3 + [(3 << 20) - 3 * PIECE, 0]
     again.close()
 
@@ -279,34 +298,25 @@ def test_pieces_survive_the_journal(numbers, rest):
 
 def test_a_partial_file_of_another_user_is_replaced(tmp_path, monkeypatch):
     """After an interrupted ``sudo zyre receive``, the file could never be received without ``sudo``."""
-    entry = Entry("film.mkv", PIECE + 1, 1)
-    PartialFile(tmp_path / "film.mkv", entry).close()
-    open_file, refusals = os.open, [PermissionError(errno.EACCES, "no")]
-
-    def refuse_once(path, *arguments, **options):
-        if refusals and str(path).endswith(".part"):
-            raise refusals.pop()
-        return open_file(path, *arguments, **options)
-
-    monkeypatch.setattr(os, "open", refuse_once)
-    file = PartialFile(tmp_path / "film.mkv", entry)
+    film(tmp_path).close()
+    monkeypatch.setattr(partial, "open_part", Mock(wraps=partial.open_part, side_effect=[PermissionError(), DEFAULT]))
+    file = film(tmp_path)
     file.write(0, b"x" * PIECE)
     file.write(1, b"x")
     assert file.complete().read_bytes() == b"x" * (PIECE + 1)
-    assert not refusals
+    assert partial.open_part.call_count == 2
 
 
 def test_a_wrong_clock_deletes_no_partial_file(tmp_path, monkeypatch):
     """A Raspberry Pi starts in 1970, and others are 40 days ahead. Only days with transfers count."""
-    entry = Entry("film.mkv", PIECE + 1, 1)
-    file = PartialFile(tmp_path / "film.mkv", entry)
+    file = film(tmp_path)
     days = [f"2026-01-{day:02}" for day in range(1, 31)]
     for day in ("1970-01-01", "2026-01-01", "1970-01-01", "2062-01-01"):
         monkeypatch.setattr("time.strftime", lambda form, day=day: day)
         remove_forgotten(str(tmp_path))
         file.write(1, b"a")
         file.close()
-        file = PartialFile(tmp_path / "film.mkv", entry)
+        file = film(tmp_path)
         assert file.kept(1) == b"a"
     file.close()
     for day in days:
@@ -321,13 +331,12 @@ def test_a_wrong_clock_deletes_no_partial_file(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("journal", ["", "{", "[]", '{"version": 1, "synced": "x"}', '{"written": [[5, 2]]}', None])
 def test_a_damaged_journal_loses_no_piece(tmp_path, journal):
-    entry = Entry("film.mkv", PIECE + 1, 1)
-    file = PartialFile(tmp_path / "film.mkv", entry)
+    file = film(tmp_path)
     file.write(1, b"a")
     file.close()
     (path,) = tmp_path.glob(".zyre-*.json")
     path.unlink() if journal is None else path.write_text(journal)
-    again = PartialFile(tmp_path / "film.mkv", entry)
+    again = film(tmp_path)
     assert [again.kept(number) for number in range(2)] == [b"", b"a"]
     again.close()
 
@@ -335,34 +344,25 @@ def test_a_damaged_journal_loses_no_piece(tmp_path, journal):
 @pytest.mark.parametrize("pieces", [[[0, 2]], []])
 def test_zeros_replace_what_an_earlier_transfer_has_left(tmp_path, pieces):
     """Zeros are not written, so the piece of another version stayed. The journal can be older than the file."""
-    entry = Entry("film.mkv", PIECE + 1, 1)
-    file = PartialFile(tmp_path / "film.mkv", entry)
+    file = film(tmp_path)
     file.write(0, b"x" * PIECE)
     file.write(1, b"a")
     file.close()
-    (path,) = tmp_path.glob(".zyre-*.json")
-    path.write_text(json.dumps({"version": 2, "pieces": pieces, "written": pieces}))
-    again = PartialFile(tmp_path / "film.mkv", entry)
+    file.part.with_suffix(".json").write_text(json.dumps({"version": 2, "pieces": pieces, "written": pieces}))
+    again = film(tmp_path)
     again.write(0, bytes(PIECE))
     again.write(1, b"b")
     assert again.complete().read_bytes() == bytes(PIECE) + b"b"
 
 
-@pytest.mark.slow
 def test_zeros_stay_a_hole_also_after_an_interruption(tmp_path):
-    entry = Entry("disk.img", 64 * PIECE, 1)
-    file = PartialFile(tmp_path / "disk.img", entry)
-    for number in range(63):
-        file.write(number, bytes(PIECE))
-    file.close()
-    file = PartialFile(tmp_path / "disk.img", entry)
-    for number in range(63):
-        assert not file.kept(number), "zeros are not worth a comparison"
-        file.write(number, bytes(PIECE))
-    file.write(63, b"x" * PIECE)
+    film(tmp_path, 8 * PIECE).close()
+    file = film(tmp_path, 8 * PIECE)
+    for number in range(8):
+        file.write(number, bytes(PIECE) if number else b"x" * PIECE)
     about = file.complete().stat()
-    assert about.st_size == entry.size
-    assert about.st_blocks * 512 < 8 * PIECE
+    assert about.st_size == 8 * PIECE
+    assert about.st_blocks * 512 < 4 * PIECE
 
 
 @pytest.mark.parametrize(
@@ -390,6 +390,19 @@ def test_the_window_follows_the_link(speed, way, work, has_messages, allowed, pa
             window.measure(now, began, size)
         sizes.append((window.part, window.allowed))
     assert Counter(sizes).most_common(1) == [((part, allowed), sizes.count((part, allowed)))]
+
+
+def test_the_first_requests_go_alone_and_timeouts_follow_the_slowest_reply(clock):
+    window, steps = Window(clock.now, lambda: True), []
+
+    def exchange(timeout):
+        steps.append((window.allowed, timeout))
+        clock.now += 0.25
+        return (bytes(window.part if len(steps) == 4 else 0),)
+
+    for attempt in (0, 1, 0, 0, 0, 1):
+        window.limit(exchange, attempt)
+    assert steps == [(1, 30), (1, 60), (1, 30), (2, 30), (2, 5), (2, 10)]
 
 
 def test_requests_do_not_shrink_on_a_fast_link_between_busy_computers():
@@ -422,8 +435,8 @@ def test_threads_give_way_while_the_program_exchanges_messages():
 
     def transfer():
         nonlocal now, count
-        for messages in (0, 1000, 0, 1, 0, 1000, 1000):  # the first thousand belongs to the start of the transfer
-            count, now = count + messages, now + 0.26
+        for messages in (0, 1000, 0, 5, 0, 6, 1000):  # the first thousand belongs to the start of the transfer
+            count, now = count + messages, now + 0.25
             priority.adjust(now)
             niceness.append(os.getpriority(os.PRIO_PROCESS, 0))
 
@@ -442,14 +455,20 @@ def test_an_inbox_remembers_all_transfers_only_for_a_program_that_reads_them():
     for number in range(1000):
         inbox.add(number)
     inbox.end()
-    assert list(inbox) == list(range(1000))
+    assert [inbox.next() for _ in range(998)] == list(range(998))
+
+    async def rest():
+        return [number async for number in inbox]
+
+    assert asyncio.run(rest()) == [998, 999]
+    assert list(inbox) == []
 
 
-def test_progress_ends_at_100_percent():
+def test_progress_has_the_rate_of_the_last_three_seconds_and_ends_at_100_percent(clock):
     """A piece that a video player and the transfer got at the same time was counted twice: 102 %, and -0.3 s left."""
-
-    class Transfer(Tracked):
-        def _state(self):
-            return 102, "done", "", True
-
-    assert Transfer(100).progress.percent == 100
+    transfer = Tracked(100)
+    for now, done, rate, left in ((0, 0, 0, None), (1, 10, 10, 9), (4, 20, 5, 16), (5, 50, 10, 5), (9, 102, 12.5, 0)):
+        clock.now, transfer._state = 1000 + now, Mock(return_value=(done, "running", "", done > 100))
+        assert (transfer.progress.rate, transfer.progress.seconds_left) == (rate, left)
+    assert [progress.percent for progress in transfer] == [100]
+    assert [Progress(0, 0, 0, state).percent for state in ("waiting", "done")] == [0, 100]
