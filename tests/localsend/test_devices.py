@@ -15,6 +15,7 @@ import pytest
 
 import zyre
 import zyre.localsend
+from tests.files.conftest import MIB, write
 from tests.localsend.transfers import finished
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.network import add_address, add_veth, delete_link
@@ -29,7 +30,6 @@ from zyre.localsend.wire import PORT, decode_device, decode_files, split_address
 
 pytestmark = pytest.mark.lan  # the port and the group of LocalSend are fixed, so it needs a network of its own
 
-MIB = 1 << 20
 OFFER = Offer(RemoteDevice("desk", "127.0.0.1"), (File("a", 5, "1"),))
 
 
@@ -46,10 +46,8 @@ def make():
 
 @pytest.fixture
 def source(tmp_path):
-    folder = tmp_path / "source"
-    (folder / "photos" / "none").mkdir(parents=True)
-    (folder / "photos" / "größe 1.jpg").write_bytes(os.urandom(3 * MIB + 1))
-    (folder / "empty.txt").touch()
+    folder = write(tmp_path / "source", **{"photos/größe 1.jpg": os.urandom(3 * MIB + 1), "empty.txt": b""})
+    (folder / "photos" / "none").mkdir()
     os.utime(folder / "empty.txt", (1_000_000_000, 1_000_000_000))
     return folder
 
@@ -163,9 +161,8 @@ def test_a_part_of_an_offer_may_be_accepted(make, source, tmp_path):
 
 def test_either_side_may_cancel(make, tmp_path, released):
     desk, hall = make("desk"), make("hall", port=0)
-    large = tmp_path / "large"
-    with open(large, "wb") as file:
-        file.truncate(1 << 30)
+    large = write(tmp_path, large=b"") / "large"
+    os.truncate(large, 1 << 30)
     inbox, there = hall.receive(tmp_path / "in", accept="always"), desk.find("hall", PATIENCE)
     for side in ("sender", "receiver"):
         released.clear()
@@ -182,9 +179,7 @@ def test_either_side_may_cancel(make, tmp_path, released):
 
 def test_one_file_that_cannot_be_read_does_not_keep_others_from_arriving(make, tmp_path, monkeypatch):
     desk, hall = make("desk"), make("hall", port=0)
-    (tmp_path / "trip").mkdir()
-    for name in "1234567":
-        (tmp_path / "trip" / name).write_text(name)
+    write(tmp_path / "trip", **{name: name.encode() for name in "1234567"})
     read, access = Source.read, os.access
 
     def read_damaged(source, look, number, offset, length):
@@ -277,11 +272,7 @@ def test_eight_transfers_may_wait_for_their_senders_for_90_seconds_but_10_after_
 
 
 def test_a_repeated_transfer_sends_only_the_missing_files(make, tmp_path, released):
-    (tmp_path / "trip").mkdir()
-    for name in ("1", "2"):
-        (tmp_path / "trip" / name).write_bytes(name.encode())
-    with open(tmp_path / "trip" / "3", "wb") as file:
-        file.truncate(1 << 30)
+    os.truncate(write(tmp_path / "trip", **{"1": b"1", "2": b"2", "3": b""}) / "3", 1 << 30)
     desk, hall = make("desk"), make("hall", port=0)
     inbox, there = hall.receive(tmp_path / "in", accept="always"), desk.find("hall", PATIENCE)
     transfer = desk.send(there, tmp_path / "trip")
@@ -292,8 +283,7 @@ def test_a_repeated_transfer_sends_only_the_missing_files(make, tmp_path, releas
     assert first.wait(PATIENCE)
     until(lambda: not list((tmp_path / "in").rglob(".zyre-*")), "the unfinished file is removed")
 
-    with open(tmp_path / "trip" / "3", "wb") as file:
-        file.truncate(3)
+    os.truncate(tmp_path / "trip" / "3", 3)
     assert desk.send(there, tmp_path / "trip").wait(PATIENCE)
     second = inbox.next(PATIENCE)
     assert finished(second)[:2] == (3, 3), "only the third file was sent again"

@@ -27,6 +27,8 @@ from zyre.localsend.http_client import Connection
 from zyre.localsend.http_server import Body, HttpServer, Refusal, Reply
 from zyre.localsend.incoming import PinGuard
 
+pytestmark = pytest.mark.lan
+
 API = "/api/localsend/v2/"
 INFO = {"alias": "Nice Orange", "version": "2.1", "fingerprint": "ab", "port": 53317, "protocol": "http"}
 
@@ -62,7 +64,6 @@ def upload(device, session, file, body, **query):
 # -- transfers ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.lan
 def test_an_upload_in_chunks(device, tmp_path):
     """Apps since 1.18 send no Content-Length."""
     status, session = offer(device, a={"fileName": "a.txt", "size": 11}, b={"fileName": "b.txt", "size": 0})
@@ -73,7 +74,6 @@ def test_an_upload_in_chunks(device, tmp_path):
     assert (tmp_path / "in" / "a.txt").read_text() == "hello world"
 
 
-@pytest.mark.lan
 def test_a_damaged_upload_leaves_nothing_and_can_be_repeated(device, tmp_path):
     digest = "b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9"
     _, session = offer(device, a={"fileName": "a.txt", "size": 11, "sha256": digest})
@@ -89,7 +89,6 @@ def test_a_damaged_upload_leaves_nothing_and_can_be_repeated(device, tmp_path):
 
 
 @pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
-@pytest.mark.lan
 def test_a_byte_that_changes_before_a_file_is_complete_is_noticed(device, tmp_path):
     """The sender was told that the file had arrived, but it was damaged."""
     _, session = offer(device, a={"fileName": "a.txt", "size": 10})
@@ -108,7 +107,6 @@ def test_a_byte_that_changes_before_a_file_is_complete_is_noticed(device, tmp_pa
 
 
 @needs_file_limit
-@pytest.mark.lan
 def test_a_file_whose_end_does_not_fit_on_the_disk_is_not_complete(device, tmp_path):
     """If only the last bytes lacked room, they were missing in the file without an error."""
     _, session = offer(device, a={"fileName": "a.txt", "size": 1000})
@@ -117,7 +115,6 @@ def test_a_file_whose_end_does_not_fit_on_the_disk_is_not_complete(device, tmp_p
     assert list((tmp_path / "in").iterdir()) == []
 
 
-@pytest.mark.lan
 def test_names_stay_in_the_folder(device, tmp_path):
     (tmp_path / "in" / "out").symlink_to(tmp_path)
     for name in ("../a", "/etc/a", "x/../../a", "x//a", "out/a", "..", "a/", "a\0"):
@@ -133,14 +130,12 @@ def test_names_stay_in_the_folder(device, tmp_path):
         assert answer == (500, {"message": "there is not enough space on the disk"})
 
 
-@pytest.mark.lan
 @pytest.mark.parametrize("path", ["/api/localsend/v1/info?fingerprint=ab", API + "info"])
 def test_old_and_new_apps_find_a_device_by_its_address(device, path):
     status, answer = ask(device, "GET", path)
     assert (status, json.loads(answer)["alias"]) == (200, "desk")
 
 
-@pytest.mark.lan
 def test_a_sender_cancels(device):
     _, session = offer(device, a={"fileName": "a", "size": 1})
     assert ask(device, "POST", f"{API}cancel?sessionId=00")[0] == 403
@@ -150,7 +145,6 @@ def test_a_sender_cancels(device):
     assert upload(device, session, "a", b"x") == 403
 
 
-@pytest.mark.lan
 def test_requests_that_no_app_sends(device):
     for body in (b"", b"[]", b"{", b"\xff", b"[" * 100_000, b'{"info": {}}', b'{"info": {"alias": 1}, "files": {}}'):
         assert ask(device, "POST", API + "prepare-upload", body)[0] == 400
@@ -168,7 +162,6 @@ def test_requests_that_no_app_sends(device):
 # -- downloads ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.lan
 def test_a_browser_downloads_shared_files(tmp_path):
     (tmp_path / "<größe>.txt").write_text("hello")
     (tmp_path / "empty").touch()
@@ -211,7 +204,6 @@ def test_apps_that_ask_for_a_certificate_get_one(tmp_path):
     own.close()
 
 
-@pytest.mark.lan
 def test_a_client_keeps_its_connection_but_gets_none_beyond_the_limit(device, monkeypatch):
     monkeypatch.setattr("zyre.localsend.http_server._MOST_CONNECTIONS", 1)
     with closing(http.client.HTTPConnection("127.0.0.1", device.port, timeout=PATIENCE)) as connection:
