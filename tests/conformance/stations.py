@@ -4,11 +4,9 @@ A ``Bench`` creates ``Station``s that are connected to one network. A station ha
 Waiting advances virtual time on the simulated bench, and polls the sockets on the real one.
 """
 
-import threading
-import time
-
 import tests.support.nodes  # noqa: F401  # starts pyzmq's thread for large frames, which no test shall be blamed for
 from tests.peers.harness import unused_port
+from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.config import Limits, NodeConfig
 from zyre.core.effects import LinkAnswered, LinkLost, LinkRefused, LinkWritable
@@ -216,10 +214,6 @@ class RealStation(Station):
 class RealBench(Bench):
     """The private network of the tests."""
 
-    def __init__(self):
-        super().__init__()
-        self._pause = threading.Event()
-
     def new_station(self, number, limits, tcp_port, interface):
         return RealStation(self, number, limits, tcp_port, interface)
 
@@ -232,14 +226,12 @@ class RealBench(Bench):
         return True
 
     def wait(self, condition, what="it"):
-        deadline = time.monotonic() + PATIENCE
-        while True:
+        def holds():
             for station in self.stations:
                 station.pump()
-            if condition():
-                return
-            assert time.monotonic() < deadline, f"{what} did not happen within {PATIENCE} s"
-            self._pause.wait(0.002)
+            return condition()
+
+        until(holds, what)
 
     def unused_tcp_port(self):
         return unused_port()

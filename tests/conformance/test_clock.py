@@ -4,6 +4,7 @@ import threading
 
 import pytest
 
+from tests.engine.helpers import close_engine
 from tests.support.patience import PATIENCE
 from zyre.core.timers import NEVER
 from zyre.engine.background_thread import Engine, EngineAlarm
@@ -58,12 +59,7 @@ class Real:
         self.engine.release(*self.alarms)
         for _ in self.alarms:
             self.engine.release()
-        thread = self.engine._thread
-        if thread is not None:
-            thread.join(PATIENCE)
-        self.engine._selector.close()
-        self.engine._wake_in.close()
-        self.engine._wake_out.close()
+        close_engine(self.engine)
 
 
 @pytest.fixture(params=[Modelled, Real], ids=["modelled", "real"])

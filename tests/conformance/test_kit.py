@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 import zyre
 from tests.conformance.faulty import FaultyNode
-from tests.peers.harness import ReferencePeer, unused_port
+from tests.peers.harness import ReferencePeer
 from tests.peers.raw import RawPeer
 from tests.support.nodes import drain
 from tests.support.patience import PATIENCE, patience
@@ -44,8 +44,7 @@ def tried(endpoint, *names, seconds=USUAL, **options):
     ],
     ids=["ours", "ours for long", "plain"],
 )
-def test_a_node_of_ours_is_right_in_everything(extensions, probes):
-    port = unused_port()
+def test_a_node_of_ours_is_right_in_everything(port, extensions, probes):
     with zyre.Node("ours", port=port, interface="va", extensions=extensions) as node:
         options = {"uuid": node.uuid.octets, "beacon_port": port, "deadly": True, "patience": patience(1.0)}
         kit, results = Kit(node.endpoint, probes=probes, **options), {}
@@ -95,8 +94,7 @@ def test_a_reconnecting_node_keeps_its_identity():
 
 @pytest.mark.slow
 @pytest.mark.interop
-def test_known_faults_of_libzyre_are_found():
-    port = unused_port()
+def test_known_faults_of_libzyre_are_found(port):
     with ReferencePeer("libzyre", name="target", port=port) as peer:
         with RawPeer(port) as raw:
             endpoint = raw.wait_beacon(lambda data: data[4:20].hex().upper() == peer.uuid).endpoint

@@ -8,14 +8,13 @@ import pytest
 import zmq
 
 import zyre
+from tests.engine.helpers import connect_stranger, see_each_other
 from tests.peers import raw
-from tests.support.clusters import LabCluster
-from tests.support.nodes import drain, expect, maker, meeting, until
+from tests.support.nodes import SOON, drain, expect, maker, meeting, until
 from tests.support.patience import PATIENCE
 
 pytestmark = pytest.mark.lan
 
-TIMING = zyre.Timing(beacon=0.1, handshake=0.5)
 SECRET = "correct horse battery staple"
 #: Number of connections, below the usual limit of descriptors of a process.
 MANY = 150
@@ -24,7 +23,7 @@ MANY = 150
 @pytest.fixture
 def pair():
     """Two members that have met; only the first is attacked."""
-    config = zyre.NodeConfig(timing=TIMING, limits=zyre.Limits(refusals=16, handshakes=8))
+    config = zyre.NodeConfig(timing=SOON.timing, limits=zyre.Limits(refusals=16, handshakes=8))
     with meeting("one", "two", interface="va", secret=SECRET, config=config) as (one, two):
         yield one, two
         talk(one, two)
@@ -68,73 +67,53 @@ def test_half_open_connections_end(pair, opening):
         talk(*pair)
         for connection in connections:
             connection.settimeout(PATIENCE)
-            try:
+            with suppress(ConnectionResetError):
                 while connection.recv(4096):
                     pass
-            except ConnectionResetError:
-                pass
 
 
 @pytest.mark.slow
 def test_handshakes_with_unknown_keys_are_refused(pair):
     one, two = pair
-    context = zmq.Context()
-    strangers = [context.socket(zmq.DEALER) for _ in range(MANY)]
-    try:
-        for stranger in strangers:
-            stranger.curve_publickey, stranger.curve_secretkey = zmq.curve_keypair()
-            stranger.curve_serverkey = one.public_key.encode()
-            stranger.routing_id = b"\x01" + os.urandom(16)
-            stranger.connect(one.endpoint)
+    with zmq.Context() as context, ExitStack() as stack:
+        for _ in range(MANY):
+            stranger = stack.enter_context(connect_stranger(context, one, routing_id=b"\x01" + os.urandom(16)))
             with suppress(zmq.Again):  # it may have been refused already
                 stranger.send(raw.header(raw.HELLO, 1) + raw.hello("tcp://10.77.0.1:9", "stranger"), zmq.NOBLOCK)
         talk(one, two)
         until(lambda: refusals(one) >= MANY, "refusals")
         assert one.statistics().violations.get("tried_too_often", 0) > 0
-    finally:
-        context.destroy(linger=0)
     assert one.statistics().pending == 0
 
 
 @pytest.mark.slow
 def test_members_can_connect_from_the_address_of_an_attacker():
-    config = zyre.NodeConfig(timing=TIMING, limits=zyre.Limits(handshakes=1))
+    config = zyre.NodeConfig(timing=SOON.timing, limits=zyre.Limits(handshakes=1))
     with ExitStack() as stack, maker(interface="va", secret=SECRET, config=config) as member:
         one = member("one")
         context = stack.enter_context(zmq.Context())
         for _ in range(20):
-            stranger = stack.enter_context(context.socket(zmq.DEALER))
-            stranger.linger = 0
-            stranger.curve_publickey, stranger.curve_secretkey = zmq.curve_keypair()
-            stranger.curve_serverkey = one.public_key.encode()
-            stranger.connect(one.endpoint)
+            stack.enter_context(connect_stranger(context, one))
         until(lambda: one.statistics().violations.get("tried_too_often", 0) > 0, "they are refused from memory")
         two = member("two")
-        expect(one, zyre.Enter, peer=two.uuid)
-        expect(two, zyre.Enter, peer=one.uuid)
+        see_each_other(one, two)
         talk(one, two)
         assert len(one.peers) == 1
 
 
 @pytest.mark.slow
-def test_repeated_hellos_of_a_connected_stranger(tmp_path):
+def test_repeated_hellos_of_a_connected_stranger(lab):
     """In a cluster with an authority an unknown peer may send only HELLO. This one sends it without end."""
-    lab = LabCluster(tmp_path)
-    config = zyre.NodeConfig(timing=TIMING, limits=zyre.Limits(refusals=16))
+    config = zyre.NodeConfig(timing=SOON.timing, limits=zyre.Limits(refusals=16))
     with ExitStack() as stack, maker(interface="va", config=config) as start:
         one, two = (start(name, membership=lab.member(name)) for name in ("one", "two"))
-        expect(one, zyre.Enter, peer=two.uuid)
-        expect(two, zyre.Enter, peer=one.uuid)
+        see_each_other(one, two)
         context = stack.enter_context(zmq.Context())
         strangers = {}
         for number in range(8):
-            stranger = stack.enter_context(context.socket(zmq.DEALER))
-            stranger.linger = 0
-            strangers[stranger], secret = zmq.curve_keypair()
-            stranger.curve_publickey, stranger.curve_secretkey = strangers[stranger], secret
-            stranger.curve_serverkey = one.public_key.encode()
-            stranger.routing_id = b"\x01" + bytes((number + 1,)) * 16
-            stranger.connect(one.endpoint)
+            keys = zmq.curve_keypair()
+            stranger = connect_stranger(context, one, keys, routing_id=b"\x01" + bytes((number + 1,)) * 16)
+            strangers[stack.enter_context(stranger)] = keys[0]
 
         def flood():
             for stranger, public in strangers.items():

@@ -4,29 +4,17 @@ import logging
 import selectors
 import socket
 import threading
-import time
-from functools import partial
+from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
-from tests.support.nodes import in_threads, repeat, until
+from tests.engine.helpers import close_engine
+from tests.support.nodes import in_threads, repeat
 from tests.support.patience import PATIENCE
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm, shared_engine
-
-
-@pytest.fixture
-def engine():
-    """A running engine for one test."""
-    engine = Engine()
-    engine.acquire()
-    yield engine
-    engine.release()
-    until(lambda: engine._thread is None, "the end of the engine thread")
-    engine._selector.close()
-    engine._wake_in.close()
-    engine._wake_out.close()
 
 
 @pytest.fixture
@@ -46,6 +34,7 @@ def engine_thread(engine):
 class TestLife:
     def test_thread_runs_while_it_has_users(self, engine):
         first = engine_thread(engine)
+        assert first is not threading.current_thread()
         assert (first.name, first.daemon) == ("zyre-engine", True)
         engine.acquire()
         engine.release()
@@ -80,9 +69,6 @@ class TestLife:
 
 
 class TestCalls:
-    def test_call_runs_in_the_thread_and_waits(self, engine):
-        assert engine_thread(engine) is not threading.current_thread()
-
     def test_call_within_the_thread_runs_at_once(self, engine):
         order = []
 
@@ -108,9 +94,7 @@ class TestCalls:
     def test_call_without_a_thread_runs_in_the_caller(self):
         engine = Engine()
         assert engine_thread(engine) is threading.current_thread()
-        engine._wake_in.close()
-        engine._wake_out.close()
-        engine._selector.close()
+        close_engine(engine)
 
     def test_call_waits_no_longer_than_it_is_told_and_still_happens(self, engine):
         go, done = threading.Event(), threading.Event()
@@ -123,14 +107,12 @@ class TestCalls:
     @pytest.mark.slow
     def test_a_call_is_not_left_to_a_thread_that_ends(self, engine):
         """A regression: a call made at the very moment at which the thread ended waited in vain for five seconds."""
-        began = time.monotonic()
         engine.release()
         for _ in range(500):
             engine.acquire()
             ran = []
             in_threads(engine.release, lambda ran=ran: engine.call(lambda: ran.append(True)))
             assert ran
-        print(f"500 calls beside an ending thread: {time.monotonic() - began:.2f} s")
         engine.acquire()
 
     def test_calls_of_each_thread_in_order_and_none_lost(self, engine):
@@ -187,40 +169,25 @@ class TestAlarms:
         assert done.wait(PATIENCE)
         engine.release(alarm)
 
-    def test_moved_away_it_does_not_ring(self, engine):
-        rung = []
-        done = threading.Event()
-        quiet, late = EngineAlarm(lambda: rung.append(1)), EngineAlarm(done.set)
-        engine.acquire(quiet, late)
+    @pytest.mark.parametrize("how", ["moved away", "released"])
+    def test_a_cancelled_alarm_does_not_ring(self, engine, how):
+        rung, done = threading.Event(), threading.Event()
+        quiet, late = EngineAlarm(rung.set), EngineAlarm(done.set)
+        engine.acquire(quiet)
+        engine.acquire(late)
 
-        def move_away():
+        def cancel():
             now = clock.now()
             quiet.set(now + 0.02)
             late.set(now + 0.04)
-            quiet.set(NEVER)
+            quiet.set(NEVER) if how == "moved away" else engine.release(quiet)
 
-        engine.call(move_away, PATIENCE)  # the engine cannot call the alarm before it is moved, however long that takes
-        assert done.wait(PATIENCE)
-        engine.release(quiet, late)
-        assert rung == []
-
-    def test_released_it_does_not_ring(self, engine):
-        rung = []
-        done = threading.Event()
-        gone, late = EngineAlarm(lambda: rung.append(1)), EngineAlarm(done.set)
-        engine.acquire(gone)
-        engine.acquire(late)
-
-        def release():
-            now = clock.now()
-            gone.set(now + 0.02)
-            engine.release(gone)
-            late.set(now + 0.04)
-
-        engine.call(release, PATIENCE)  # the engine cannot call the alarm before its release, however long that takes
+        engine.call(cancel, PATIENCE)  # the engine cannot call the alarm in between, however long that takes
         assert done.wait(PATIENCE)
         engine.release(late)
-        assert rung == []
+        if how == "moved away":
+            engine.release(quiet)
+        assert not rung.is_set()
 
     def test_set_from_any_thread_while_the_engine_falls_asleep(self, engine):
         def setter(_):
@@ -264,14 +231,14 @@ class TestFailures:
     def test_of_a_call(self, engine, caplog):
         thread = engine_thread(engine)
         for failure in (OSError(24, "Too many open files"), SystemExit()):
-            engine.call(partial(_fail, failure))
+            engine.call(Mock(side_effect=failure))
         assert engine_thread(engine) is thread
         assert len(caplog.records) == 2
 
     def test_of_an_alarm(self, engine, monkeypatch):
         monkeypatch.setattr("zyre.engine.background_thread._RETRY_DELAY", 0.01)
         done = threading.Event()
-        results = iter([partial(_fail, OSError()), done.set])
+        results = iter([Mock(side_effect=OSError()), done.set])
         alarm = EngineAlarm(lambda: next(results)())
         engine.acquire(alarm)
         alarm.set(0.0)
@@ -282,7 +249,7 @@ class TestFailures:
         """Without an edge: libzmq reports only once that there is something to read."""
         monkeypatch.setattr("zyre.engine.background_thread._RETRY_DELAY", 0.01)
         done = threading.Event()
-        results = iter([partial(_fail, OSError()), done.set])
+        results = iter([Mock(side_effect=OSError()), done.set])
 
         def read():
             next(results, bool)()
@@ -293,20 +260,14 @@ class TestFailures:
         engine.call(lambda: engine.unwatch(pipe[0].fileno()))
 
 
-def _fail(failure):
-    raise failure
-
-
 class TestDescriptors:
     def test_called_back_at_once_and_when_readable(self, engine, pipe):
         out, into = pipe
         called = threading.Semaphore(0)
 
         def callback():
-            try:
+            with suppress(BlockingIOError):
                 out.recv(100)
-            except BlockingIOError:
-                pass
             called.release()
             return False
 
@@ -379,6 +340,4 @@ def test_select_may_find_a_closed_socket(monkeypatch):
         engine.call(lambda number=number: done.append(number), PATIENCE)
     assert done == [0, 1, 2]
     engine.release()
-    until(lambda: engine._thread is None)
-    engine._wake_in.close()
-    engine._wake_out.close()
+    close_engine(engine)

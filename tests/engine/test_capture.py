@@ -3,14 +3,13 @@
 import socket
 import sys
 import threading
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.clusters import LabCluster
-from tests.support.nodes import SOON, expect, until
+from tests.support.nodes import expect, maker, until
 
 pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform != "linux", reason="packets are captured as Linux does")]
 
@@ -58,22 +57,9 @@ def secured(kind, lab):
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["open", "secret", "certificate", "membership"])
 def test_a_capture_shows_nothing_but_keys_and_times(kind, tmp_path):
-    options, port = secured(kind, tmp_path), unused_port()
-    with capture() as seen, ExitStack() as stack:
-        one, two = (
-            stack.enter_context(
-                zyre.Node(
-                    name,
-                    port=port,
-                    interface="va",
-                    groups=["the-group"],
-                    headers={"the-header": "the-value"},
-                    config=SOON,
-                    **options(name),
-                )
-            )
-            for name in ("name-of-one", "name-of-two")
-        )
+    options = secured(kind, tmp_path)
+    with capture() as seen, maker(interface="va", groups=["the-group"], headers={"the-header": "the-value"}) as start:
+        one, two = (start(name, **options(name)) for name in ("name-of-one", "name-of-two"))
         expect(one, zyre.Join, peer=two.uuid)
         expect(two, zyre.Join, peer=one.uuid)
         one.whisper(two.uuid, "the-payload")

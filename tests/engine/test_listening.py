@@ -5,7 +5,7 @@ import socket
 import pytest
 
 import zyre
-from tests.support.nodes import until, unused_port
+from tests.support.nodes import until
 from zyre.config import NodeConfig, peer_ports
 from zyre.core.own_addresses import Interface
 from zyre.engine.listening import listening_host, wanted_endpoints, was_used_lately
@@ -14,13 +14,6 @@ pytestmark = pytest.mark.lan
 
 LO = Interface("lo", "127.0.0.1", 8, "127.255.255.255")
 ETH = Interface("eth0", "10.77.0.1", 24, "10.77.0.255")
-
-
-@pytest.fixture
-def listener():
-    """Return a socket that listens at the first free port of some range."""
-    with socket.create_server(("127.0.0.1", 0)) as made:
-        yield made
 
 
 def test_a_configured_endpoint_is_the_only_choice():
@@ -63,8 +56,7 @@ def test_a_port_with_recent_connections_comes_last(listener, who_ends):
     until(lambda: was_used_lately("127.0.0.1", port) == (who_ends == "the node"))
 
 
-def test_nodes_on_one_host_take_one_after_the_other():
-    port = unused_port()
+def test_nodes_on_one_host_take_one_after_the_other(port):
     with zyre.Node("one", interface="lo", port=port) as one, zyre.Node("two", interface="lo", port=port) as two:
         ports = [int(node.endpoint.rpartition(":")[2]) for node in (one, two)]
         assert ports[0] < ports[1]

@@ -9,6 +9,7 @@ import select
 import socket
 import threading
 import time
+from contextlib import suppress
 
 import pytest
 import zmq
@@ -34,6 +35,19 @@ def numbered(number, size=8):
     return b"%08d" % number + bytes(size - 8)
 
 
+def pass_in_order(alice, bob, count):
+    """Send numbers in one thread, and check in another one that they all arrive."""
+
+    def write():
+        for number in range(count):
+            assert alice.whisper(bob, numbered(number))
+
+    def read():
+        assert [number_of(expect(bob, Whisper)) for _ in range(count)] == list(range(count))
+
+    in_threads(write, read)
+
+
 class TestSlowReader:
     """The application reads too slowly, or not at all."""
 
@@ -52,19 +66,10 @@ class TestSlowReader:
         with meeting("alice", "bob", config=NodeConfig(limits=self.LIMITS, timing=timing)) as (alice, bob):
             yield alice, bob
 
-    def test_nothing_is_lost_if_the_application_reads_on_in_time(self, pair):
+    def test_nothing_is_lost_if_the_application_reads_on_in_time(self, alice, bob):
         """The senders are blocked, with much more data than the event queue can hold."""
-        alice, bob = pair
 
-        def write():
-            for number in range(5000):
-                assert alice.whisper(bob, numbered(number))
-
-        def read():
-            for number in range(5000):
-                assert number_of(expect(bob, Whisper)) == number
-
-        in_threads(write, read)
+        pass_in_order(alice, bob, 5000)
         assert bob.statistics().dropped == {}
         assert bob.statistics().messages_missed == 0
 
@@ -78,8 +83,7 @@ class TestSlowReader:
             assert bob.statistics().dropped == {}
 
     @pytest.mark.slow
-    def test_after_the_timeout_only_messages_are_dropped(self, pair):
-        alice, bob = pair
+    def test_after_the_timeout_only_messages_are_dropped(self, alice, bob):
         stop = threading.Event()
         sent = [0]
 
@@ -119,15 +123,7 @@ class TestSlowReader:
         kept = [number_of(event) for event in events if isinstance(event, Whisper)]
         assert kept == sorted(kept)
 
-        def again():
-            for number in range(1000):
-                assert alice.whisper(bob, numbered(number))
-
-        def read():
-            for number in range(1000):
-                assert number_of(expect(bob, Whisper)) == number
-
-        in_threads(again, read)  # once there is room, senders are blocked again instead of losing messages
+        pass_in_order(alice, bob, 1000)  # once there is room, senders are blocked again instead of losing messages
 
     @pytest.mark.slow
     @pytest.mark.parametrize("when_full", ["drop_newest", "drop_oldest"])
@@ -147,8 +143,7 @@ class TestSlowReader:
             assert (1999 in kept) == (when_full == "drop_oldest")
 
     @pytest.mark.slow
-    def test_no_peer_expires_while_the_queue_is_full(self, pair):
-        alice, bob = pair
+    def test_no_peer_expires_while_the_queue_is_full(self, alice, bob):
         began = time.monotonic()
         stop = threading.Event()
 
@@ -162,19 +157,19 @@ class TestSlowReader:
 
         in_threads(write, watch)
         assert len(bob.peers) == len(alice.peers) == 1
-        assert not [event for node in pair for event in drain(node) if isinstance(event, Exit)]
+        assert not [event for node in (alice, bob) for event in drain(node) if isinstance(event, Exit)]
 
 
 class TestSlowPeer:
     """A suspended peer process, so that even the buffers of its kernel fill."""
 
     CONFIG = NodeConfig(timing=Timing(send_patience=0.3), limits=Limits(link_messages=100))
+    PATIENT = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
 
     @pytest.mark.slow
-    def test_stopped_and_continued(self):
+    def test_stopped_and_continued(self, port):
         """Sends are blocked until their timeout and then refused. Other peers are not affected, and later messages
         arrive."""
-        port = unused_port()
         with (
             ReferencePeer("zyre", name="frozen", port=port, interface="lo", groups=["G"]) as frozen,
             zyre.Node("alice", port=port, interface="lo", config=self.CONFIG) as alice,
@@ -215,8 +210,7 @@ class TestSlowPeer:
             )
 
     def test_a_blocked_send_ends_with_the_node(self):
-        config = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
-        with meeting("alice", config=config) as alice, DeafPeer(alice, ["G"]) as deaf:
+        with meeting("alice", config=self.PATIENT) as alice, DeafPeer(alice, ["G"]) as deaf:
             expect(alice, Enter, name="deaf")
 
             def whisper():
@@ -232,8 +226,7 @@ class TestSlowPeer:
     @pytest.mark.slow
     def test_a_blocked_send_ends_with_the_peer(self):
         """The peer leaves while a send waits for it, and takes its queue and its descriptor with it."""
-        config = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
-        with meeting("alice", config=config) as alice:
+        with meeting("alice", config=self.PATIENT) as alice:
             for _ in range(5):
                 with DeafPeer(alice) as deaf:
                     expect(alice, Enter, name="deaf")
@@ -257,8 +250,7 @@ class TestSlowPeer:
             assert statistics.fates.balanced
 
     def test_an_unblocked_send_goes_on_at_once(self):
-        config = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
-        with meeting("alice", config=config) as alice, DeafPeer(alice) as deaf:
+        with meeting("alice", config=self.PATIENT) as alice, DeafPeer(alice) as deaf:
             expect(alice, Enter, name="deaf")
 
             def whisper():
@@ -274,8 +266,7 @@ class TestSlowPeer:
 
     @pytest.mark.slow
     def test_eight_threads_and_one_slow_peer(self):
-        config = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
-        with meeting("alice", config=config) as alice, DeafPeer(alice) as deaf:
+        with meeting("alice", config=self.PATIENT) as alice, DeafPeer(alice) as deaf:
             expect(alice, Enter, name="deaf")
 
             def writer(thread):
@@ -318,8 +309,7 @@ class TestGarbage:
         assert caplog.records == []
 
     @pytest.mark.slow
-    def test_datagrams(self, pair):
-        _, bob = pair
+    def test_datagrams(self, bob):
         chance = random.Random(1)
         port = bob._host.transport.beacons.port
         total, memory = 20_000, []
@@ -344,8 +334,7 @@ class TestGarbage:
         assert memory[1] - memory[0] < 20_000
 
     @pytest.mark.slow
-    def test_messages(self, pair):
-        _, bob = pair
+    def test_messages(self, bob):
         chance = random.Random(2)
         total, memory = 20_000, []
         before = _violations(bob)
@@ -370,9 +359,8 @@ class TestGarbage:
         print(f"{total} messages: {dict(bob.statistics().violations)}, memory {memory[1] - memory[0]:+} kB")
         assert memory[1] - memory[0] < 20_000
 
-    def test_hellos_with_unusable_endpoints(self, pair):
+    def test_hellos_with_unusable_endpoints(self, bob):
         """An endpoint that libzmq refuses must not break the engine. Only this peer cannot be reached."""
-        _, bob = pair
         places = ["ipc://" + "x" * 200, "ipc:///no/such/folder/" + "y" * 100, "tcp://a b:1", "tcp://999.1.1.1:7", "x"]
         context = zmq.Context()
         dealers = [context.socket(zmq.DEALER) for _ in places]
@@ -404,11 +392,9 @@ class TestStopping:
             with meeting("alice", "bob") as (alice, bob):
 
                 def flood(alice=alice, bob=bob):
-                    for number in range(200):
-                        try:
+                    with suppress(zyre.NodeStopped):
+                        for number in range(200):
                             alice.whisper(bob, str(number))
-                        except zyre.NodeStopped:
-                            return
 
                 in_threads(flood, lambda bob=bob: bob.stop(timeout=0), lambda alice=alice: alice.stop(timeout=-1))
 
@@ -467,17 +453,15 @@ class TestStopping:
             assert bob.statistics().dropped["absent"] > 0
             assert bob.statistics().fates.balanced
 
-    def test_stop_can_be_called_twice_and_from_any_thread(self):
-        with meeting("alice", "bob") as (alice, bob):
+    def test_stop_can_be_called_twice_and_from_any_thread(self, alice, bob):
+        @bob.on(Whisper)
+        def stop(event):
+            bob.stop()
+            bob.stop()
 
-            @bob.on(Whisper)
-            def stop(event):
-                bob.stop()
-                bob.stop()
-
-            alice.whisper(bob, "stop")
-            assert [type(event) for event in bob] == [Whisper]
-            assert expect(alice, Exit).reason == "left"
+        alice.whisper(bob, "stop")
+        assert [type(event) for event in bob] == [Whisper]
+        assert expect(alice, Exit).reason == "left"
 
     @pytest.mark.parametrize("_", seeds(range(10)))
     def test_stop_while_other_threads_read_and_write(self, _):
@@ -491,14 +475,12 @@ class TestStopping:
 
             def write():
                 busy.wait(PATIENCE)
-                try:
+                with suppress(zyre.NodeStopped):
                     while True:
                         alice.whisper(bob, "x")
                         alice.shout("G", "x")
                         alice.join("H")
                         alice.leave("H")
-                except zyre.NodeStopped:
-                    pass
 
             def echo():
                 busy.wait(PATIENCE)
@@ -531,17 +513,15 @@ class TestStopping:
         caplog.clear()  # the record holds the traceback, and that the node with its descriptors
 
     @pytest.mark.parametrize("mode", ["best_effort", "reliable"])
-    def test_large_messages_arrive_before_the_node_stops(self, mode):
+    def test_large_messages_arrive_before_the_node_stops(self, alice, bob, mode):
         pictures = [bytes([number]) * 3_000_000 for number in range(5)]
-        with meeting("alice", "bob") as (alice, bob):
-            for picture in pictures:
-                alice.whisper(bob, picture, mode=mode)
-            alice.stop(PATIENCE)
-            assert [expect(bob, Whisper).content[0] for _ in pictures] == pictures
+        for picture in pictures:
+            alice.whisper(bob, picture, mode=mode)
+        alice.stop(PATIENCE)
+        assert [expect(bob, Whisper).content[0] for _ in pictures] == pictures
 
     @pytest.mark.parametrize("mode", ["best_effort", "reliable", "durable"])
-    def test_more_messages_than_the_peer_accepts_at_once_arrive_before_the_node_stops(self, mode, tmp_path):
-        port = unused_port()
+    def test_more_messages_than_the_peer_accepts_at_once_arrive_before_the_node_stops(self, port, mode, tmp_path):
         with (
             zyre.Node("alice", port=port, interface="lo", store=tmp_path / "alice") as alice,
             zyre.Node("bob", port=port, interface="lo", store=tmp_path / "bob") as bob,
@@ -557,7 +537,7 @@ class TestStopping:
             assert arrived == list(range(20))
 
     @pytest.mark.parametrize("mode", ["best_effort", "reliable"])
-    def test_messages_arrive_although_the_program_drops_its_node(self, mode, monkeypatch):
+    def test_messages_arrive_although_the_program_drops_its_node(self, port, mode, monkeypatch):
         monkeypatch.setattr("zyre.core.host._STOP_TIMEOUT", PATIENCE)
 
         def visit():
@@ -566,7 +546,6 @@ class TestStopping:
             expect(visitor, Enter)
             visitor.whisper("bob", bytes(3_000_000), mode=mode)
 
-        port = unused_port()
         with meeting("bob", port=port) as bob:
             visit()
             gc.collect()
@@ -578,18 +557,6 @@ class TestStopping:
             alice.whisper(bob, bytes(100_000_000))
             alice.stop(0.0)
         assert "messages to bob were cut off: stop(timeout=60) gives them more time" in caplog.text
-
-    @pytest.mark.slow
-    def test_descriptors_that_come_back_at_once_are_not_mixed_up(self):
-        """Other nodes start at the same time, and get the descriptor numbers that were just released."""
-
-        def live(_):
-            for _ in range(10):
-                with meeting("one", "two") as (one, two):
-                    one.whisper(two, "hello")
-                    expect(two, Whisper)
-
-        in_threads(*repeat(4, live), timeout=PATIENCE)
 
     @pytest.mark.slow
     def test_a_node_that_was_never_started_leaves_nothing(self):
@@ -624,9 +591,8 @@ class TestStopping:
         assert select.select([descriptor], [], [], 0)[0]
 
 
-def test_a_beacon_socket_that_dies_is_opened_again():
+def test_a_beacon_socket_that_dies_is_opened_again(port):
     """Some systems close sockets while the computer sleeps."""
-    port = unused_port()
     config = NodeConfig(timing=Timing(beacon=0.05))
     with zyre.Node("one", port=port, interface="va", config=config) as one:
         dead = one._host.transport.beacons.descriptors

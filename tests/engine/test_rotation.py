@@ -6,8 +6,8 @@ import time
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
-from tests.support.clusters import LabCluster, look
+from tests.engine.helpers import meet_all
+from tests.support.clusters import look
 from tests.support.nodes import SOON, drain, expect, maker, until
 from tests.support.patience import PATIENCE
 from zyre.engine.security.authority import load_member, save_revoked
@@ -73,8 +73,8 @@ class Traffic:
 
 
 def meet(*nodes):
+    meet_all(*nodes)
     for node in nodes:
-        until(lambda node=node: len(node.peers) == len(nodes) - 1, "all are here")
         drain(node)
 
 
@@ -116,8 +116,7 @@ def test_peers_with_only_the_old_secret_are_disconnected(start):
 
 
 @pytest.mark.slow
-def test_nodes_at_chosen_ports_change_their_keys_as_well(start):
-    port = unused_port()
+def test_nodes_at_chosen_ports_change_their_keys_as_well(port, start):
     config = zyre.NodeConfig(timing=SOON.timing, peer_port=port)
     one = start("one", secret=OLD, port=0, config=config)
     two = start("two", secret=OLD, port=0)
@@ -141,8 +140,7 @@ def test_nodes_at_chosen_ports_change_their_keys_as_well(start):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("direction", ["to it", "from it"])
-def test_a_member_gets_a_new_key_under_load(start, tmp_path, direction):
-    lab = LabCluster(tmp_path)
+def test_a_member_gets_a_new_key_under_load(lab, start, direction):
     folders = [lab.member(name) for name in ("one", "two")]
     one, two = (start(folder.name, membership=folder) for folder in folders)
     meet(one, two)
@@ -166,10 +164,9 @@ def test_a_member_gets_a_new_key_under_load(start, tmp_path, direction):
     assert late.peers[one.uuid].headers["X-PUBLICKEY"] == load_member(folders[0]).certificate.public_key
 
 
-def test_a_certificate_that_was_signed_again_is_used(start, tmp_path):
+def test_a_certificate_that_was_signed_again_is_used(lab, start):
     """Regression test: a running node kept the former certificate if its key was the same. So peers disconnected it
     when that expired, and still applied the former permissions."""
-    lab = LabCluster(tmp_path)
     folder = lab.member("one", groups="lab-*")
     one, two = (start(path.name, membership=path, groups=["lab-1", "office"]) for path in (folder, lab.member("two")))
     expect(one, zyre.Enter, peer=two.uuid)  # a node shows its new certificate to the peers that it knows

@@ -84,7 +84,7 @@ def test_stopping_confirms_only_the_messages_that_were_read(pair):
     until(lambda: len(bob._host.event_queue) >= 1)
     bob.stop()
     assert receipts[0].wait(PATIENCE) is zyre.Fate.DELIVERED
-    assert not [event for event in _rest(bob) if isinstance(event, zyre.DurableWhisper)]
+    assert not [event for event in bob if isinstance(event, zyre.DurableWhisper)]
     assert durable(pair.node("bob")).content == (b"1",)
 
 
@@ -103,15 +103,6 @@ def test_an_exception_in_the_program_loses_no_message(pair):
     assert receipts[0].fate is None
     again = durable(pair.node("bob"))
     assert (again.content, again.number) == ((b"0",), 1)
-
-
-def _rest(node):
-    events = []
-    try:
-        while True:
-            events.append(node.recv_nowait())
-    except zyre.NodeStopped:
-        return events
 
 
 def test_shouts_by_the_mode_of_their_group(pair):

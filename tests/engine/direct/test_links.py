@@ -11,7 +11,6 @@ from types import SimpleNamespace
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.config import peer_ports
@@ -48,12 +47,6 @@ def connected(one, other):
     return found
 
 
-@pytest.fixture
-def pair():
-    with meeting("alice", "bob", groups=["G"]) as pair:
-        yield pair
-
-
 def answer_all(node):
     """Send each whisper back to its sender, in a thread."""
     node.on(zyre.Whisper)(lambda event: node.whisper(event.peer, *event.content))
@@ -64,17 +57,15 @@ def receive(node, count):
     return [int(expect(node, zyre.Whisper).content[0]) for _ in range(count)]
 
 
-def test_messages_keep_their_order_while_the_way_changes(pair):
-    alice, bob = pair
+def test_messages_keep_their_order_while_the_way_changes(alice, bob):
     for number in range(3000):
         alice.whisper(bob, b"%d" % number)
     assert receive(bob, 3000) == list(range(3000))
     until(lambda: connection_of(alice, bob))
 
 
-def test_peers_can_connect_while_others_do_not_answer(pair, monkeypatch):
+def test_peers_can_connect_while_others_do_not_answer(alice, bob, monkeypatch):
     """Regression test: while a node tried to connect to many peers behind a firewall, it accepted no connections."""
-    alice, bob = pair
     monkeypatch.setattr(meetings, "_MOST_STRANGERS", 1)
     monkeypatch.setattr(meetings, "_DEADLINE", 10 * PATIENCE)  # no second attempt in the other direction
     attempts = alice._host._direct._meeting._attempts
@@ -84,8 +75,7 @@ def test_peers_can_connect_while_others_do_not_answer(pair, monkeypatch):
         del attempts[silent.fileno()]
 
 
-def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(pair, monkeypatch):
-    alice, bob = pair
+def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(alice, bob, monkeypatch):
     connected(alice, bob)
     connected(bob, alice)
     monkeypatch.setattr(links, "_REACTION", PATIENCE)
@@ -103,8 +93,7 @@ def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(pair, monkeypatch
     until(often_found, "quick reactions")
 
 
-def test_slow_peers_cost_few_checks(pair, monkeypatch):
-    alice, bob = pair
+def test_slow_peers_cost_few_checks(alice, bob, monkeypatch):
     connection = connected(alice, bob)
     direct = alice._host._direct
     monkeypatch.setattr(links, "_REACTION", 1e-6)
@@ -122,7 +111,7 @@ def test_slow_peers_cost_few_checks(pair, monkeypatch):
     assert 1 <= checks <= 12
 
 
-def test_quick_reactions_do_not_hold_up_other_tasks(monkeypatch):
+def test_quick_reactions_do_not_hold_up_other_tasks(port, monkeypatch):
     # In a longer time, the engine could read the answer, and the task would look for it in vain.
     monkeypatch.setattr(links, "_REACTION", 0.005)
     passes = 0
@@ -145,7 +134,6 @@ def test_quick_reactions_do_not_hold_up_other_tasks(monkeypatch):
                 assert event.content == (b"%d" % number,)
             counting.cancel()
 
-    port = unused_port()
     with zyre.Node("bob", port=port, interface="lo") as bob:
         answer_all(bob)
         asyncio.run(talk(port, "bob"))
@@ -153,8 +141,7 @@ def test_quick_reactions_do_not_hold_up_other_tasks(monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_broken_connection_loses_and_repeats_nothing(pair):
-    alice, bob = pair
+def test_a_broken_connection_loses_and_repeats_nothing(alice, bob):
     sent = 0
     for _ in range(4):
         connection = connected(alice, bob)
@@ -168,8 +155,7 @@ def test_a_broken_connection_loses_and_repeats_nothing(pair):
     assert alice.fates(bob).lost == 0
 
 
-def test_large_messages_and_answers_share_the_connection(pair):
-    alice, bob = pair
+def test_large_messages_and_answers_share_the_connection(alice, bob):
     connected(alice, bob)
     for size in (100, 70_000, 900_000, 3_000_000):
         body = bytes(range(250)) * (size // 250)
@@ -216,8 +202,7 @@ def test_threads_send_large_messages_to_two_nodes_at_once(monkeypatch):
             assert expect(other, zyre.Whisper).content == (body,)
 
 
-def test_a_goodbye_comes_after_the_last_messages(pair):
-    alice, bob = pair
+def test_a_goodbye_comes_after_the_last_messages(alice, bob):
     connected(alice, bob)
     for number in range(200):
         alice.whisper(bob, b"%d" % number)
@@ -226,9 +211,8 @@ def test_a_goodbye_comes_after_the_last_messages(pair):
     assert expect(bob, zyre.Exit).reason == "left"
 
 
-def test_strangers_cannot_use_an_offer(pair, monkeypatch):
+def test_strangers_cannot_use_an_offer(alice, bob, monkeypatch):
     """Connections without the secret are closed, and the right one still comes about."""
-    alice, bob = pair
     made = []
     offer = meetings.Meeting.offer
 
@@ -248,15 +232,11 @@ def test_strangers_cannot_use_an_offer(pair, monkeypatch):
     connected(alice, bob)
     assert made
     for stranger in strangers:
-        try:
+        with stranger, suppress(ConnectionResetError):
             assert stranger.recv(100) == b"", "a stranger gets no answer"
-        except ConnectionResetError:
-            pass
-        stranger.close()
 
 
-def test_an_offer_may_be_withdrawn_while_the_peer_uses_it(pair, monkeypatch, caplog):
-    alice, bob = pair
+def test_an_offer_may_be_withdrawn_while_the_peer_uses_it(alice, bob, monkeypatch, caplog):
     find, withdrawn = meetings.Meeting._find_offer, []
 
     def find_and_withdraw(self, proof):
@@ -289,19 +269,16 @@ def test_a_slow_reader_slows_its_sender_and_loses_nothing():
         connected(alice, bob)
         body = bytes(2000)
         sent = 0
-        try:
+        with suppress(zyre.WouldBlock):
             while sent < 20_000:
                 alice.whisper_nowait(bob, b"%d" % sent, body)
                 sent += 1
-        except zyre.WouldBlock:
-            pass
         assert sent < 20_000, "the sender is never told to wait"
         assert receive(bob, sent) == list(range(sent))
 
 
-def test_nodes_on_two_computers_use_tcp_at_a_port_that_firewalls_admit(monkeypatch):
+def test_nodes_on_two_computers_use_tcp_at_a_port_that_firewalls_admit(port, monkeypatch):
     monkeypatch.setattr(ZmqTransport, "is_own_address", lambda transport, host: False)
-    port = unused_port()
     with meeting("alice", "bob", port=port) as (alice, bob):
         connection = connected(alice, bob)
         assert connection.socket.family in (socket.AF_INET, socket.AF_INET6)
@@ -316,7 +293,7 @@ def test_nodes_on_two_computers_use_tcp_at_a_port_that_firewalls_admit(monkeypat
         assert receive(bob, 50) == list(range(50))
 
 
-def test_a_peer_that_cannot_be_accepted_stays_on_zeromq(pair, monkeypatch):
+def test_a_peer_that_cannot_be_accepted_stays_on_zeromq(alice, bob, monkeypatch):
     """A regression: without a free descriptor, the engine thread tried again and again, for five seconds."""
     attempts = []
 
@@ -325,10 +302,9 @@ def test_a_peer_that_cannot_be_accepted_stays_on_zeromq(pair, monkeypatch):
         raise OSError(errno.EMFILE, "too many open files")
 
     monkeypatch.setattr(socket.socket, "accept", accept)
-    ada, bob = pair
-    ada.whisper(bob, b"0")
+    alice.whisper(bob, b"0")
     until(lambda: attempts)
     until(lambda: attempts[0].fileno() < 0, "the end of the listening socket")
     assert len(attempts) < 20, "a few for each offer, but not thousands"
-    ada.whisper(bob, b"1")
+    alice.whisper(bob, b"1")
     assert receive(bob, 2) == [0, 1]

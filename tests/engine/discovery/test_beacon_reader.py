@@ -2,9 +2,11 @@
 
 import socket
 import threading
+from contextlib import suppress
 
 import pytest
 
+from tests.engine.helpers import close_engine
 from tests.support.nodes import until
 from zyre.core.timers import NEVER
 from zyre.engine.background_thread import Engine
@@ -23,19 +25,16 @@ class Station:
             receiver.setblocking(False)
         self.descriptors = tuple(receiver.fileno() for receiver in self.receivers)
         self.engine = Engine()
-        this = self
-        self.beacon_reception = BeaconReception(this, threading.Lock(), 10, lambda callback: callback())
+        self.beacon_reception = BeaconReception(self, threading.Lock(), 10, lambda callback: callback())
         self.engine.acquire(self.beacon_reception.alarm)
-        self.engine.call(lambda: self.beacon_reception.open(self.engine, this))
+        self.engine.call(lambda: self.beacon_reception.open(self.engine, self))
 
     def receive(self, limit):
         taken = []
         for receiver in self.receivers:
-            try:
+            with suppress(BlockingIOError):
                 for _ in range(limit):
                     taken.append(receiver.recv(100))
-            except BlockingIOError:
-                pass
         return taken
 
     def on_datagrams(self, datagrams):
@@ -49,9 +48,8 @@ class Station:
     def close(self):
         self.engine.call(self.beacon_reception.close)
         self.engine.release(self.beacon_reception.alarm)
-        if (thread := self.engine._thread) is not None:
-            thread.join()
-        for each in (*self.mouths, *self.receivers, self.engine._selector, self.engine._wake_in, self.engine._wake_out):
+        close_engine(self.engine)
+        for each in (*self.mouths, *self.receivers):
             each.close()
 
 

@@ -1,6 +1,8 @@
 """Seed addresses: parsing, name resolution, and nodes that find each other by them."""
 
 import time
+from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,6 +10,7 @@ import zyre
 from tests.support.nodes import until, unused_port
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import shared_engine
+from zyre.engine.discovery import join_addresses
 from zyre.engine.discovery.join_addresses import JOIN_VARIABLE, SeedHost, SeedName, Seeds, SeedServices, parse_seeds
 from zyre.engine.network import names
 
@@ -85,6 +88,20 @@ class Followed:
         shared_engine().release(self.seeds.alarm)
 
 
+@pytest.fixture
+def dns(monkeypatch):
+    """A name server with the ``answers`` that a test gives it. It records the names that were ``asked``."""
+    dns = SimpleNamespace(answers={}, asked=[])
+
+    def look_up(name):
+        dns.asked.append(name)
+        return dns.answers.get(name, ())
+
+    monkeypatch.setattr(join_addresses, "look_up", look_up)
+    monkeypatch.setattr(join_addresses, "look_up_services", look_up)
+    return dns
+
+
 def test_names_are_resolved_in_the_background():
     with Followed(Endpoint("tcp", "10.0.0.7", 7), SeedName("localhost", 9), SeedHost("localhost")) as followed:
         assert followed.endpoints[0] == Endpoint("tcp", "10.0.0.7", 7)
@@ -93,20 +110,12 @@ def test_names_are_resolved_in_the_background():
         assert "127.0.0.1" in followed.aims[0]
 
 
-def test_an_unknown_name_is_reported_once_and_retried(monkeypatch, caplog):
-    answers = {}
-    asked = []
-
-    def look_up_services(name):
-        asked.append(name)
-        return answers.get(name, ())
-
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up_services", look_up_services)
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._RETRY_DELAY", 0.01)
+def test_an_unknown_name_is_reported_once_and_retried(dns, monkeypatch, caplog):
+    monkeypatch.setattr(join_addresses, "_RETRY_DELAY", 0.01)
     with Followed(SeedServices("_zyre._tcp.lan")) as followed:
-        until(lambda: asked.count("_zyre._tcp.lan") > 2)
+        until(lambda: dns.asked.count("_zyre._tcp.lan") > 2)
         assert followed.endpoints == []
-        answers["_zyre._tcp.lan"] = (Endpoint("tcp", "a.lan", 1), Endpoint("tcp", "b.lan", 2))
+        dns.answers["_zyre._tcp.lan"] = (Endpoint("tcp", "a.lan", 1), Endpoint("tcp", "b.lan", 2))
         until(lambda: len(followed.endpoints) == 2)
     assert [message[:41] for message in caplog.messages] == ["join: '_zyre._tcp.lan' has no address yet"]
 
@@ -118,67 +127,50 @@ def test_a_node_without_beacons_needs_a_port(caplog):
     assert caplog.messages == ["join: add a TCP port to 127.0.0.1, because this node has no beacons"]
 
 
-def test_endpoints_that_a_name_loses_are_given_up(monkeypatch):
+def test_endpoints_that_a_name_loses_are_given_up(dns, monkeypatch):
     """Otherwise, a node that runs for weeks would know only containers that were replaced long ago."""
     fixed, pods = Endpoint("tcp", "10.0.0.7", 7), [Endpoint("tcp", f"10.0.1.{number}", 9) for number in range(200)]
-    answers = [()]
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up_services", lambda name: answers[0])
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._INTERVAL", 0.001)
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._RETRY_DELAY", 0.001)
+    monkeypatch.setattr(join_addresses, "_INTERVAL", 0.001)
+    monkeypatch.setattr(join_addresses, "_RETRY_DELAY", 0.001)
     with Followed(fixed, SeedServices("_zyre._tcp.lan")) as followed:
         for first in range(0, 200, 40):
-            answers[0] = tuple(pods[first : first + 40])
+            dns.answers["_zyre._tcp.lan"] = tuple(pods[first : first + 40])
             until(lambda first=first: set(followed.endpoints) == {fixed, *pods[first : first + 40]})
-        answers[0] = ()  # the name server has a bad moment
+        dns.answers["_zyre._tcp.lan"] = ()  # the name server has a bad moment
         until(lambda: "_zyre._tcp.lan" in followed.seeds._reported)
         assert len(followed.endpoints) == 41
 
 
-def test_an_unknown_name_does_not_affect_the_others(monkeypatch):
+def test_an_unknown_name_does_not_affect_the_others(dns, monkeypatch):
     """Regression test: while one name was unknown, endpoints that another name had lost were kept."""
-    answers = {"pods.lan": ("10.0.0.1",)}
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up", lambda name: answers.get(name, ()))
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._RETRY_DELAY", 0.001)
+    dns.answers["pods.lan"] = ("10.0.0.1",)
+    monkeypatch.setattr(join_addresses, "_RETRY_DELAY", 0.001)
     with Followed(SeedHost("retired.lan"), SeedName("pods.lan", 5)) as followed:
         until(lambda: followed.endpoints == [Endpoint("tcp", "10.0.0.1", 5)])
-        answers["pods.lan"] = ("10.0.0.2",)
+        dns.answers["pods.lan"] = ("10.0.0.2",)
         until(lambda: followed.endpoints == [Endpoint("tcp", "10.0.0.2", 5)])
 
 
-def test_hosts_get_beacons_while_the_name_server_is_down(monkeypatch):
+def test_hosts_get_beacons_while_the_name_server_is_down(dns, monkeypatch):
     """Regression test: a node that restarted in this time did not find the others."""
-    answers = {"server.lan": ("10.0.0.7",)}
-    asked = []
-
-    def look_up(name):
-        asked.append(name)
-        return answers.get(name, ())
-
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up", look_up)
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._INTERVAL", 0.001)
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._RETRY_DELAY", 0.001)
+    dns.answers["server.lan"] = ("10.0.0.7",)
+    monkeypatch.setattr(join_addresses, "_INTERVAL", 0.001)
+    monkeypatch.setattr(join_addresses, "_RETRY_DELAY", 0.001)
     with Followed(SeedHost("server.lan")) as followed:
         until(lambda: followed.targets)
-        answers.clear()
+        dns.answers.clear()
         until(lambda: "server.lan" in followed.seeds._reported)
-        looked_up = len(asked)
-        until(lambda: len(asked) > looked_up + 2, "the result of a whole look-up was used")
+        looked_up = len(dns.asked)
+        until(lambda: len(dns.asked) > looked_up + 2, "the result of a whole look-up was used")
         assert followed.targets == ("10.0.0.7",)
 
 
 @pytest.mark.parametrize("is_first", [True, False])
-def test_an_endpoint_of_the_program_stays_when_a_name_loses_it(monkeypatch, is_first):
+def test_an_endpoint_of_the_program_stays_when_a_name_loses_it(dns, monkeypatch, is_first):
     """Regression test: the node no longer connected to the endpoint that the program had given to ``connect``."""
     own, other = Endpoint("tcp", "127.0.0.1", unused_port()), Endpoint("tcp", "127.0.0.1", unused_port())
-    answers = [(own, other)]
-    asked = []
-
-    def look_up_services(name):
-        asked.append(name)
-        return answers[0]
-
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up_services", look_up_services)
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses._INTERVAL", 0.01)
+    dns.answers["_zyre._tcp.lan"] = (own, other)
+    monkeypatch.setattr(join_addresses, "_INTERVAL", 0.01)
     node = zyre.Node(port=0, interface="lo", join="dns+srv://_zyre._tcp.lan")
 
     def endpoints():
@@ -190,10 +182,10 @@ def test_an_endpoint_of_the_program_stays_when_a_name_loses_it(monkeypatch, is_f
         until(lambda: endpoints() == {own, other})
         if not is_first:
             node.connect(str(own))
-        answers[0] = (Endpoint("tcp", "127.0.0.1", unused_port()),)
-        looked_up = len(asked)
-        until(lambda: len(asked) > looked_up + 2, "the result of a whole look-up was used")
-        assert endpoints() == {own, *answers[0]}
+        dns.answers["_zyre._tcp.lan"] = (Endpoint("tcp", "127.0.0.1", unused_port()),)
+        looked_up = len(dns.asked)
+        until(lambda: len(dns.asked) > looked_up + 2, "the result of a whole look-up was used")
+        assert endpoints() == {own, *dns.answers["_zyre._tcp.lan"]}
 
 
 def test_a_look_up_that_ends_after_close_is_ignored(monkeypatch):
@@ -205,7 +197,7 @@ def test_a_look_up_that_ends_after_close_is_ignored(monkeypatch):
             time.sleep(0.001)
         return ("10.0.0.7",)
 
-    monkeypatch.setattr("zyre.engine.discovery.join_addresses.look_up", slow)
+    monkeypatch.setattr(join_addresses, "look_up", slow)
     followed = Followed(SeedName("slow.lan", 5), SeedHost("slow.lan"))
     with followed:
         until(lambda: asked)
@@ -231,12 +223,6 @@ def test_srv_records_are_sorted_by_priority(monkeypatch):
 
 @pytest.mark.lan
 def test_one_known_node_leads_to_five():
-    with zyre.Node("seed", port=0) as seed:
-        others = [zyre.Node(f"n{number}", port=0, join=[seed.endpoint]) for number in range(4)]
-        try:
-            for node in others:
-                node.start()
-            until(lambda: all(len(node.peers) == 4 for node in (seed, *others)))
-        finally:
-            for node in others:
-                node.stop()
+    with zyre.Node("seed", port=0) as seed, ExitStack() as stack:
+        others = [stack.enter_context(zyre.Node(f"n{number}", port=0, join=[seed.endpoint])) for number in range(4)]
+        until(lambda: all(len(node.peers) == 4 for node in (seed, *others)))

@@ -1,7 +1,7 @@
 """Multicast on real interfaces: which sockets receive it, its source address, and how often it is sent."""
 
 import socket
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import pytest
 
@@ -40,62 +40,61 @@ def heard(beacon_sockets, *wanted):
     return sources
 
 
-def test_ipv6_sources_name_the_interface(port):
+@pytest.fixture
+def opened(port):
+    """Opens beacon sockets at a common port, for the given interfaces."""
+    with ExitStack() as stack:
+        yield lambda interfaces: stack.enter_context(closing(BeaconSockets(port, interfaces)))
+
+
+def test_ipv6_sources_name_the_interface(opened):
     if not links():
         pytest.skip("no IPv6 here")
-    hears = BeaconSockets(port, faces("va", "vb"))
-    says = BeaconSockets(port, links())
-    try:
-        own = {one.address for one in links()}
-        assert all(is_link_local(address) for address in own)
-        sources = set()
+    hears = opened(faces("va", "vb"))
+    says = opened(links())
+    own = {one.address for one in links()}
+    assert all(is_link_local(address) for address in own)
+    sources = set()
 
-        def all_came():
-            says.broadcast(HERE)
-            sources.update(source[0] for _, source in hears.receive(100))
-            return own <= sources
+    def all_came():
+        says.broadcast(HERE)
+        sources.update(source[0] for _, source in hears.receive(100))
+        return own <= sources
 
-        until(all_came)
-    finally:
-        hears.close()
-        says.close()
+    until(all_came)
 
 
-def test_ipv4_multicast_works_without_broadcast(port):
+def test_ipv4_multicast_works_without_broadcast(opened, port):
     (va,) = (one for one in faces("va") if not one.is_ipv6)
-    hears = BeaconSockets(port, [va])
+    hears = opened([va])
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         says = Multicast(port, any_socket)
         says.use([va])
         says.send(HERE)
         assert heard(hears, "10.77.0.1") == {"10.77.0.1"}
         says.close()
-    hears.close()
 
 
-def test_multicast_works_on_a_loopback_without_broadcast(port):
+def test_multicast_works_on_a_loopback_without_broadcast(opened):
     """macOS has none there, and the nodes of one computer did not find each other."""
-    beacon_sockets = BeaconSockets(port, [Interface("lo", "127.0.0.1", 8)])
+    beacon_sockets = opened([Interface("lo", "127.0.0.1", 8)])
     beacon_sockets.broadcast(HERE)
     assert heard(beacon_sockets, "127.0.0.1") == {"127.0.0.1"}
-    beacon_sockets.close()
 
 
-def test_only_the_first_beacons_always_use_multicast(port):
+def test_only_the_first_beacons_always_use_multicast(opened):
     va = Interface("va", "10.77.0.1", 24)  # as if it had no broadcast address
-    hears, says = BeaconSockets(port, faces("va")), BeaconSockets(port, [va])
+    hears, says = opened(faces("va")), opened([va])
     for _ in range(13):
         says.broadcast(HERE)
     says.broadcast(LEAVING)
     got = []
     until(lambda: got.extend(data for data, _ in hears.receive(100)) or LEAVING in got)
     assert got == [HERE] * 7 + [LEAVING], "the first six, 10, and whatever is new"
-    hears.close()
-    says.close()
 
 
-def test_an_interface_that_goes_is_forgotten(port):
-    beacon_sockets = BeaconSockets(port, faces("va", "vb"))
+def test_an_interface_that_goes_is_forgotten(opened):
+    beacon_sockets = opened(faces("va", "vb"))
     beacon_sockets.broadcast(beacon(1))
     beacon_sockets.use([])
     assert beacon_sockets.broadcast(beacon(2))
@@ -104,25 +103,22 @@ def test_an_interface_that_goes_is_forgotten(port):
     got = set()
     until(lambda: got.update(data for data, _ in beacon_sockets.receive(100)) or beacon(3) in got)
     assert beacon(2) not in got
-    beacon_sockets.close()
 
 
-def test_a_target_host_gets_each_beacon(port):
-    beacon_sockets = BeaconSockets(port, [])
+def test_a_target_host_gets_each_beacon(opened):
+    beacon_sockets = opened([])
     beacon_sockets.targets = ("127.0.0.1", "no address")
     beacon_sockets.broadcast(HERE)
     assert heard(beacon_sockets, "127.0.0.1") == {"127.0.0.1"}
-    beacon_sockets.close()
 
 
-def test_above_the_datagram_limit_interfaces_take_turns(port):
+def test_above_the_datagram_limit_interfaces_take_turns(opened, port):
     """The first beacons, and the last, are sent on all interfaces nevertheless."""
     targets = tuple(f"127.0.1.{number}" for number in range(1, 41))
     with ExitStack() as beacon_reader:
         listening = {target: beacon_reader.enter_context(_ear(target, port)) for target in targets}
         fence = beacon_reader.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
-        says = BeaconSockets(port, faces("lo"))
-        beacon_reader.callback(says.close)
+        says = opened(faces("lo"))
         says.targets, says.most = targets, 8
 
         def beat(data):

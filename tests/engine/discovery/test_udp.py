@@ -2,11 +2,11 @@
 
 import socket
 import sys
+from contextlib import ExitStack, closing
 
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import until
 from zyre.core.own_addresses import Interface
 from zyre.engine.discovery.udp import UdpSockets
@@ -30,38 +30,39 @@ def heard(sockets):
     return got
 
 
-def test_all_sockets_on_a_port_receive_broadcasts_from_the_interface_address():
-    port = unused_port()
-    one, other = UdpSockets(port, [LO]), UdpSockets(port, [LO])
+@pytest.fixture
+def udp(port):
+    """Opens sockets at a common port, for the given interfaces."""
+    with ExitStack() as stack:
+        yield lambda *interfaces: stack.enter_context(closing(UdpSockets(port, interfaces)))
+
+
+def test_all_sockets_on_a_port_receive_broadcasts_from_the_interface_address(udp):
+    one, other = udp(LO), udp(LO)
     one.broadcast(beacon(b"hello"))
     assert heard(one) == heard(other) == [(beacon(b"hello"), "127.0.0.1")]
     assert (one.sent, one.failed) == (1, 0)
-    one.close()
-    other.close()
 
 
-def test_each_datagram_has_the_address_of_its_interface():
-    port = unused_port()
-    both = UdpSockets(port, [LO, VA, POINT])
+def test_each_datagram_has_the_address_of_its_interface(udp):
+    both = udp(LO, VA, POINT)
     both.broadcast(beacon(b"hello"))
     assert both.sent == 2
     got = set()
     until(lambda: got.update(heard(both)) or len(got) == 2)
     assert got == {(beacon(b"hello"), "127.0.0.1"), (beacon(b"hello"), "10.77.0.1")}
-    both.close()
 
 
-def test_an_interface_that_fails_is_counted_and_tried_again():
-    sockets = UdpSockets(unused_port(), [GONE, LO])
+def test_an_interface_that_fails_is_counted_and_tried_again(udp):
+    sockets = udp(GONE, LO)
     for _ in range(3):
         sockets.broadcast(beacon(b"hello"))
     assert (sockets.sent, sockets.failed) == (3, 3)
     assert heard(sockets)
-    sockets.close()
 
 
-def test_interfaces_can_be_replaced():
-    sockets = UdpSockets(unused_port(), [LO])
+def test_interfaces_can_be_replaced(udp):
+    sockets = udp(LO)
     assert sockets.broadcast(beacon(b"one"))
     sockets.use([VA])
     assert sockets.broadcast(beacon(b"two"))
@@ -70,21 +71,19 @@ def test_interfaces_can_be_replaced():
     got = []
     until(lambda: got.extend(heard(sockets)) or len(got) == 2)
     assert got == [(beacon(b"one"), "127.0.0.1"), (beacon(b"two"), "10.77.0.1")]
-    sockets.close()
 
 
-def test_receive_respects_its_limit():
-    sockets = UdpSockets(unused_port(), [LO])
+def test_receive_respects_its_limit(udp):
+    sockets = udp(LO)
     for _ in range(5):
         sockets.broadcast(beacon(b"x"))
     read = []
     until(lambda: read.append(len(sockets.receive(2))) or sum(read) >= 5)
     assert max(read) <= 2
-    sockets.close()
 
 
-def test_the_kernel_drops_and_counts_other_datagrams():
-    sockets = UdpSockets(unused_port(), [LO])
+def test_the_kernel_drops_and_counts_other_datagrams(udp):
+    sockets = udp(LO)
     for size in (0, 1, 3):
         sockets.broadcast(b"ZRE\x01"[:size])
     sockets.broadcast(b"ZRE\x02".ljust(22))
@@ -97,7 +96,6 @@ def test_the_kernel_drops_and_counts_other_datagrams():
     if sys.platform == "linux":
         assert [data for data, _ in got] == [secure, beacon(b"fence")]
         assert sockets.dropped == 5
-    sockets.close()
 
 
 def test_a_port_in_exclusive_use_raises_an_error():

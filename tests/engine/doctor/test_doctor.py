@@ -7,6 +7,7 @@ import socket
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -24,8 +25,7 @@ from zyre.wire.beacon import Beacon, encode_beacon
 pytestmark = pytest.mark.lan
 
 
-def test_probes_return_and_beacons_are_received():
-    port = unused_port()
+def test_probes_return_and_beacons_are_received(port):
     facts = NetworkFacts(port, 0.3, considered=consider_interfaces("va"))
     with zyre.Node("bob", port=port, interface="va") as bob:
         listen(facts)
@@ -90,8 +90,7 @@ def test_carriers():
 
 
 @pytest.mark.slow
-def test_a_running_node_is_diagnosed():
-    port = unused_port()
+def test_a_running_node_is_diagnosed(port):
     with zyre.Node("a", port=port, interface="va") as a, zyre.Node("b", port=port, interface="va") as b:
         until(lambda: a.peers and b.peers)
         diagnosis = a.diagnose(tolerance(1.5))  # time enough for a beacon
@@ -101,41 +100,19 @@ def test_a_running_node_is_diagnosed():
 
 
 @pytest.mark.slow
-def test_two_nodes_with_one_identity_are_reported():
-    port = unused_port()
+def test_two_nodes_with_one_identity_are_reported(port):
     with (
         zyre.Node("a", port=port, interface="va") as a,
         socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as copies,
+        ThreadPoolExecutor(1) as pool,
     ):
         copies.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         copies.bind(("10.77.0.1", 0))
-        task = Beaconing(copies, port)
-        diagnosis = task.during(lambda: a.diagnose(tolerance(0.6)))
-    assert "identity-clash" in diagnosis.codes
-
-
-class Beaconing:
-    """Sends beacons of two nodes with one identity in the background."""
-
-    def __init__(self, sender, port):
-        self._sender = sender
-        self._target = ("10.77.0.255", port)
-
-    def during(self, action):
-        done = threading.Event()
-
-        def say():
-            while not done.wait(0.05):
-                for tcp in (1, 2):
-                    self._sender.sendto(encode_beacon(Beacon(b"u" * 16, tcp)), self._target)
-
-        thread = threading.Thread(target=say)
-        thread.start()
-        try:
-            return action()
-        finally:
-            done.set()
-            thread.join()
+        diagnosis = pool.submit(a.diagnose, tolerance(0.6))
+        while not wait([diagnosis], 0.05).done:
+            for tcp in (1, 2):
+                copies.sendto(encode_beacon(Beacon(b"u" * 16, tcp)), ("10.77.0.255", port))
+    assert "identity-clash" in diagnosis.result().codes
 
 
 async def test_other_tasks_work_during_a_diagnosis(monkeypatch):

@@ -57,9 +57,8 @@ def test_the_hosts_of_srv_records_are_examined_at_their_ports(monkeypatch):
     assert [finding.code for finding in judge_seeds(look_up.result(), [PEER], (), 5670)] == ["join-refused"]
 
 
-def test_a_node_that_was_joined_by_host_name_is_met():
+def test_a_node_that_was_joined_by_host_name_is_met(port):
     """Regression test: the doctor said that no node there can connect back."""
-    port = unused_port()
     config = zyre.NodeConfig(endpoint=f"tcp://127.0.0.1:{port}")
     with (
         zyre.Node("there", port=0, config=config),

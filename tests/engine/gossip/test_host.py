@@ -1,4 +1,5 @@
 import threading
+from contextlib import ExitStack
 
 import pytest
 
@@ -36,8 +37,8 @@ def test_many_tuples_pass_in_order():
 
 
 def test_a_network_of_many_with_cycles_agrees():
-    services = [Gossip(f"s{number}") for number in range(8)]
-    try:
+    with ExitStack() as stack:
+        services = [stack.enter_context(Gossip(f"s{number}")) for number in range(8)]
         for number, service in enumerate(services):
             service.bind(f"inproc://ring{number}")
         for number, service in enumerate(services):
@@ -46,9 +47,6 @@ def test_a_network_of_many_with_cycles_agrees():
             service.publish(f"of {number}", "v")
         until(lambda: all(service.status() == 8 for service in services))
         assert all(len({service.recv(PATIENCE).key for _ in range(8)}) == 8 for service in services)
-    finally:
-        for service in services:
-            service.close()
 
 
 def test_a_client_that_goes_without_a_word_is_noticed():
@@ -60,7 +58,7 @@ def test_a_client_that_goes_without_a_word_is_noticed():
         until(lambda: hub.statistics()["clients"] == 0)
 
 
-def test_a_hub_is_found_by_host_name_while_another_name_blocks(monkeypatch):
+def test_a_hub_is_found_at_any_address_of_its_host_name_while_another_name_blocks(monkeypatch):
     """libzmq resolved the name of a hub in the thread that carries all messages of the process."""
     go_on = threading.Event()
 
@@ -68,7 +66,7 @@ def test_a_hub_is_found_by_host_name_while_another_name_blocks(monkeypatch):
         if host != "hub.example":
             go_on.wait(PATIENCE)
             return ()
-        return ("127.0.0.1",)
+        return ("127.0.0.2", "127.0.0.1")  # a computer with several networks, not all of which can be reached
 
     monkeypatch.setattr(names, "look_up", look_up)
     with Gossip("hub") as hub, Gossip("a") as a:
@@ -77,12 +75,3 @@ def test_a_hub_is_found_by_host_name_while_another_name_blocks(monkeypatch):
         a.publish("k", "v")
         assert hub.recv(PATIENCE).key == "k"
         go_on.set()
-
-
-def test_all_addresses_of_a_host_name_are_tried(monkeypatch):
-    """Names of computers with several networks have several addresses, and not all of them can be reached."""
-    monkeypatch.setattr(names, "look_up", lambda host: ("127.0.0.2", "127.0.0.1"))
-    with Gossip("hub") as hub, Gossip("a") as a:
-        a.connect(f"tcp://hub.example:{hub.bind('tcp://127.0.0.1:*').rpartition(':')[2]}")
-        a.publish("k", "v")
-        assert hub.recv(PATIENCE).key == "k"

@@ -1,6 +1,7 @@
 """Network changes: real interfaces of a private network are added and removed."""
 
 import sys
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,14 +14,6 @@ from zyre.engine.network import changes
 from zyre.engine.network.changes import NetworkChanges, shared_news
 
 pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform != "linux", reason="rtnetlink is Linux's")]
-
-
-class Heard:
-    def __init__(self):
-        self.count = 0
-
-    def note(self):
-        self.count += 1
 
 
 @pytest.fixture
@@ -39,30 +32,30 @@ def engine():
 
 
 def test_listeners_are_called_after_a_change(engine, interface):
-    news, heard, others = NetworkChanges(engine), Heard(), Heard()
-    engine.call(lambda: (news.add(heard.note), news.add(others.note)))
+    news, heard, others = NetworkChanges(engine), Mock(), Mock()
+    engine.call(lambda: (news.add(heard), news.add(others)))
     assert news.running
     network.add_address(interface, "10.79.9.1/24")
-    until(lambda: heard.count and others.count, "an address that came")
-    engine.call(lambda: news.remove(heard.note))
+    until(lambda: heard.call_count and others.call_count, "an address that came")
+    engine.call(lambda: news.remove(heard))
     assert news.running, "for the other one"
-    before, both = heard.count, others.count
+    before, both = heard.call_count, others.call_count
     network.delete_address(interface, "10.79.9.1/24")
-    until(lambda: others.count > both, "an address that went")
-    assert heard.count == before
-    engine.call(lambda: (news.remove(others.note), news.remove(others.note)))
+    until(lambda: others.call_count > both, "an address that went")
+    assert heard.call_count == before
+    engine.call(lambda: (news.remove(others), news.remove(others)))
     assert not news.running
 
 
 def test_many_changes_cause_one_call(engine, interface, monkeypatch):
     monkeypatch.setattr(changes, "_SHORTEST_INTERVAL", 10 * PATIENCE)  # the changes may take any time
-    news, heard = NetworkChanges(engine), Heard()
-    engine.call(lambda: news.add(heard.note))
+    news, heard = NetworkChanges(engine), Mock()
+    engine.call(lambda: news.add(heard))
     for number in range(1, 60):
         network.add_address(interface, f"10.79.9.{number}/32")
-    until(lambda: heard.count, "the first")
-    assert heard.count == 1
-    engine.call(lambda: news.remove(heard.note))
+    until(lambda: heard.call_count, "the first")
+    assert heard.call_count == 1
+    engine.call(lambda: news.remove(heard))
 
 
 def test_all_nodes_share_one_notifier(engine):

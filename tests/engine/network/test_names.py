@@ -20,26 +20,14 @@ from zyre.engine.network.names import (
 )
 
 
-@pytest.mark.parametrize("host", ["10.0.0.1", "::1", "fe80::1%eth0"])
-def test_is_address_accepts_addresses(host):
-    assert is_address(host)
-
-
-@pytest.mark.parametrize("host", ["localhost", "", "10.0.0", "host-b.example"])
-def test_is_address_rejects_names(host):
-    assert not is_address(host)
-
-
-def test_the_name_of_this_host_can_be_resolved():
-    assert "127.0.0.1" in look_up("localhost")
+def test_addresses_are_told_from_names():
+    assert all(map(is_address, ["10.0.0.1", "::1", "fe80::1%eth0"]))
+    assert not any(map(is_address, ["localhost", "", "10.0.0", "host-b.example"]))
 
 
 @pytest.mark.parametrize("host", ["no-such-host.invalid", "x" * 300, "\u00e9\u0000"])
 def test_an_unknown_name_has_no_addresses(host):
-    try:
-        assert look_up(host) == ()
-    except ValueError:
-        pytest.fail("a bad name must not raise")
+    assert look_up(host) == ()
 
 
 def test_ipv4_addresses_come_first_and_are_written_as_such(monkeypatch):

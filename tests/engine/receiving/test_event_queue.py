@@ -3,8 +3,9 @@
 import gc
 import select
 import threading
-import time
+from contextlib import suppress
 from itertools import count
+from unittest.mock import Mock
 
 import pytest
 
@@ -31,18 +32,8 @@ def number_of(event):
     return int(event.content[0])
 
 
-class Room:
-    """Counts the calls of on_room."""
-
-    def __init__(self):
-        self.calls = 0
-
-    def __call__(self):
-        self.calls += 1
-
-
 def event_queue(on_room=None, **limits):
-    return EventQueue(Limits(**limits), on_room or Room())
+    return EventQueue(Limits(**limits), on_room or (lambda: None))
 
 
 @pytest.fixture
@@ -186,19 +177,19 @@ class TestBounds:
         box.get_nowait()
         box.put([whisper(2)])
         box.shedding = True
-        calls = Room()
+        waker = Mock()
         box.get_nowait()
         with pytest.raises(Empty):
             box.get_nowait()
         box.put([whisper(3)])
         take_all(box)
-        assert box.park(calls)
+        assert box.park(waker)
         box.put([whisper(number, 100 << 20) for number in range(1)])
-        assert calls.calls == 0
+        assert waker.call_count == 0
         assert box.dropped == 1
 
     def test_room_is_reported_once_at_half(self):
-        room = Room()
+        room = Mock()
         box = event_queue(room, mailbox_messages=10)
         for number in range(10):
             box.put([whisper(number)])
@@ -206,16 +197,16 @@ class TestBounds:
         told = []
         for _ in range(10):
             box.get_nowait()
-            told.append(room.calls)
+            told.append(room.call_count)
         assert told == [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]  # a batch counts until the next one is begun
         assert not box.full
 
     def test_room_is_not_reported_if_the_queue_was_never_full(self):
-        room = Room()
+        room = Mock()
         box = event_queue(room, mailbox_messages=10)
         box.put([whisper(number) for number in range(8)])  # and one more is the reserve
         take_all(box)
-        assert room.calls == 0
+        assert room.call_count == 0
 
     def test_messages_beyond_the_limit_use_the_reserve(self):
         box = event_queue(mailbox_messages=100, mailbox_reserve=0.2)
@@ -229,28 +220,28 @@ class TestBounds:
         assert box.reserve_used == 1.5
 
     def test_the_leader_is_woken_first_and_passes_on_what_it_does_not_read(self, box):
-        leader, other = Room(), Room()
+        leader, other = Mock(), Mock()
         assert box.park(other)
         assert box.park_leader(leader)
         box.put([whisper(1)])
-        assert (leader.calls, other.calls, box.leader) == (1, 0, None)
+        assert (leader.call_count, other.call_count, box.leader) == (1, 0, None)
         box.pass_on()
-        assert other.calls == 1
+        assert other.call_count == 1
 
     def test_a_leader_that_is_back_is_not_woken(self, box):
-        leader = Room()
+        leader = Mock()
         assert box.park_leader(leader)
         box.leader = None
         box.put([whisper(1)])
-        assert leader.calls == 0
+        assert leader.call_count == 0
         assert not box.park_leader(leader)
         box.pass_on()  # nobody else waits
 
     def test_the_end_wakes_the_leader(self, box):
-        leader = Room()
+        leader = Mock()
         assert box.park_leader(leader)
         box.close()
-        assert leader.calls == 1
+        assert leader.call_count == 1
 
     def test_a_full_queue_always_reports_room_later(self):
         """If ``full`` is set, the reader that empties the queue always calls ``on_room``."""
@@ -260,10 +251,8 @@ class TestBounds:
 
         def read():
             while not stop.is_set():
-                try:
+                with suppress(Empty):
                     box.get(0.05)
-                except Empty:
-                    pass
 
         def write():
             for number in range(3000):
@@ -278,68 +267,67 @@ class TestBounds:
 
 class TestWaiting:
     def test_a_waker_is_called_once(self, box):
-        calls = Room()
-        assert box.park(calls)
+        waker = Mock()
+        assert box.park(waker)
         box.put([whisper(1), whisper(2)])
         box.put([whisper(3)])
-        assert calls.calls == 1
+        assert waker.call_count == 1
 
     def test_park_returns_false_if_there_is_an_event(self, box):
         box.put([whisper()])
-        assert not box.park(Room())
+        assert not box.park(Mock())
         take_all(box)
         box.close()
-        assert not box.park(Room())
+        assert not box.park(Mock())
 
     def test_park_returns_false_if_a_batch_has_events_left(self, box):
         """A regression: a second reader slept until the next batch, although the current one had events left."""
         box.put([whisper(1), whisper(2)])
         box.get_nowait()
-        assert not box.park(Room())
+        assert not box.park(Mock())
 
     def test_as_many_readers_are_woken_as_there_are_events(self, box):
-        wakers = [Room() for _ in range(5)]
+        wakers = [Mock() for _ in range(5)]
         for waker in wakers:
             assert box.park(waker)
         box.put([whisper(1), whisper(2)])
-        assert [waker.calls for waker in wakers] == [1, 1, 0, 0, 0]
+        assert [waker.call_count for waker in wakers] == [1, 1, 0, 0, 0]
         box.put([whisper(3)])
-        assert [waker.calls for waker in wakers] == [1, 1, 1, 0, 0]
+        assert [waker.call_count for waker in wakers] == [1, 1, 1, 0, 0]
         box.close()
-        assert [waker.calls for waker in wakers] == [1, 1, 1, 1, 1]
+        assert [waker.call_count for waker in wakers] == [1, 1, 1, 1, 1]
 
     def test_a_reader_that_gives_up_passes_its_wake_up_on(self, box):
-        leaving, next_one = Room(), Room()
+        leaving, next_one = Mock(), Mock()
         box.park(leaving)
         box.park(next_one)
         box.put([whisper()])
-        assert (leaving.calls, next_one.calls) == (1, 0)
+        assert (leaving.call_count, next_one.call_count) == (1, 0)
         box.unpark(leaving)
-        assert next_one.calls == 1
+        assert next_one.call_count == 1
 
     def test_a_wake_up_is_passed_on_for_the_rest_of_a_batch(self, box):
-        leaving, next_one = Room(), Room()
+        leaving, next_one = Mock(), Mock()
         box.park(leaving)
         box.put([whisper(1), whisper(2)])
         box.get_nowait()
         box._waiters.append(next_one)  # it parked in the moment between
         box.unpark(leaving)
-        assert next_one.calls == 1
+        assert next_one.call_count == 1
 
     def test_a_reader_that_was_not_woken_passes_nothing_on(self, box):
-        leaving, next_one = Room(), Room()
+        leaving, next_one = Mock(), Mock()
         box.park(leaving)
         box.park(next_one)
         box.unpark(leaving)
-        assert next_one.calls == 0
+        assert next_one.call_count == 0
         box.put([whisper()])
-        assert (leaving.calls, next_one.calls) == (0, 1)
+        assert (leaving.call_count, next_one.call_count) == (0, 1)
 
     @pytest.mark.parametrize("readers", [1, 4])
-    def test_no_wake_up_is_lost(self, readers):
+    def test_no_wake_up_is_lost(self, box, readers):
         """Several writers, and readers with different timeouts: one reader gets each event, in time."""
         total = 8000
-        box = event_queue()
         numbers = count()
         got = []
 
@@ -376,19 +364,15 @@ class TestWaiting:
                 there.put([whisper(number)])
                 assert number_of(back.get(PATIENCE)) == number
 
-        began = time.monotonic()
         in_threads(answer, ask)
-        print(f"3000 rounds between two threads: {time.monotonic() - began:.2f} s")
 
     def test_several_readers_share(self, box):
         shares = [[] for _ in range(4)]
 
         def reader(number):
-            try:
+            with suppress(Closed):
                 while True:
                     shares[number].append(number_of(box.get()))
-            except Closed:
-                pass
 
         def write():
             for start in range(0, 4000, 10):
@@ -406,6 +390,8 @@ def readable(box):
 
 
 class TestDescriptor:
+    """These tests make their own queue: a fixture would keep its descriptor open beyond the check for leaks."""
+
     def test_readable_while_there_are_events(self):
         box = event_queue()
         assert not readable(box)
@@ -420,15 +406,12 @@ class TestDescriptor:
         box.put([whisper(4)])
         assert readable(box)
 
-    def test_a_new_descriptor_is_readable_if_there_are_events(self):
+    @pytest.mark.parametrize("read", [0, 1], ids=["before a batch", "between two events of a batch"])
+    def test_a_new_descriptor_is_readable_if_there_are_events(self, read):
         box = event_queue()
-        box.put([whisper()])
-        assert readable(box)
-
-    def test_a_descriptor_created_between_two_events_of_a_batch(self):
-        box = event_queue()
-        box.put([whisper(1), whisper(2)])
-        box.get_nowait()
+        box.put([whisper(number) for number in range(read + 1)])
+        for _ in range(read):
+            box.get_nowait()
         assert readable(box)
 
     def test_the_descriptor_stays_readable_after_close(self):

@@ -3,6 +3,7 @@
 import select
 import threading
 import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -26,14 +27,10 @@ def text_of(event):
     return event.content[0].decode()
 
 
-class Time:
+@pytest.fixture
+def clock():
     """A clock that the test sets."""
-
-    def __init__(self):
-        self.now = 100.0
-
-    def read(self):
-        return self.now
+    return SimpleNamespace(now=100.0)
 
 
 def queue_with(read, **limits):
@@ -51,9 +48,8 @@ def take_all(queue):
         return texts
 
 
-def test_held_events_come_at_their_moments_between_the_others():
-    clock = Time()
-    queue = queue_with(clock.read)
+def test_held_events_come_at_their_moments_between_the_others(clock):
+    queue = queue_with(lambda: clock.now)
     queue.hold(103.0, whisper("at 103"))
     queue.hold(102.0, whisper("at 102"))
     queue.put([whisper("before")])
@@ -94,8 +90,7 @@ def test_one_of_several_readers_gets_each_event():
     assert sorted(taken) == [f"{number:02}" for number in range(20)]
 
 
-def test_an_event_stays_if_its_reader_is_interrupted_or_the_clock_goes_back():
-    clock = Time()
+def test_an_event_stays_if_its_reader_is_interrupted_or_the_clock_goes_back(clock):
     steps = [KeyboardInterrupt, 50.0]
 
     def read():
@@ -121,9 +116,8 @@ def test_an_event_stays_if_its_reader_is_interrupted_or_the_clock_goes_back():
     assert take_all(queue) == ["now"]
 
 
-def test_events_without_a_reader_count_as_unread_and_keep_the_limits():
-    clock = Time()
-    queue = queue_with(clock.read, mailbox_messages=2)
+def test_events_without_a_reader_count_as_unread_and_keep_the_limits(clock):
+    queue = queue_with(lambda: clock.now, mailbox_messages=2)
     queue.shedding = True
     for number in range(4):
         queue.hold(101.0, whisper(str(number)))
@@ -150,9 +144,8 @@ def test_the_descriptor_is_readable_at_the_moment():
     assert not select.select([descriptor], [], [], 0)[0]
 
 
-def test_a_closed_queue_still_has_the_events_that_were_due():
-    clock = Time()
-    queue = queue_with(clock.read)
+def test_a_closed_queue_still_has_the_events_that_were_due(clock):
+    queue = queue_with(lambda: clock.now)
     queue.hold(101.0, whisper("due"))
     queue.hold(102.0, whisper("later"))
     clock.now = 101.0

@@ -4,12 +4,13 @@ import os
 import signal
 import threading
 import time
+from contextlib import suppress
 
 import pytest
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.support.nodes import meeting
+from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE, tolerance
 from zyre.engine.receiving import inbox_reader
 from zyre.engine.receiving.inbox_reader import InboxReader
@@ -19,51 +20,39 @@ pytestmark = pytest.mark.skipif(
 )
 
 
-def until(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.001)
-
-
 def whispers(node):
     return next(node.stream().of(zyre.Whisper).timeout(PATIENCE))
 
 
-def test_the_waiting_thread_reads_the_inbox():
-    with meeting("alice", "bob") as (alice, bob):
-        readers = []
-        take_in = alice._host.event_reader._take_in
-        alice._host.event_reader._take_in = lambda limit: (readers.append(threading.current_thread()), take_in(limit))[
-            1
-        ]
-        for _ in range(100):  # the engine reads messages that arrive before a thread waits
-            bob.whisper(alice, "hello")
-            while not isinstance(alice.recv(PATIENCE), zyre.Whisper):
-                pass
-        assert threading.current_thread() in readers
+def test_the_waiting_thread_reads_the_inbox(alice, bob):
+    readers = []
+    take_in = alice._host.event_reader._take_in
+    alice._host.event_reader._take_in = lambda limit: readers.append(threading.current_thread()) or take_in(limit)
+    for _ in range(100):  # the engine reads messages that arrive before a thread waits
+        bob.whisper(alice, "hello")
+        while not isinstance(alice.recv(PATIENCE), zyre.Whisper):
+            pass
+    assert threading.current_thread() in readers
 
 
-def test_the_engine_takes_the_inbox_back_when_the_reader_does_not_return():
-    with meeting("alice", "bob") as (alice, bob):
-        _drain(alice, 0.05)
-        before = alice.statistics().messages_received
-        bob.whisper(alice, "nobody waits for this")
-        until(lambda: alice.statistics().messages_received > before)
-        assert whispers(alice).content == (b"nobody waits for this",)
+def test_the_engine_takes_the_inbox_back_when_the_reader_does_not_return(alice, bob):
+    _drain(alice, 0.05)
+    before = alice.statistics().messages_received
+    bob.whisper(alice, "nobody waits for this")
+    until(lambda: alice.statistics().messages_received > before)
+    assert whispers(alice).content == (b"nobody waits for this",)
 
 
-def test_the_engine_reads_too_only_while_an_object_follows_the_events():
+def test_the_engine_reads_too_only_while_an_object_follows_the_events(alice, bob):
     """Otherwise a program that has once waited for a peer would take twice the time for each message."""
-    with meeting("alice", "bob") as (alice, bob):
-        reader = alice._host.event_reader
-        with alice.group("G").changes():
-            assert alice.wait_for("bob", PATIENCE) == alice.peers[bob]
-            assert reader.is_shared
-        assert not reader.is_shared
-        alice.service("echo")(lambda request: request.content)
-        alice.wait_for("bob", PATIENCE)
+    reader = alice._host.event_reader
+    with alice.group("G").changes():
+        assert alice.wait_for("bob", PATIENCE) == alice.peers[bob]
         assert reader.is_shared
+    assert not reader.is_shared
+    alice.service("echo")(lambda request: request.content)
+    alice.wait_for("bob", PATIENCE)
+    assert reader.is_shared
 
 
 @pytest.mark.slow
@@ -81,50 +70,38 @@ def test_heartbeats_are_answered_while_a_reader_waits():
 def _drain(node, seconds):
     """Read all events for some seconds."""
     end = time.monotonic() + seconds
-    try:
+    with suppress(zyre.RecvTimeout):
         while True:
             node.recv(max(0.0, end - time.monotonic()))
-    except zyre.RecvTimeout:
-        pass
 
 
-def test_other_kinds_of_readers_do_not_wait_for_a_lease():
-    with meeting("alice", "bob") as (alice, bob):
-        for number in range(50):
-            bob.whisper(alice, f"{number}a")
-            while not isinstance(event := alice.recv(PATIENCE), zyre.Whisper):
-                pass
-            assert event.content == (f"{number}a".encode(),)
-            bob.whisper(alice, f"{number}b")  # within the lease of the recv before
-            assert whispers(alice).content == (f"{number}b".encode(),)
+def test_other_kinds_of_readers_do_not_wait_for_a_lease(alice, bob):
+    for number in range(50):
+        bob.whisper(alice, f"{number}a")
+        while not isinstance(event := alice.recv(PATIENCE), zyre.Whisper):
+            pass
+        assert event.content == (f"{number}a".encode(),)
+        bob.whisper(alice, f"{number}b")  # within the lease of the recv before
+        assert whispers(alice).content == (f"{number}b".encode(),)
 
 
-def test_several_readers_share_the_events():
-    with meeting("alice", "bob") as (alice, bob):
-        got = []
-        guard = threading.Lock()
+def test_several_readers_share_the_events(alice, bob):
+    got = []
 
-        def read():
-            try:
-                while True:
-                    event = alice.recv(PATIENCE)
-                    if isinstance(event, zyre.Whisper):
-                        with guard:
-                            got.append(event.content[0])
-            except zyre.NodeStopped:
-                pass
+    def read():
+        with suppress(zyre.NodeStopped):
+            while True:
+                if isinstance(event := alice.recv(PATIENCE), zyre.Whisper):
+                    got.append(event.content[0])
 
-        readers = [threading.Thread(target=read) for _ in range(4)]
-        for reader in readers:
-            reader.start()
+    def write():
         for number in range(2000):
             bob.whisper(alice, str(number))
         until(lambda: len(got) == 2000)
-        assert sorted(got, key=int) == [str(number).encode() for number in range(2000)]
         alice.stop()
-        for reader in readers:
-            reader.join(PATIENCE)
-            assert not reader.is_alive()
+
+    in_threads(*[read] * 4, write)
+    assert sorted(got, key=int) == [str(number).encode() for number in range(2000)]
 
 
 def test_stopping_from_a_signal_handler_while_leading():
@@ -141,19 +118,18 @@ def test_stopping_from_a_signal_handler_while_leading():
         signal.signal(signal.SIGUSR1, previous)
 
 
-def test_a_reader_that_returns_before_the_engine_stopped_watching():
+def test_a_reader_that_returns_before_the_engine_stopped_watching(alice, bob):
     """The engine has the request to take the inbox back before the request to leave it."""
-    with meeting("alice", "bob") as (alice, bob):
-        inbox_reader, access_control = bob._host.event_reader, threading.Event()
-        bob._host.attend()
-        until(lambda: not inbox_reader._engine_paused)
-        bob._host._engine.call_soon(lambda: access_control.wait(PATIENCE))
-        bob._host._engine.call_soon(inbox_reader._return_to_engine)
-        with pytest.raises(zyre.RecvTimeout):
-            bob.recv(0.001)
-        access_control.set()
-        alice.whisper(bob, "still read")
-        until(lambda: bob.statistics().unread == 1)
+    inbox_reader, access_control = bob._host.event_reader, threading.Event()
+    bob._host.attend()
+    until(lambda: not inbox_reader._engine_paused)
+    bob._host._engine.call_soon(lambda: access_control.wait(PATIENCE))
+    bob._host._engine.call_soon(inbox_reader._return_to_engine)
+    with pytest.raises(zyre.RecvTimeout):
+        bob.recv(0.001)
+    access_control.set()
+    alice.whisper(bob, "still read")
+    until(lambda: bob.statistics().unread == 1)
 
 
 def test_a_thread_without_an_event_loop_does_not_take_the_lock(monkeypatch):

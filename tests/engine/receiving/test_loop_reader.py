@@ -32,6 +32,11 @@ def readers_of(node):
     return readers
 
 
+async def take(node):
+    """The first frame of the next whisper."""
+    return (await loops.expect(node, Whisper)).content[0]
+
+
 @pytest.mark.parametrize("loop", LOOPS)
 class TestLoops:
     async def test_the_loop_reads_while_a_task_waits(self, loop):
@@ -76,9 +81,6 @@ class TestLoops:
         """The first task waits for the socket itself, the others for the event queue."""
         async with loops.meeting() as (alice, bob):
 
-            async def take():
-                return (await loops.expect(bob, Whisper)).content[0]
-
             async def send():
                 await loop.pause(0.01)
                 for number in range(3):
@@ -86,20 +88,17 @@ class TestLoops:
                 return b""
 
             for _ in range(20):
-                assert sorted(await loop.together(take, take, take, send)) == [b"", b"0", b"1", b"2"]
+                assert sorted(await loop.together(*[partial(take, bob)] * 3, send)) == [b"", b"0", b"1", b"2"]
 
     async def test_a_task_that_begins_to_wait_later_displaces_no_other(self, loop):
         """When the first task has waited for a while, the engine reads. The second task then lets the loop read."""
         async with loops.meeting() as (alice, bob):
             event_queue, event_reader = bob._host.event_queue, bob._host.event_reader
 
-            async def take():
-                return (await loops.expect(bob, Whisper)).content[0]
-
             async def take_later():
                 while event_queue.leader is None or event_reader._loop_reader is not None:
                     await loop.pause(0.002)
-                return await take()
+                return await take(bob)
 
             async def send():
                 while event_queue.leader is None or event_reader._loop_reader is not None:
@@ -109,7 +108,7 @@ class TestLoops:
                 alice.whisper(bob, "2")
                 return b""
 
-            assert sorted(await loop.together(take, take_later, send)) == [b"", b"1", b"2"]
+            assert sorted(await loop.together(partial(take, bob), take_later, send)) == [b"", b"1", b"2"]
 
     async def test_no_event_is_lost_if_the_waiting_task_is_cancelled(self, loop):
         async with loops.meeting() as (alice, bob):
@@ -137,9 +136,6 @@ class TestLoops:
         """The service begins when the task has already borrowed the descriptor."""
         async with loops.meeting() as (alice, bob):
 
-            async def take():
-                return (await loops.expect(bob, Whisper)).content[0]
-
             async def serve():
                 while bob._host.event_queue.leader is None:
                     await loop.pause(0.001)
@@ -154,19 +150,15 @@ class TestLoops:
                 alice.whisper(bob, "end")
                 return bytes(answers[0].content[0])
 
-            assert await loop.together(take, serve) == [b"end", b"xx"]
+            assert await loop.together(partial(take, bob), serve) == [b"end", b"xx"]
 
-    def test_a_second_loop_of_the_thread_gets_events(self, loop, monkeypatch):
+    def test_a_second_loop_of_the_thread_gets_events(self, port, loop, monkeypatch):
         """The reader of the first loop still exists when the second one begins."""
-        port = unused_port()
         bob = AsyncNode("bob", port=port, interface="lo")
 
         async def meet():
             await bob.start()
             await loops.expect(bob, Enter)
-
-        async def take():
-            return (await loops.expect(bob, Whisper)).content
 
         with zyre.Node("alice", port=port, interface="lo") as alice:
             loop.run(meet)
@@ -174,7 +166,7 @@ class TestLoops:
             expect(alice, Enter)
             for text in (b"1", b"2"):
                 alice.whisper(bob, text)
-                assert loop.run(take) == (text,)
+                assert loop.run(partial(loops.expect, bob, Whisper)).content == (text,)
             loop.run(bob.stop)
 
     @pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="counts open descriptors")

@@ -14,11 +14,6 @@ from zyre.security.certificate import Certificate
 from zyre.security.revocation import Revocations
 
 
-@pytest.fixture
-def lab(tmp_path):
-    return LabCluster(tmp_path)
-
-
 def mode(path):
     return stat.S_IMODE(path.stat().st_mode)
 

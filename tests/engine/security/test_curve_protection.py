@@ -4,6 +4,7 @@ import pytest
 import zmq
 
 import zyre
+from tests.engine.helpers import see_each_other
 from tests.peers import raw
 from tests.support.nodes import drain, expect, maker, until
 from zyre.endpoint import Endpoint
@@ -43,8 +44,7 @@ def test_only_peers_with_a_known_certificate_are_admitted(nodes, tmp_path):
     one = nodes("one", access=tmp_path)
     stranger = nodes("stranger", certificate=unknown)
     friend = nodes("friend", certificate=known)
-    expect(one, zyre.Enter, peer=friend.uuid)
-    expect(friend, zyre.Enter, peer=one.uuid)
+    see_each_other(one, friend)
     until(lambda: one.statistics().violations.get("key_unknown", 0) >= 2, "refusals")
     zyre.save_certificate(unknown.public, tmp_path / "stranger")  # without a restart
     expect(one, zyre.Enter, peer=stranger.uuid)
@@ -61,8 +61,7 @@ def test_peers_with_a_removed_certificate_are_disconnected(nodes, tmp_path):
         zyre.save_certificate(certificate.public, tmp_path / certificate.metadata["name"])
     one, two, three = (nodes(c.metadata["name"], certificate=c, access=tmp_path) for c in certificates)
     for peer in (two, three):
-        expect(one, zyre.Enter, peer=peer.uuid)
-        expect(peer, zyre.Enter, peer=one.uuid)
+        see_each_other(one, peer)
     (tmp_path / "two").unlink()
     refused = expect(one, zyre.Refused, peer=two.uuid)
     assert (refused.code, refused.name) == ("revoked", "two")
@@ -136,8 +135,7 @@ def test_connections_without_beacons_need_the_key(nodes):
     with pytest.raises(zyre.InvalidKey, match="public_key="):
         nodes("three", join=[one.endpoint])
     two.connect(one.endpoint, public_key=one.public_key)
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)
     assert two.whisper(one.uuid, "hi")
     expect(one, zyre.Whisper, peer=two.uuid)
 
@@ -145,8 +143,7 @@ def test_connections_without_beacons_need_the_key(nodes):
 def test_the_key_may_follow_the_endpoint(nodes):
     one, two = nodes("one", port=0), nodes("two", port=0)
     two.connect(f"{one.endpoint}|{one.public_key}", one.uuid)
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)
 
 
 def test_a_connection_with_the_wrong_key_fails(nodes):
@@ -162,8 +159,7 @@ def test_over_ipc_it_is_encrypted_too(nodes, tmp_path):
     one = nodes("one", port=0, config=zyre.NodeConfig(endpoint=place))
     two = nodes("two", port=0, config=zyre.NodeConfig(endpoint=f"ipc://{tmp_path}/two"))
     two.connect(place, public_key=one.public_key)
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)
 
 
 def test_a_peer_that_impersonates_another_is_ignored(nodes):

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.support.clusters import LabCluster
 from tests.support.patience import PATIENCE
 from zyre.core.own_addresses import Interface
 from zyre.engine.security.authority import load_member, save_revoked
@@ -29,11 +28,6 @@ pytestmark = pytest.mark.lan
 
 HERE = (Interface("va", "10.77.0.1", 24, "10.77.0.255"),)
 WRONG = "1-acorn-actor"
-
-
-@pytest.fixture
-def lab(tmp_path):
-    return LabCluster(tmp_path)
 
 
 def run(invitation, guest, timeout=PATIENCE):

@@ -1,6 +1,5 @@
 """Clusters with an authority, on real sockets: only nodes with a signed certificate are admitted."""
 
-import errno
 import socket
 import time
 from contextlib import ExitStack
@@ -9,13 +8,13 @@ import pytest
 import zmq
 
 import zyre
+from tests.engine.helpers import connect_stranger, full_disk, see_each_other
 from tests.peers import raw
 from tests.peers.harness import unused_port
 from tests.support.clusters import LabCluster
 from tests.support.nodes import SOON, drain, expect, maker, until
 from zyre.core.effects import PeerRefused
 from zyre.engine.security.authority import load_member, save_revoked
-from zyre.engine.security.certificate_files import new_pair
 from zyre.engine.security.member_certificates import MemberProtection, MemberRecords, SignedProof
 from zyre.engine.security.signing import signing_key_of
 from zyre.roster import Roster
@@ -25,11 +24,6 @@ from zyre.security.revocation import NONE_REVOKED
 from zyre.wire.zre import HEADER_SIZE
 
 pytestmark = pytest.mark.lan
-
-
-@pytest.fixture
-def lab(tmp_path):
-    return LabCluster(tmp_path)
 
 
 @pytest.fixture
@@ -59,8 +53,7 @@ def test_members_meet_by_beacon_and_talk(nodes):
 def test_members_meet_without_beacons(nodes):
     one, two = nodes("one", port=0), nodes("two", port=0)
     two.connect(one.endpoint, public_key=one.public_key)
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)
     until(lambda: one._host.transport.connections.strangers == 0, "the stranger has shown itself")
     assert one.statistics().violations == {}
 
@@ -119,14 +112,9 @@ def test_a_copied_certificate_is_refused(nodes, lab):
     """Certificates are public, so a node must prove to own the key in the one that it shows."""
     one = nodes("one", port=0)
     stolen = load_member(lab.member("two")).certificate.public
-    pair = new_pair()
-    with zmq.Context() as context, context.socket(zmq.DEALER) as thief:
-        thief.linger = 0
-        thief.curve_publickey, thief.curve_secretkey = pair.public.encode(), pair.secret.encode()
-        thief.curve_serverkey = one.public_key.encode()
-        thief.routing_id = b"\x01" + b"t" * 16
-        thief.connect(one.endpoint)
-        headers = {"X-PUBLICKEY": pair.public, "X-ZYRE-CERTIFICATE": format_certificate(stolen)}
+    keys = zmq.curve_keypair()
+    with zmq.Context() as context, connect_stranger(context, one, keys, routing_id=b"\x01" + b"t" * 16) as thief:
+        headers = {"X-PUBLICKEY": keys[0].decode(), "X-ZYRE-CERTIFICATE": format_certificate(stolen)}
         thief.send(raw.header(raw.HELLO, 1) + raw.hello("tcp://10.77.0.1:9", "thief", headers=list(headers.items())))
         thief.send(raw.header(raw.WHISPER, 2))
         refused = expect(one, zyre.Refused)
@@ -150,18 +138,13 @@ def test_the_number_of_strangers_is_limited(nodes):
     one = nodes("one", config=zyre.NodeConfig(timing=SOON.timing, limits=limits))
     with zmq.Context() as context, ExitStack() as stack:
         for _ in range(60):
-            stranger = stack.enter_context(context.socket(zmq.DEALER))
-            stranger.linger = 0
-            stranger.reconnect_ivl = 3_600_000  # one attempt each, so that the refused ones are over after a while
-            stranger.curve_publickey, stranger.curve_secretkey = zmq.curve_keypair()
-            stranger.curve_serverkey = one.public_key.encode()
-            stranger.connect(one.endpoint)
+            # One attempt each, so that the refused ones are over after a while.
+            stack.enter_context(connect_stranger(context, one, reconnect_ivl=3_600_000))
         assert expect(one, zyre.Refused).code == "crowded"
         until(lambda: one.statistics().violations.get("strangers_full", 0) >= 40, "refusals")
         until(lambda: one._host.transport.connections.strangers <= 8, "refused connections are over")
         friend = nodes("friend")
-        expect(one, zyre.Enter, peer=friend.uuid)
-        expect(friend, zyre.Enter, peer=one.uuid)
+        see_each_other(one, friend)
     until(lambda: one._host.transport.connections.strangers == 0, "they are gone")
 
 
@@ -327,7 +310,7 @@ def test_a_revocation_list_is_stored_when_the_disk_has_room_again(lab, monkeypat
     lab.authority.revoke("bad")
     protection.hear(bytes(HEADER_SIZE) + lab.authority.revoked.pack())
     with monkeypatch.context() as patch:
-        patch.setattr("zyre.engine.security.member_certificates.save_revoked", full)
+        patch.setattr("zyre.engine.security.member_certificates.save_revoked", full_disk)
         protection._look()
         protection._look()
     assert [record.getMessage().rpartition("] ")[2] for record in caplog.records] == ["No space left on device"]
@@ -342,14 +325,10 @@ def test_a_revocation_list_is_read_until_that_succeeds(lab, monkeypatch):
     lab.authority.revoke("bad")
     save_revoked(folder, lab.authority.revoked)
     with monkeypatch.context() as patch:
-        patch.setattr("zyre.engine.security.member_certificates.read_revoked", full)
+        patch.setattr("zyre.engine.security.member_certificates.read_revoked", full_disk)
         protection._look()
     protection._look()
     assert protection.member_records.revocations == lab.authority.revoked
-
-
-def full(*arguments):
-    raise OSError(errno.ENOSPC, "No space left on device")
 
 
 def test_a_reminder_comes_before_the_expiry(lab, monkeypatch, caplog):
@@ -402,5 +381,4 @@ def test_members_meet_by_gossip_at_the_authoritys_hub(nodes, lab):
     one, two = nodes("one", port=0), nodes("two", port=0)
     for node in (one, two):
         node.gossip_connect(contact, public_key=hub.public_key)
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)

@@ -6,12 +6,14 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 import zmq
 
 import zyre
+from tests.engine.helpers import see_each_other
 from tests.peers import raw
 from tests.peers.harness import ReferencePeer, require, unused_port
 from tests.support.nodes import drain, expect, maker, until
@@ -28,6 +30,7 @@ from zyre.wire.sealed_beacon import sealed_time
 pytestmark = pytest.mark.lan
 
 SECRET = "correct horse battery staple"
+LO = Interface("lo", "127.0.0.1", 8, "127.255.255.255")
 SOON = zyre.Timing(beacon=0.1, handshake=0.5)
 
 
@@ -51,8 +54,7 @@ def count(node, kind):
 
 
 def meet(one, two):
-    expect(one, zyre.Enter, peer=two.uuid)
-    expect(two, zyre.Enter, peer=one.uuid)
+    see_each_other(one, two)
     assert one.whisper(two.uuid, "hello")
     expect(two, zyre.Whisper, peer=one.uuid, content=(b"hello",))
 
@@ -150,6 +152,10 @@ class Attacker:
         self.known.append(data)
         self._open(address, 0).sendto(data, ("10.77.0.255", self.port))
 
+    def replay(self, beacon, node):
+        """Send a beacon until the node refuses it. At first, it may not have read a later one yet."""
+        until(lambda: self.send(beacon) or count(node, "beacon_replayed") > 0, "a replayed beacon")
+
     def close(self):
         for udp in self.sockets:
             udp.close()
@@ -175,12 +181,7 @@ def test_forged_replayed_and_redirected_beacons_are_reported_and_ignored(nodes, 
     while sealed_time(attacker.record(two.uuid)) < sealed_time(beacon) + 600:
         pass  # an older beacon that was only delayed is no replay
 
-    def replayed():
-        """Replay the beacon until the node has read the later one, too."""
-        attacker.send(beacon)
-        return count(one, "beacon_replayed") > 0
-
-    until(replayed, "a replayed beacon")
+    attacker.replay(beacon, one)
     attacker.send(attacker.record(two.uuid), "10.77.1.1")
     until(lambda: count(one, "beacon_redirected") >= 1, "a redirected beacon")
     codes = [event.code for event in drain(one) if isinstance(event, zyre.Refused)]
@@ -197,12 +198,7 @@ def test_a_replayed_beacon_does_not_restore_a_node(nodes, attacker):
     two.stop()
     expect(one, zyre.Exit, peer=two.uuid, reason="left")
 
-    def seen():
-        """Beacons that arrive together with the last one count as sent before it."""
-        attacker.send(beacon)
-        return count(one, "beacon_replayed") > 0
-
-    until(seen, "a replayed beacon")
+    attacker.replay(beacon, one)
     assert one.statistics().pending == 0, one.statistics()
     assert not [event for event in drain(one) if isinstance(event, zyre.Enter)]
 
@@ -232,7 +228,6 @@ def test_a_man_in_the_middle_sees_no_plaintext(nodes, attacker):
     for word in (b"its-name", b"header", b"its-group", b"hello", b"its-payload", b"X-ZYRE"):
         assert word not in seen
         assert word not in beacon
-    assert b"its-name" not in beacon
 
 
 class Tap:
@@ -252,10 +247,8 @@ class Tap:
 
     def __exit__(self, *about):
         for end in self.open:
-            try:
+            with suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
             end.close()
         for thread in self.threads:
             thread.join()
@@ -272,12 +265,10 @@ class Tap:
         self._pump(near, far)
 
     def _pump(self, source, sink):
-        try:
+        with suppress(OSError):
             while data := source.recv(65536):
                 self.seen += data
                 sink.sendall(data)
-        except OSError:
-            pass
 
 
 def test_the_secret_appears_in_no_output(nodes, tmp_path):
@@ -347,32 +338,28 @@ def test_a_secret_and_a_certificate_exclude_each_other():
 
 
 def test_a_unicast_beacon_names_its_source_address(attacker):
-    lo = Interface("lo", "127.0.0.1", 8, "127.255.255.255")
     own, theirs = (BeaconSeal(SecretProof(b"k" * 32), uuid * 16, 300.0, 10) for uuid in (b"o", b"t"))
-    beacons = SealedBeacons(attacker.port, [lo], own, b"", lambda code, address: None)
+    beacons = SealedBeacons(attacker.port, [LO], own, b"", lambda code, address: None)
     there = attacker._open("10.77.1.1", attacker.port)  # a socket that is bound to an address gets the unicasts to it
     there.settimeout(PATIENCE)
-    try:
+    with closing(beacons):
         beacons.targets = ("10.77.1.1", "nowhere")
         beacon = encode_beacon(Beacon(b"o" * 16, 5, b"p" * 32))
         beacons.broadcast(beacon)
         data, source = there.recvfrom(2000)
         assert source[0] != "127.0.0.1"
         assert theirs.unseal(data, source[0], time.time()) == beacon
-    finally:
-        beacons.close()
 
 
 def test_waiting_beacons_with_the_former_secret_are_not_reported(attacker):
-    lo = Interface("lo", "127.0.0.1", 8, "127.255.255.255")
     told = []
     old, new = (cluster_keys(secret) for secret in (SECRET, "another one, and as long"))
     member = SecretProtection((old, new), b"o" * 16, zyre.NodeConfig())
     theirs = BeaconSeal(SecretProof(old.beacon), b"t" * 16, 300.0, 10)
     beacon = encode_beacon(Beacon(b"t" * 16, 5, b"p" * 32))
     member.refuse = lambda code, address: told.append(code)
-    beacons = member.beacon_sockets(attacker.port, [lo])
-    try:
+    beacons = member.beacon_sockets(attacker.port, [LO])
+    with closing(beacons):
         assert beacons.unwrap([(theirs.seal(beacon, ("127.0.0.1",), time.time() - 2), ("127.0.0.1", 1))])
         late = theirs.seal(beacon, ("127.0.0.1",), time.time() - 1)
         member.use((new,))
@@ -381,5 +368,3 @@ def test_waiting_beacons_with_the_former_secret_are_not_reported(attacker):
         younger = theirs.seal(beacon, ("127.0.0.1",), time.time() + 1)
         assert beacons.unwrap([(younger, ("127.0.0.1", 1))]) == []
         assert told == ["wrong secret"]
-    finally:
-        beacons.close()

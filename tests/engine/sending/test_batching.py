@@ -6,7 +6,7 @@ import threading
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
+from tests.engine.helpers import open_batch
 from tests.support.nodes import expect, in_threads, meeting, until
 from zyre import Limits, NodeConfig, Shout, Timing, Whisper
 from zyre.core.host import Life
@@ -15,28 +15,11 @@ from zyre.engine.sending.batching import SMALL, PeerBatch
 MANY = 3000
 
 
-@pytest.fixture
-def pair():
-    with meeting("alice", "bob") as (alice, bob):
-        yield alice, bob
-
-
-def open_batch(node, peer, message=b"opening"):
-    """Whisper until a batch opens, however slow the machine is. Return the number of messages."""
-    sent = 0
-    target = zyre.PeerId.parse(peer)
-    while target not in node._host.sending.peer_batches:
-        sent += node.whisper(target, message)
-        assert sent < 100_000
-    return sent
-
-
 def texts(node, count):
     return [expect(node, Whisper).content[0] for _ in range(count)]
 
 
-def test_a_lone_message_is_sent_at_once(pair):
-    alice, bob = pair
+def test_a_lone_message_is_sent_at_once(alice, bob):
     record = alice._host.machine.directory.by_id[bob.uuid]
     for number in range(1, 6):
         alice.whisper(bob, "alone")
@@ -45,28 +28,25 @@ def test_a_lone_message_is_sent_at_once(pair):
     assert not alice._host.sending.peer_batches
 
 
-@pytest.mark.slow
-def test_rapid_messages_arrive_in_order_and_in_fewer_frames(pair):
-    alice, bob = pair
+@pytest.mark.parametrize("verb", [pytest.param("whisper", marks=pytest.mark.slow), "whisper_nowait"])
+def test_rapid_messages_arrive_in_order_and_in_fewer_frames(alice, bob, verb):
     opening = open_batch(alice, bob.uuid)
     for number in range(MANY):
-        assert alice.whisper(bob, b"%d" % number)
+        assert getattr(alice, verb)(bob.uuid, b"%d" % number)
     assert texts(bob, opening + MANY)[opening:] == [b"%d" % number for number in range(MANY)]
     assert bob.statistics().messages_received < opening + MANY // 2
     until(lambda: alice.fates(bob).delivered == opening + MANY, "the books")
     assert alice.fates(bob).offered == opening + MANY
 
 
-def test_a_batch_is_sent_even_if_no_message_follows(pair):
-    alice, bob = pair
+def test_a_batch_is_sent_even_if_no_message_follows(alice, bob):
     opening = open_batch(alice, bob.uuid)
     alice.whisper(bob, "the last")
     assert texts(bob, opening + 1)[-1] == b"the last"
     until(lambda: not alice._host.sending.peer_batches, "a closed lane")
 
 
-def test_a_batch_is_sent_before_later_messages(pair):
-    alice, bob = pair
+def test_a_batch_is_sent_before_later_messages(alice, bob):
     bob.join("G")
     until(lambda: bob.uuid in alice.peers_in("G"))
     for say in (
@@ -87,8 +67,7 @@ def test_a_batch_is_sent_before_later_messages(pair):
         expect(bob, (Shout, Whisper, zyre.Join))
 
 
-def test_statistics_count_messages_in_a_batch(pair):
-    alice, bob = pair
+def test_statistics_count_messages_in_a_batch(alice, bob):
     opening = open_batch(alice, bob.uuid)
     for sent in range(1, 300):
         alice.whisper(bob, "x")
@@ -96,9 +75,8 @@ def test_statistics_count_messages_in_a_batch(pair):
             assert alice.statistics().fates.offered == opening + sent
 
 
-def test_several_threads_add_to_one_batch(pair):
+def test_several_threads_add_to_one_batch(alice, bob):
     """The batch opens and closes all the time. Nothing is lost, and the messages of each thread stay in order."""
-    alice, bob = pair
     peer = bob.uuid
 
     def writer(thread):
@@ -137,26 +115,24 @@ def test_a_thread_that_adds_to_a_closing_batch_sends_it():
     assert not send_batch.take((b"y",))
 
 
-def test_messages_in_a_batch_for_a_leaving_peer_are_dropped_and_counted():
-    with meeting("alice", "bob") as (alice, bob):
-        opening = open_batch(alice, bob.uuid)
-        peer = bob.uuid
-        bob.stop()
-        while alice.whisper(peer, "x"):
-            opening += 1
-        assert not alice._host.sending.peer_batches
-        fates = alice.statistics().fates
-        assert fates.balanced
-        assert fates.offered == opening + 1
+def test_messages_in_a_batch_for_a_leaving_peer_are_dropped_and_counted(alice, bob):
+    opening = open_batch(alice, bob.uuid)
+    peer = bob.uuid
+    bob.stop()
+    while alice.whisper(peer, "x"):
+        opening += 1
+    assert not alice._host.sending.peer_batches
+    fates = alice.statistics().fates
+    assert fates.balanced
+    assert fates.offered == opening + 1
 
 
-def test_stopping_a_node_sends_its_batches():
-    with meeting("alice", "bob") as (alice, bob):
-        opening = open_batch(alice, bob.uuid)
-        alice.whisper(bob, "the last")
-        alice.stop()
-        assert alice._host.life is Life.STOPPED
-        assert texts(bob, opening + 1)[-1] == b"the last"
+def test_stopping_a_node_sends_its_batches(alice, bob):
+    opening = open_batch(alice, bob.uuid)
+    alice.whisper(bob, "the last")
+    alice.stop()
+    assert alice._host.life is Life.STOPPED
+    assert texts(bob, opening + 1)[-1] == b"the last"
 
 
 def test_a_blocked_receiver_blocks_its_sender_without_loss():
@@ -197,16 +173,7 @@ def test_sending_to_a_blocked_receiver_times_out():
         assert alice.statistics().fates.refused >= dropped
 
 
-def test_tasks_and_nonblocking_sends_use_batches(pair):
-    alice, bob = pair
-    opening = open_batch(alice, bob.uuid)
-    for number in range(MANY):
-        assert alice.whisper_nowait(bob.uuid, b"%d" % number)
-    assert texts(bob, opening + MANY)[opening:] == [b"%d" % number for number in range(MANY)]
-    assert bob.statistics().messages_received < opening + MANY // 2
-
-
-def test_a_task_whispers_in_order_through_a_batch():
+def test_a_task_whispers_in_order_through_a_batch(port):
     async def main():
         async with zyre.AsyncNode("alice", port=port, interface="lo") as alice:
             while bob.uuid not in alice.peers:
@@ -216,6 +183,5 @@ def test_a_task_whispers_in_order_through_a_batch():
             heard = await asyncio.to_thread(texts, bob, MANY)
             assert heard == [b"%d" % number for number in range(MANY)]
 
-    port = unused_port()
     with zyre.Node("bob", port=port, interface="lo") as bob:
         asyncio.run(main())

@@ -4,7 +4,7 @@ missing from the statistics."""
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
+from tests.engine.helpers import open_batch
 from tests.support.nodes import DeafPeer, expect, in_threads, is_waited_for, meeting, until
 from zyre import Enter, Limits, NodeConfig, Shout, Timing, Whisper
 
@@ -17,23 +17,13 @@ def pair():
         yield alice, bob
 
 
-def open_batch(node, peer):
-    """Whisper until a batch opens, however slow the machine is. Return the number of messages."""
-    sent, target = 0, zyre.PeerId.parse(peer)
-    while target not in node._host.sending.peer_batches:
-        sent += node.whisper(target, b"opening")
-        assert sent < 100_000
-    return sent
-
-
 def numbers(node, count):
     """Return the numbers that the peer received, without the messages that opened the batch."""
     heard = (expect(node, (Whisper, Shout)).content[0] for _ in range(count))
     return [int(content) for content in heard if content != b"opening"]
 
 
-def test_whispers_arrive_in_order_each_in_a_frame_of_its_own(pair):
-    alice, bob = pair
+def test_whispers_arrive_in_order_each_in_a_frame_of_its_own(alice, bob):
     before = bob.statistics().messages_received
     opening = open_batch(alice, bob.uuid)
     for number in range(MANY):
@@ -44,8 +34,7 @@ def test_whispers_arrive_in_order_each_in_a_frame_of_its_own(pair):
     until(lambda: not alice._host.sending.peer_batches, "a closed lane")
 
 
-def test_groups_with_and_without_bundles_get_all_messages_in_order():
-    port = unused_port()
+def test_groups_with_and_without_bundles_get_all_messages_in_order(port):
     plain = zyre.Node("plain", port=port, interface="lo", groups=["G"], extensions=())
     kin = zyre.Node("kin", port=port, interface="lo", groups=["G"])
     with zyre.Node("alice", port=port, interface="lo") as alice, plain, kin:
@@ -61,8 +50,7 @@ def test_groups_with_and_without_bundles_get_all_messages_in_order():
         assert alice.statistics().fates.balanced
 
 
-def test_whispers_and_shouts_in_turn_stay_in_order(pair):
-    alice, bob = pair
+def test_whispers_and_shouts_in_turn_stay_in_order(alice, bob):
     bob.join("G")
     until(lambda: bob.uuid in alice.peers_in("G"))
     for number in range(MANY):
@@ -74,8 +62,7 @@ def test_whispers_and_shouts_in_turn_stay_in_order(pair):
 
 
 @pytest.mark.slow
-def test_several_threads_keep_their_order(pair):
-    alice, bob = pair
+def test_several_threads_keep_their_order(alice, bob):
     peer = bob.uuid
 
     def writer(thread):

@@ -27,6 +27,12 @@ def close(store):
     store.wait_closed(PATIENCE)
 
 
+def execute(store, statement):
+    """Change the file of a closed store, as another program would."""
+    with closing(sqlite3.connect(store.path)) as connection, connection:
+        connection.execute(statement)
+
+
 @pytest.fixture
 def store(tmp_path):
     """The store of the node OWN. Its file does not exist yet."""
@@ -40,18 +46,7 @@ def test_only_its_owner_can_read_the_file(store):
 
 
 @pytest.mark.slow
-def test_only_one_node_can_open_the_file(tmp_path):
-    first, second = (SqliteStore(tmp_path / "store.db", OWN) for _ in range(2))
-    first.open()
-    with pytest.raises(StoreError, match="in use by another node"):
-        second.open()
-    close(first)
-    second.open()
-    close(second)
-
-
-@pytest.mark.slow
-def test_a_refused_store_leaves_the_file_locked(tmp_path):
+def test_only_one_node_can_open_the_file_and_a_refusal_leaves_it_locked(tmp_path):
     """A process loses all its POSIX locks on a file when it closes any descriptor of that file."""
     first, second = (SqliteStore(tmp_path / "store.db", OWN) for _ in range(2))
     first.open()
@@ -63,6 +58,8 @@ def test_a_refused_store_leaves_the_file_locked(tmp_path):
     )
     assert "database is locked" in other.stderr
     close(first)
+    second.open()
+    close(second)
 
 
 def test_the_file_belongs_to_one_node(store, tmp_path):
@@ -77,8 +74,7 @@ def test_a_store_that_was_killed_while_it_was_created_can_be_opened(store, tmp_p
     "the node None"."""
     store.open()
     close(store)
-    with closing(sqlite3.connect(tmp_path / "store.db")) as connection, connection:
-        connection.execute("DELETE FROM about WHERE key = 'owner'")
+    execute(store, "DELETE FROM about WHERE key = 'owner'")
     store.open()
     close(store)
     with pytest.raises(StoreError, match=f"belongs to the node {OWN}"):
@@ -102,9 +98,7 @@ def test_an_impossible_path_raises_an_error(tmp_path):
 def test_files_of_other_versions_are_not_changed(store, tmp_path):
     store.open()
     close(store)
-    with sqlite3.connect(tmp_path / "store.db") as connection:
-        connection.execute("UPDATE about SET value = '99' WHERE key = 'version'")
-    connection.close()
+    execute(store, "UPDATE about SET value = '99' WHERE key = 'version'")
     with pytest.raises(StoreError, match="another version of zyre"):
         SqliteStore(tmp_path / "store.db", OWN).open()
 
@@ -129,9 +123,7 @@ def test_a_damaged_store_is_refused(store, tmp_path, damage):
     store.write(Keep(1, OTHER, 7, 1, "", (b"x",), 60.0))
     assert store.flush(PATIENCE)
     close(store)
-    with sqlite3.connect(tmp_path / "store.db") as connection:
-        connection.execute(f"UPDATE {damage}")
-    connection.close()
+    execute(store, f"UPDATE {damage}")
     with pytest.raises(StoreError, match="cannot be read"):
         SqliteStore(tmp_path / "store.db", OWN).open()
 

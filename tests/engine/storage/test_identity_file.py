@@ -1,4 +1,3 @@
-import errno
 import os
 import re
 import subprocess
@@ -7,6 +6,7 @@ import sys
 import pytest
 
 import zyre
+from tests.engine.helpers import full_disk
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 from zyre.engine.storage import identity_file
@@ -18,8 +18,12 @@ from zyre.identity import PeerId
 UUID = PeerId("AB" * 16)
 
 
-def test_the_file_keeps_the_identity_over_restarts(tmp_path):
-    path = tmp_path / "identity.zpl"
+@pytest.fixture
+def path(tmp_path):
+    return tmp_path / "identity.zpl"
+
+
+def test_the_file_keeps_the_identity_over_restarts(path, tmp_path):
     first = KeptIdentity(path)
     first.release()
     second = KeptIdentity(path)
@@ -29,8 +33,7 @@ def test_the_file_keeps_the_identity_over_restarts(tmp_path):
     second.release()
 
 
-def test_only_one_node_can_use_an_identity(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_only_one_node_can_use_an_identity(path, tmp_path):
     kept = KeptIdentity(path)
     with pytest.raises(IdentityInUse, match="stop that node first") as caught:
         KeptIdentity(path)
@@ -52,17 +55,13 @@ def test_files_stay_in_their_folder_when_the_program_changes_its_own(tmp_path, m
     assert os.listdir() == []
 
 
-def test_a_node_keeps_its_identity_on_a_full_disk(tmp_path, monkeypatch, caplog):
+def test_a_node_keeps_its_identity_on_a_full_disk(path, tmp_path, monkeypatch, caplog):
     """Regression test: a node with stored messages could not start, and so could not deliver the messages that filled
     the disk."""
 
-    def full(*arguments):
-        raise OSError(errno.ENOSPC, "No space left on device")
-
-    path = tmp_path / "identity.zpl"
     first = KeptIdentity(path)
     first.release()
-    monkeypatch.setattr(identity_file, "save_zpl", full)
+    monkeypatch.setattr(identity_file, "save_zpl", full_disk)
     second = KeptIdentity(path)
     second.release()
     assert second.uuid == first.uuid
@@ -72,8 +71,7 @@ def test_a_node_keeps_its_identity_on_a_full_disk(tmp_path, monkeypatch, caplog)
         KeptIdentity(tmp_path / "new.zpl")
 
 
-def test_a_crashed_process_releases_the_identity(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_a_crashed_process_releases_the_identity(path, tmp_path):
     program = (
         "import os; from zyre.engine.storage.identity_file import KeptIdentity; "
         f"kept = KeptIdentity({str(path)!r}); os._exit(9)"
@@ -82,8 +80,7 @@ def test_a_crashed_process_releases_the_identity(tmp_path):
     KeptIdentity(path).release()
 
 
-def test_incarnations_grow_even_if_the_clock_goes_back(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_incarnations_grow_even_if_the_clock_goes_back(path, tmp_path):
     future = 2**63
     path.write_text(f'identity\n    uuid = "{UUID}"\n    incarnation = "{future}"\n')
     kept = KeptIdentity(path)
@@ -91,8 +88,7 @@ def test_incarnations_grow_even_if_the_clock_goes_back(tmp_path):
     kept.release()
 
 
-def test_a_hand_written_file_works(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_a_hand_written_file_works(path, tmp_path):
     path.write_text(f"identity\n    uuid = {UUID.lower()}\n")
     kept = KeptIdentity(path)
     assert kept.uuid == UUID
@@ -102,8 +98,7 @@ def test_a_hand_written_file_works(tmp_path):
 @pytest.mark.parametrize(
     "text", ["", "identity\n    uuid = bob\n", f"identity\n    uuid = {UUID}\n    incarnation = x\n"]
 )
-def test_invalid_files_are_refused_and_not_changed(tmp_path, text):
-    path = tmp_path / "identity.zpl"
+def test_invalid_files_are_refused_and_not_changed(path, tmp_path, text):
     path.write_text(text)
     for _ in range(2):
         with pytest.raises(InvalidConfig, match="32 hexadecimal digits"):
@@ -119,15 +114,13 @@ def test_an_identity_may_be_given():
         begin_life("bob", None)
 
 
-def test_file_and_argument_must_agree(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_file_and_argument_must_agree(path, tmp_path):
     begin_life(UUID, path).kept.release()
     with pytest.raises(InvalidConfig, match="give one of them"):
         begin_life("0" * 32, path)
 
 
-def test_nodes_can_use_an_identity_one_after_the_other(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_nodes_can_use_an_identity_one_after_the_other(path, tmp_path):
     node = zyre.Node("a", identity=path, interface="lo", port=0)
     uuid = node.uuid
     with pytest.raises(IdentityInUse):
@@ -207,8 +200,7 @@ def test_a_start_after_the_clock_was_set_back_has_a_higher_number_than_all_terms
     second.release()
 
 
-def test_a_stopped_node_does_not_write_into_the_file_of_another(tmp_path):
-    path = tmp_path / "identity.zpl"
+def test_a_stopped_node_does_not_write_into_the_file_of_another(path, tmp_path):
     first = KeptIdentity(path)
     text = path.read_text().replace(str(first.uuid), str(UUID))
     path.write_text(text)

@@ -78,6 +78,10 @@ def started(path, **options):
     return desk
 
 
+def recorded(port, path, **options):
+    return zyre.Node("a", port=port, interface="lo", journal=path, **options)
+
+
 def test_a_node_that_never_starts_leaves_an_empty_journal(tmp_path):
     zyre.Node("idle", journal=tmp_path / "j").stop()
     replay = Replay(tmp_path / "j")
@@ -100,9 +104,7 @@ def test_only_its_owner_may_read_it(tmp_path):
 
 def test_the_former_journal_is_renamed(tmp_path):
     for _ in range(2):
-        desk = Desk(tmp_path / "j")
-        desk.driver.start()
-        desk.recorder.close()
+        started(tmp_path / "j").recorder.close()
     assert sorted(os.listdir(tmp_path)) == ["j", "j.1"]
     assert Replay(tmp_path / "j").files == (tmp_path / "j",), "another life is no part of this one"
 
@@ -174,15 +176,13 @@ def test_a_file_that_is_replaced_during_its_replay(tmp_path):
         list(replay)
 
 
-def test_a_real_node_continues_in_a_second_file(tmp_path):
+def test_a_real_node_continues_in_a_second_file(port, tmp_path):
     """Regression test: the functions that get the messages for services could not be stored, which broke the node."""
-    with meeting("other") as other:
-        port = other._host.machine._profile.cluster.port
-        with zyre.Node("a", port=port, interface="lo", journal=tmp_path / "j", journal_limit=1 << 18) as node:
-            expect(node, zyre.Enter, peer=other.uuid)
-            for number in range(2000):
-                node.headers["number"] = f"{number:099}"
-            assert not node.statistics().failures
+    with meeting("other", port=port) as other, recorded(port, tmp_path / "j", journal_limit=1 << 18) as node:
+        expect(node, zyre.Enter, peer=other.uuid)
+        for number in range(2000):
+            node.headers["number"] = f"{number:099}"
+        assert not node.statistics().failures
     replay = Replay(tmp_path / "j")
     assert len(replay.files) == 2
     list(replay)
@@ -307,15 +307,13 @@ def test_a_forgotten_recorder_gives_its_descriptor_back(tmp_path):
     assert len(os.listdir("/proc/self/fd")) <= before + 1
 
 
-def test_contents_can_be_left_out(tmp_path):
-    with meeting("other") as other:
-        port = other._host.machine._profile.cluster.port
-        with zyre.Node("a", port=port, interface="lo", journal=tmp_path / "j", journal_contents=False) as node:
-            expect(node, zyre.Enter, peer=other.uuid)
-            expect(other, zyre.Enter, peer=node.uuid)
-            other.whisper(node, b"a secret", b"")
-            expect(node, zyre.Whisper, content=(b"a secret", b""))
-            node.whisper(other, b"my own secret")
+def test_contents_can_be_left_out(port, tmp_path):
+    with meeting("other", port=port) as other, recorded(port, tmp_path / "j", journal_contents=False) as node:
+        expect(node, zyre.Enter, peer=other.uuid)
+        expect(other, zyre.Enter, peer=node.uuid)
+        other.whisper(node, b"a secret", b"")
+        expect(node, zyre.Whisper, content=(b"a secret", b""))
+        node.whisper(other, b"my own secret")
     octets = (tmp_path / "j").read_bytes()
     assert octets.startswith(VERSION_LINE)
     assert b"secret" not in octets
@@ -325,14 +323,12 @@ def test_contents_can_be_left_out(tmp_path):
     ]
 
 
-def test_statistics_count_a_journal_that_ended(tmp_path):
-    with meeting("other") as other:
-        port = other._host.machine._profile.cluster.port
-        with zyre.Node("a", port=port, interface="lo", journal=tmp_path / "j") as node:
-            with open("/dev/full", "wb") as full:
-                os.dup2(full.fileno(), node._host._recorder._file)
-            until(lambda: node.statistics().failures.get("journal"))
-            expect(node, zyre.Enter, peer=other.uuid)
+def test_statistics_count_a_journal_that_ended(port, tmp_path):
+    with meeting("other", port=port) as other, recorded(port, tmp_path / "j") as node:
+        with open("/dev/full", "wb") as full:
+            os.dup2(full.fileno(), node._host._recorder._file)
+        until(lambda: node.statistics().failures.get("journal"))
+        expect(node, zyre.Enter, peer=other.uuid)
 
 
 def test_an_input_that_cannot_be_written_down_ends_the_journal_and_not_the_node(tmp_path, caplog):

@@ -8,7 +8,7 @@ import threading
 import pytest
 import zmq
 
-from tests.peers.harness import ReferencePeer, unused_port
+from tests.peers.harness import ReferencePeer
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.engine.transport.large_messages import LargeSends
@@ -139,10 +139,9 @@ def test_an_empty_last_frame_can_be_a_mark(pair):
 
 
 @pytest.mark.slow
-def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit():
+def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit(port):
     """200 MiB for a suspended libzyre process: memory stays within a tenth of Limits.link_bytes, and all dropped
     messages are counted. When the process resumes, it learns of the group before it gets the waiting messages."""
-    port = unused_port()
     with ReferencePeer("zyre", name="frozen", port=port, interface="lo") as frozen:
         sender = subprocess.Popen(
             [sys.executable, "-c", SENDER, str(port)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True

@@ -7,7 +7,6 @@ import pytest
 from tests.support.nodes import until
 from zyre.core.effects import LinkAnswered, LinkRefused
 from zyre.endpoint import Endpoint
-from zyre.engine.background_thread import Engine
 from zyre.engine.transport.probing import Prober, Probes
 
 pytestmark = pytest.mark.lan
@@ -19,14 +18,6 @@ def probes():
     yield made
     for link in made.open():
         made.end(link)
-
-
-@pytest.fixture
-def listener():
-    with socket.socket() as made:
-        made.bind(("127.0.0.1", 0))
-        made.listen()
-        yield made
 
 
 def place(listener):
@@ -95,19 +86,6 @@ def test_one_for_each_link(probes, listener):
     probes.end(1)
     assert probes.open() == ()
     assert probes.look(1) is False
-
-
-@pytest.fixture
-def engine():
-    made = Engine()
-    made.acquire()
-    yield made
-    made.release()
-    thread = made._thread
-    if thread is not None:
-        thread.join()
-    for descriptor in (made._selector, made._wake_in, made._wake_out):
-        descriptor.close()
 
 
 def test_the_engine_reports_results_and_closes_all_sockets(engine, listener):

@@ -82,21 +82,18 @@ def test_a_peer_that_still_uses_a_closed_connection_reconnects(inbox):
     connections.close()
 
 
-def test_other_files_are_not_closed():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        listener.listen()
-        with socket.create_connection(listener.getsockname()) as one, listener.accept()[0] as other:
-            inode = inode_of(other.fileno())
-            assert not end_connection(other.fileno(), inode_of(one.fileno()))
-            assert not end_connection(listener.fileno(), inode)
-            one.sendall(b"word")
-            assert other.recv(4) == b"word"
-            assert end_connection(other.fileno(), inode)
-            one.sendall(b"word")
-            other.setblocking(False)
-            with pytest.raises(BlockingIOError):
-                other.recv(4)
+def test_other_files_are_not_closed(listener):
+    with socket.create_connection(listener.getsockname()) as one, listener.accept()[0] as other:
+        inode = inode_of(other.fileno())
+        assert not end_connection(other.fileno(), inode_of(one.fileno()))
+        assert not end_connection(listener.fileno(), inode)
+        one.sendall(b"word")
+        assert other.recv(4) == b"word"
+        assert end_connection(other.fileno(), inode)
+        one.sendall(b"word")
+        other.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            other.recv(4)
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])

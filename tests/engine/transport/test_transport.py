@@ -197,8 +197,7 @@ def test_an_endpoint_in_use_leaves_nothing_open(tmp_path):
     one.transport.close()
 
 
-def test_beacons_only_where_there_is_a_port_and_tcp(tmp_path):
-    port = unused_port()
+def test_beacons_only_where_there_is_a_port_and_tcp(port, tmp_path):
     for side, beacons in (
         (Side(port), True),
         (Side(0), False),
@@ -262,8 +261,6 @@ def test_a_chosen_interface_that_comes_later_is_awaited(caplog):
 
 def test_errno_of_pyzmq_is_the_systems():
     """The errno decides between AddressInUse and NetworkError."""
-    import zmq
-
     assert errno.EADDRINUSE == zmq.EADDRINUSE
 
 

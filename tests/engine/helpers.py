@@ -1,0 +1,49 @@
+"""Steps that several tests of the engine share."""
+
+import errno
+
+import zmq
+
+import zyre
+from tests.support.nodes import expect, until
+
+
+def close_engine(engine):
+    """Close the descriptors of an engine that has no users any more."""
+    until(lambda: engine._thread is None, "the end of the engine thread")
+    for each in (engine._selector, engine._wake_in, engine._wake_out):
+        each.close()
+
+
+def see_each_other(one, two):
+    expect(one, zyre.Enter, peer=two.uuid)
+    expect(two, zyre.Enter, peer=one.uuid)
+
+
+def connect_stranger(context, node, keys=None, **options):
+    """Return a socket that connects to a secured node, by default with new keys. ``options`` are the socket's."""
+    stranger = context.socket(zmq.DEALER)
+    stranger.curve_publickey, stranger.curve_secretkey = keys or zmq.curve_keypair()
+    for name, value in {"linger": 0, "curve_serverkey": node.public_key.encode(), **options}.items():
+        setattr(stranger, name, value)
+    stranger.connect(node.endpoint)
+    return stranger
+
+
+def open_batch(node, peer):
+    """Whisper until a batch opens, however slow the machine is. Return the number of messages."""
+    sent = 0
+    while peer not in node._host.sending.peer_batches:
+        sent += node.whisper(peer, b"opening")
+        assert sent < 100_000
+    return sent
+
+
+def full_disk(*arguments):
+    raise OSError(errno.ENOSPC, "No space left on device")
+
+
+def meet_all(*nodes):
+    """Wait until each node knows all others."""
+    for node in nodes:
+        until(lambda node=node: len(node.peers) == len(nodes) - 1, "all are here")
