@@ -1,7 +1,5 @@
 """Fixtures for tests of the protocol."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import Foreign, Rig

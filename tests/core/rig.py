@@ -10,6 +10,7 @@ from zyre.core.dispatch import ForGuests
 from zyre.core.effects import Broadcast, CloseLink, Effect, OpenLink, Send
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import Interface, Locality
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.profile import NodeProfile
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
@@ -63,6 +64,11 @@ def read(effect: Send) -> Sent:
 def peer_id(number: int) -> PeerId:
     """A small identity, below OWN. It is not a valid UUID of version 4, as those of other nodes may be."""
     return PeerId(f"{number:032X}")
+
+
+def peer_record(number: int = 1, host: str = "") -> PeerRecord:
+    """The record of a peer that was found by its beacon."""
+    return PeerRecord(peer_id(number), Endpoint("tcp", host or f"10.0.0.{number + 1}", PORT), number, "beacon")
 
 
 class Rig:
@@ -218,6 +224,11 @@ class Foreign:
 
     def leave(self, group: str, status: int = 2) -> None:
         self.send(zre.LEAVE, zre.encode_group_change(group, status))
+
+
+def fates(node):
+    """The fates of all messages of a simulated node."""
+    return node.host.statistics().fates
 
 
 def names(events: Iterable[Event]) -> list[str]:

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from zyre.events import Whisper
 from zyre.wire.services import CLOCK, MARK
 

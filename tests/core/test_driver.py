@@ -1,7 +1,5 @@
 """The driver on a host of paper: every port is a list of what was asked of it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import LOCALITY, OWN, PORT, peer_id

@@ -4,8 +4,6 @@ With libzyre's counting of echoes, up to one election in three ended without a r
 that had joined or left during the election, or counted them twice.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

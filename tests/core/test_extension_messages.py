@@ -1,8 +1,6 @@
 """Peers that send well-formed messages of the extensions with unusual content: the largest numbers, texts that are not
 UTF-8, and messages that do not fit the situation."""
 
-from __future__ import annotations
-
 import random
 import struct
 

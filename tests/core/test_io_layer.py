@@ -1,7 +1,5 @@
 """The node's state machine has the methods that ``zyre.core.io_layer.Machine`` describes."""
 
-from __future__ import annotations
-
 import inspect
 
 import pytest

@@ -1,7 +1,5 @@
 """The node as others see it: what it says and when, what it ignores, what it counts."""
 
-from __future__ import annotations
-
 import math
 from itertools import pairwise
 
@@ -9,13 +7,11 @@ import pytest
 
 from tests.core.invariants import check_machine
 from tests.core.rig import ADDRESS, LOCALITY, OWN, PORT, Foreign, Rig, names, peer_id, read
-from zyre.config import Limits, NodeConfig, Timing
+from zyre.config import Limits, Timing
 from zyre.core.effects import Broadcast, CloseLink, LinkBlocked, LinkFailed, LinkWritable, LocalityChanged, Send
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.own_addresses import Interface, Locality
-from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
-from zyre.errors import InvalidConfig, InvalidName
 from zyre.events import Gap, Join, Leader, Refused, Shout, Whisper
 from zyre.fates import Fates
 from zyre.wire import zre
@@ -440,16 +436,6 @@ def test_a_host_can_tell_whether_a_peer_needs_the_last_beacon(extensions, plain)
 # -- elections -------------------------------------------------------------------------------------------------------
 
 
-def test_a_candidate_that_is_alone_leads_after_the_time_for_that():
-    rig = Rig(timing=Timing(alone=2.0))
-    rig.machine.contest("G", rig.now)
-    rig.run_for(1.9)
-    assert rig.events() == []
-    rig.run_for(0.2)
-    assert rig.events() == [Leader(OWN, "own", "G")]
-    assert rig.machine.leases.leader("G") == OWN
-
-
 def test_a_candidate_that_withdraws_does_not_lead(rig):
     rig.machine.contest("G", rig.now)
     rig.run_for(1.0)
@@ -507,18 +493,6 @@ def test_an_unknown_peer_cannot_be_leader():
 
 
 # -- what a node is made of ------------------------------------------------------------------------------------------
-
-
-def test_a_profile_is_checked_when_it_is_made():
-    made = NodeProfile.make(OWN, None, groups=["A", "B", "A"], headers={"a": "1"}, extensions=())
-    assert (made.name, made.groups, made.headers) == (OWN[:6], ("A", "B"), {"a": "1"})
-    with pytest.raises(InvalidConfig, match="write groups="):
-        NodeProfile.make(OWN, groups="CHAT")
-    with pytest.raises(InvalidConfig, match="NodeConfig"):
-        NodeProfile.make(OWN, config={"timing": 1})
-    with pytest.raises(InvalidName):
-        NodeProfile.make(OWN, "x" * 256)
-    assert NodeProfile.make(OWN, config=NodeConfig()).cluster.port == 5670
 
 
 def test_answers_to_questions():

@@ -1,7 +1,5 @@
 """Anything in any order: datagrams, frames, reports, timeouts and verbs, forged or not."""
 
-from __future__ import annotations
-
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule

@@ -1,7 +1,5 @@
 """Each peer gets the address in its own network."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.core.own_addresses import Interface, Locality

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import OWN
@@ -13,6 +11,8 @@ def test_missing_arguments_have_defaults():
     assert profile.name == OWN.short
     assert (profile.headers, profile.groups, profile.cluster.port) == ({}, (), 5670)
     assert profile.config == NodeConfig()
+    made = NodeProfile.make(OWN, None, headers={"a": "1"}, config=NodeConfig())
+    assert (made.name, made.headers, made.cluster.port) == (OWN[:6], {"a": "1"}, 5670)
 
 
 def test_duplicate_groups_are_removed_in_order():
@@ -37,7 +37,7 @@ def test_a_private_node_lists_this_among_its_extensions():
 
 
 def test_invalid_arguments_are_refused():
-    with pytest.raises(InvalidConfig, match=r"groups=\['CHAT'\]"):
+    with pytest.raises(InvalidConfig, match=r"write groups=\['CHAT'\]"):
         NodeProfile.make(OWN, groups="CHAT")
     with pytest.raises(InvalidConfig, match="NodeConfig"):
         NodeProfile.make(OWN, config={"timing": 1})

@@ -1,7 +1,5 @@
 """Single whispers take a short way through the protocol. It must do the same as the ordinary way."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import Rig, peer_id

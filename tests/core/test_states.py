@@ -1,7 +1,5 @@
 """The state table: it is complete and consistent, and the node follows it."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from zyre.core.subscriptions import Subscriptions
 from zyre.events import Join
 from zyre.identity import PeerId

@@ -1,11 +1,15 @@
-from __future__ import annotations
-
 import math
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.core.timers import NEVER, Deadlines
+
+
+@pytest.fixture
+def deadlines():
+    return Deadlines()
 
 
 def test_without_timers_the_next_deadline_is_never():
@@ -13,8 +17,7 @@ def test_without_timers_the_next_deadline_is_never():
     assert list(Deadlines().due(1e9)) == []
 
 
-def test_a_deadline_is_due_at_its_moment_and_not_before():
-    deadlines = Deadlines()
+def test_a_deadline_is_due_at_its_moment_and_not_before(deadlines):
     deadlines.add(2.0, "x")
     assert list(deadlines.due(1.999)) == []
     assert list(deadlines.due(2.0)) == ["x"]
@@ -31,8 +34,7 @@ def test_due_items_come_in_order_of_deadline_and_addition(times, now):
     assert deadlines.next_at == min((at for at in times if at > now), default=NEVER)
 
 
-def test_items_added_during_the_iteration_are_included_if_due():
-    deadlines = Deadlines()
+def test_items_added_during_the_iteration_are_included_if_due(deadlines):
     deadlines.add(1.0, "first")
     seen = []
     for item in deadlines.due(1.0):
@@ -44,22 +46,19 @@ def test_items_added_during_the_iteration_are_included_if_due():
     assert deadlines.next_at == 1.1
 
 
-def test_items_are_never_compared():
-    deadlines = Deadlines()
+def test_items_are_never_compared(deadlines):
     deadlines.add(1.0, object())
     deadlines.add(1.0, object())
     assert len(list(deadlines.due(1.0))) == 2
 
 
-def test_clear_removes_all_timers():
-    deadlines = Deadlines()
+def test_clear_removes_all_timers(deadlines):
     deadlines.add(1.0, "x")
     deadlines.clear()
     assert (len(deadlines), deadlines.next_at) == (0, NEVER)
 
 
-def test_a_cancelled_timer_causes_no_wake_up():
-    deadlines = Deadlines()
+def test_a_cancelled_timer_causes_no_wake_up(deadlines):
     soon, late = deadlines.add(1.0, "soon"), deadlines.add(3.0, "late")
     deadlines.add(2.0, "then")
     deadlines.cancel(soon)
@@ -69,8 +68,7 @@ def test_a_cancelled_timer_causes_no_wake_up():
     assert (len(deadlines), deadlines.next_at) == (0, NEVER)
 
 
-def test_a_timer_can_be_cancelled_during_the_iteration():
-    deadlines = Deadlines()
+def test_a_timer_can_be_cancelled_during_the_iteration(deadlines):
     deadlines.add(1.0, "first")
     second = deadlines.add(1.0, "second")
     seen = []

@@ -1,7 +1,5 @@
 """Access control of a secured node: the beacons and HELLO messages that it accepts."""
 
-from __future__ import annotations
-
 from typing import get_args
 
 import pytest
@@ -54,6 +52,11 @@ def proving():
     return Rig(public_key=PUBLIC, proven=True)
 
 
+@pytest.fixture
+def peer(rig):
+    return Secured(rig)
+
+
 def links(rig):
     return [effect.endpoint for effect in rig.effects() if isinstance(effect, OpenLink)]
 
@@ -66,28 +69,19 @@ def test_our_key_is_in_beacon_and_hello(rig):
     assert zre.decode_hello(b"\0" * 6 + hello.fields).headers["X-PUBLICKEY"] == PUBLIC
 
 
-def test_a_link_uses_the_key_in_the_beacon(rig):
-    peer = Secured(rig)
-    peer.beacon()
-    assert links(rig) == [f"{peer.endpoint}|{THEIRS}"]
-    peer.greet()
-    assert names(rig.events()) == ["Enter"]
-
-
-def test_a_peer_that_accepts_this_node_late_gets_a_new_link_at_once(rig):
+@pytest.mark.parametrize(("late", "new_links"), [(0.0, 0), (1.0, 1)])
+def test_a_link_uses_the_key_in_the_beacon_and_is_new_if_the_peer_accepts_this_node_late(rig, peer, late, new_links):
     """Regression test: messages were late by up to six seconds, because libzmq had not yet tried to connect again."""
-    peer = Secured(rig)
     peer.beacon()
-    assert len(links(rig)) == 1
-    rig.run_for(1.0)
-    peer.greet()
     assert links(rig) == [f"{peer.endpoint}|{THEIRS}"]
+    rig.run_for(late)
+    peer.greet()
+    assert links(rig) == [f"{peer.endpoint}|{THEIRS}"] * new_links
     assert len(rig.links) == 1
     assert names(rig.events()) == ["Enter"]
 
 
-def test_a_link_uses_the_key_in_a_hello_that_comes_first(rig):
-    peer = Secured(rig)
+def test_a_link_uses_the_key_in_a_hello_that_comes_first(peer, rig):
     peer.greet()
     assert links(rig) == [f"{peer.endpoint}|{THEIRS}"]
     (enter,) = rig.events()
@@ -112,16 +106,14 @@ def test_open_and_secured_nodes_refuse_each_other_with_one_event(rig):
 
 
 @pytest.mark.parametrize("key", [None, "", "short", "0" * 40, "#" * 40])
-def test_a_hello_without_a_key_is_refused(rig, key):
-    peer = Secured(rig)
+def test_a_hello_without_a_key_is_refused(peer, rig, key):
     peer.greet(key)
     assert rig.events() == [Refused(peer.id, peer.name, "wrong key", "")]
     assert rig.count("key_wrong") == 1
     assert links(rig) == []
 
 
-def test_a_hello_with_a_key_other_than_the_announced_one_is_refused(rig):
-    peer = Secured(rig)
+def test_a_hello_with_a_key_other_than_the_announced_one_is_refused(peer, rig):
     peer.beacon()
     peer.greet(OTHER)
     assert names(rig.events()) == ["Refused"]
@@ -129,8 +121,7 @@ def test_a_hello_with_a_key_other_than_the_announced_one_is_refused(rig):
     assert names(rig.events()) == ["Enter"]
 
 
-def test_a_beacon_with_a_wrong_key_neither_moves_nor_removes_a_peer(rig):
-    peer = Secured(rig)
+def test_a_beacon_with_a_wrong_key_neither_moves_nor_removes_a_peer(peer, rig):
     peer.beacon()
     peer.greet()
     rig.events(), rig.effects()

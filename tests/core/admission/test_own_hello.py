@@ -1,22 +1,18 @@
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import LOCALITY, OWN
 from zyre.core.admission.own_hello import OwnHello
-from zyre.core.own_addresses import Interface, Locality
 from zyre.core.peers.groups import Groups
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.wire import zre
-from zyre.wire.extensions import EXTENSION_HEADER
 
 PEER = Endpoint("tcp", "10.0.0.2", 5)
 
 
-def own_hello(extensions=()):
+def own_hello():
     groups = Groups()
-    made = OwnHello(NodeProfile.make(OWN, "alice", headers={"a": "1"}, extensions=extensions), groups)
+    made = OwnHello(NodeProfile.make(OWN, "alice", headers={"a": "1"}, extensions=()), groups)
     made.move(LOCALITY)
     return made, groups
 
@@ -48,19 +44,6 @@ def test_peers_cannot_fill_the_memory_with_hellos():
     again = made.hello_to(PEER)
     assert again == first
     assert again is not first, "all messages are still cached"
-
-
-def test_each_peer_is_told_the_address_in_its_own_network():
-    made, _ = own_hello()
-    interfaces = (Interface("a", "10.1.0.1", 16, None), Interface("b", "10.2.0.1", 16, None))
-    made.move(Locality(Endpoint("tcp", "*", 7), interfaces))
-    assert said(made, Endpoint("tcp", "10.1.0.9", 5)).endpoint == "tcp://10.1.0.1:7"
-    assert said(made, Endpoint("tcp", "10.2.0.9", 5)).endpoint == "tcp://10.2.0.1:7"
-
-
-def test_the_hello_of_a_plain_node_has_no_extension_headers():
-    assert EXTENSION_HEADER not in said(own_hello()[0]).headers
-    assert said(own_hello(("empty",))[0]).headers[EXTENSION_HEADER] == "empty"
 
 
 def test_there_is_no_hello_before_the_start():

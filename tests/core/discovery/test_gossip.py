@@ -1,7 +1,5 @@
 """Discovery of peers by a gossip service."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 
@@ -21,6 +19,12 @@ THERE = "tcp://10.0.0.8:49152"  # endpoint of the rig's peer number 7
 ELSEWHERE = "tcp://192.168.1.7:49152"
 
 
+@pytest.fixture
+def made():
+    """A node without beacons."""
+    return Rig(port=0)
+
+
 def tell(made, key, contact=THERE):
     made.machine.on_gossip(key, contact, made.now)
 
@@ -29,8 +33,7 @@ def greetings(made):
     return sum(isinstance(effect, OpenLink) for effect in made.effects())
 
 
-def test_a_peer_reported_by_gossip_gets_a_hello():
-    made = Rig(port=0)
+def test_a_peer_reported_by_gossip_gets_a_hello(made):
     tell(made, peer_id(7))
     assert made.state(peer_id(7)) is PeerState.PENDING
     assert made.commands() == ["HELLO"]
@@ -59,8 +62,7 @@ def test_reports_before_the_start_are_used_after_it():
         ("", ""),
     ],
 )
-def test_tuples_without_a_usable_peer_are_ignored(key, contact):
-    made = Rig(port=0)
+def test_tuples_without_a_usable_peer_are_ignored(made, key, contact):
     tell(made, key, contact)
     assert made.machine.pending == 0
     assert made.effects() == []
@@ -72,8 +74,7 @@ def test_a_local_node_connects_to_local_endpoints():
     assert greetings(made) == 1
 
 
-def test_a_peer_that_does_not_answer_is_retried_with_backoff():
-    made = Rig(port=0)
+def test_a_peer_that_does_not_answer_is_retried_with_backoff(made):
     tell(made, peer_id(7))
     made.run_for(600.0)
     early = greetings(made)
@@ -87,8 +88,7 @@ def test_a_peer_that_does_not_answer_is_retried_with_backoff():
     assert greetings(made) == 0, "gossip tells of it no more"
 
 
-def test_a_peer_that_expired_is_found_again():
-    made = Rig(port=0)
+def test_a_peer_that_expired_is_found_again(made):
     tell(made, peer_id(7))
     made.effects()
     Foreign(made, 7).hello()
@@ -98,11 +98,10 @@ def test_a_peer_that_expired_is_found_again():
 
 
 @pytest.mark.parametrize(("source", "endpoint"), [("10.0.0.8", "tcp://10.0.0.8:49152"), ("10.9.9.9", ELSEWHERE)])
-def test_a_peer_is_where_its_hello_comes_from(source, endpoint):
+def test_a_peer_is_where_its_hello_comes_from(made, source, endpoint):
     """Regression test: on a computer with several networks, gossip may name an address that this node cannot reach. The
     node then kept this address, and all messages to the peer were lost. Behind a port mapping, the address of the HELLO
     leads nowhere."""
-    made = Rig(port=0)
     peer = Foreign(made, 7)
     tell(made, peer.id, ELSEWHERE)
     made.machine.receive_report(HelloFrom(identity_frame(peer.id.octets), source), made.now)
@@ -111,10 +110,9 @@ def test_a_peer_is_where_its_hello_comes_from(source, endpoint):
     assert str(peer.record.endpoint) == endpoint
 
 
-def test_a_peer_whose_host_has_a_name_is_greeted_once():
+def test_a_peer_whose_host_has_a_name_is_greeted_once(made):
     """libzyre gives gossip the name of its host, and its HELLO leads to the address. A second greeting looks to it like
     a restart, and both would lose messages."""
-    made = Rig(port=0)
     peer = Foreign(made, 7)
     tell(made, peer.id, "tcp://printer.local:49152")
     assert greetings(made) == 1

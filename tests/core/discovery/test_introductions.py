@@ -1,7 +1,5 @@
 """Introductions: one known node leads to all others."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import OWN, Foreign, Rig, peer_id

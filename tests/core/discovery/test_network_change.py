@@ -1,7 +1,5 @@
 """Changes of the node's network interfaces: events, beacons and new HELLO messages."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.core.rig import OWN, Foreign, Rig, names, read

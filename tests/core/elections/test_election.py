@@ -1,7 +1,5 @@
 """The election of one group as a state machine, without node, network and clock."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 
@@ -30,13 +28,9 @@ def test_a_candidate_sends_its_wave_to_all_members_or_waits_for_some():
     assert election.is_running
 
 
-def test_a_wave_is_passed_on_to_all_but_its_sender():
-    assert Election(C).on_elect(A, A, [A, B]) == Ballot(((ELECT, A, (B,)),))
-
-
-def test_the_echo_is_returned_after_all_members_have_echoed():
+def test_a_wave_is_passed_on_to_all_but_its_sender_and_returned_after_all_have_echoed():
     election = Election(C)
-    election.on_elect(A, A, [A, B])
+    assert election.on_elect(A, A, [A, B]) == Ballot(((ELECT, A, (B,)),))
     assert election.on_elect(B, A, [A, B]) == Ballot(((ELECT, A, (A,)),))
 
 

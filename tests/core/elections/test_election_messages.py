@@ -1,24 +1,20 @@
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import OWN, Rig, peer_id, read
 from zyre.core.effects import Send
+from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.wire import state_sync, zre
 from zyre.wire.extensions import EXTENSION_HEADER
 
 
-def test_an_unknown_group_has_no_leader():
-    assert Rig().machine.leases.leader("G") is None
-
-
 def test_a_lone_candidate_leads_after_the_timeout(rig):
+    assert rig.machine.leases.leader("G") is None
     rig.machine.contest("G", rig.now)
     rig.run_for(1.9)
-    assert rig.machine.leases.leader("G") is None
+    assert (rig.events(), rig.machine.leases.leader("G")) == ([], None)
     rig.run_for(0.2)
-    assert rig.machine.leases.leader("G") == OWN
+    assert (rig.events(), rig.machine.leases.leader("G")) == ([Leader(OWN, "own", "G")], OWN)
 
 
 def test_each_election_has_its_full_timeout():

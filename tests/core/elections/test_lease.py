@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from tests.core.rig import peer_id
 from zyre.core.elections.lease import MOST_TERM, Claim, VoterState, token_of
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from tests.core.rig import OWN, Rig, names
 from zyre.config import Timing
 from zyre.core.elections.lease import token_of
@@ -19,9 +17,21 @@ def bench(peers=2):
     return rig, [rig.ready(number, headers=FEATURES, groups=("G",)) for number in range(1, peers + 1)]
 
 
+def candidate():
+    """A bench whose node has asked its two peers to elect it."""
+    rig, peers = bench()
+    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    return rig, peers
+
+
 def asked(rig, peer):
     claims = [message for message in rig.sent(peer) if message.command == "CLAIM"]
     return decode_extension(leases.Claim, b"......" + claims[-1].fields)
+
+
+def is_granted(rig, peer):
+    (answer,) = rig.sent(peer)
+    return decode_extension(leases.Vote, b"......" + answer.fields).granted
 
 
 def vote(peer, claim, granted=True, highest=0):
@@ -36,8 +46,7 @@ def claim_of(peer, term, name="", milliseconds=3000):
 
 
 def test_a_majority_elects_a_leader_with_a_term_from_the_time_of_day():
-    rig, (one, two) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, two) = candidate()
     claim = asked(rig, one)
     assert claim.term >= 7000 + 20_000
     assert rig.events() == []
@@ -50,8 +59,7 @@ def test_a_majority_elects_a_leader_with_a_term_from_the_time_of_day():
 
 
 def test_a_leader_without_renewal_loses_its_lease():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     vote(one, asked(rig, one))
     rig.events()
     rig.run_for(2.0)
@@ -63,8 +71,7 @@ def test_a_leader_without_renewal_loses_its_lease():
 
 def test_only_a_majority_elects_the_leader_that_it_was_asked_for():
     """Regression test: after a call of ``contest`` in the same group, a node without a majority believed to lead."""
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     rig.machine.contest("G", rig.now)
     rig.run_for(10.0)
     assert (names(rig.events()), rig.machine.leases.leader("G")) == ([], None)
@@ -76,8 +83,7 @@ def test_only_a_majority_elects_the_leader_that_it_was_asked_for():
 
 
 def test_renewal_keeps_the_term():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     first = asked(rig, one)
     vote(one, first)
     rig.events()
@@ -90,8 +96,7 @@ def test_renewal_keeps_the_term():
 
 
 def test_votes_for_earlier_attempts_are_ignored():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     first = asked(rig, one)
     rig.run_for(3.0)
     vote(one, first)
@@ -102,26 +107,22 @@ def test_a_newly_started_node_does_not_vote():
     rig = Rig(extensions=["leases"], groups=["G"])
     peer = rig.ready(1, headers=FEATURES, groups=("G",))
     claim_of(peer, 5)
-    (answer,) = rig.sent(peer)
-    assert not decode_extension(leases.Vote, b"......" + answer.fields).granted
+    assert not is_granted(rig, peer)
     rig.run_for(3.0)
     rig.effects()
     claim_of(peer, 6)
-    (answer,) = rig.sent(peer)
-    assert decode_extension(leases.Vote, b"......" + answer.fields).granted
+    assert is_granted(rig, peer)
 
 
 def test_a_retry_uses_a_term_above_the_refusing_voters():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     vote(one, asked(rig, one), granted=False, highest=10**12)
     rig.run_for(3.0)
     assert asked(rig, one).term > 10**12
 
 
 def test_terms_above_the_limit_are_ignored():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     vote(one, asked(rig, one), granted=False, highest=2**63)
     claim_of(one, 2**63)
     one.send(leases.HELD, encode_extension(leases.Claim("G", "", 2**63, 1, 1000)))
@@ -162,8 +163,7 @@ def test_a_lock_is_reported_to_subscribers_and_not_claimed_again_after_its_loss(
 
 
 def test_leaving_a_group_releases_its_leases():
-    rig, (one, two) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, two) = candidate()
     vote(one, asked(rig, one))
     rig.events()
     rig.machine.leave("G", rig.now)
@@ -193,8 +193,7 @@ def test_a_voter_remembers_a_held_lock_among_thousands_of_others():
             claim_of(one, 50, "door")  # renewed regularly
     rig.effects()
     claim_of(two, 51, "door")
-    (answer,) = rig.sent(two)
-    assert not decode_extension(leases.Vote, b"......" + answer.fields).granted
+    assert not is_granted(rig, two)
 
 
 def test_a_group_that_was_left_has_no_leader():
@@ -213,8 +212,7 @@ def test_a_group_that_was_left_has_no_leader():
 
 
 def test_only_votes_of_members_count():
-    rig, (one, _) = bench()
-    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    rig, (one, _) = candidate()
     claim = asked(rig, one)
     one.send(5, encode_group_change("G", 1))  # LEAVE
     vote(one, claim)

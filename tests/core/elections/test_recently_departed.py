@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from tests.core.rig import OWN, Rig, peer_id, read
 from zyre.core.effects import LinkLost, LinkRefused, Send
 from zyre.core.elections.election_messages import RecentlyDeparted

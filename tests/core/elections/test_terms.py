@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from tests.core.rig import OWN, Rig, peer_id
 from zyre.config import Timing
 from zyre.core.elections.lease import count_of, token_of

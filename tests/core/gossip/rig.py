@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import heapq
 import itertools
-from collections.abc import Callable, Sequence
-from typing import Protocol
+from collections.abc import Callable
+from typing import Any
 
 from zyre.config import GossipConfig
 from zyre.core.effects import CloseLink, LinkFailed
@@ -18,20 +18,6 @@ from zyre.core.gossip.machine import GossipMachine
 from zyre.core.timers import NEVER
 
 DELAY = 0.002
-
-
-class Service(Protocol):
-    """Common interface of GossipMachine and the model of CZMQ's zgossip."""
-
-    def connect(self, endpoint: str, now: float) -> None: ...
-    def publish(self, key: str, value: str, now: float) -> object: ...
-    def receive_frames(self, frames: Sequence[bytes], now: float) -> None: ...
-    def receive_reply(self, link: int, frame: bytes, now: float) -> None: ...
-    def receive_report(self, report: GossipReport, now: float) -> None: ...
-    def handle_timeout(self, now: float) -> None: ...
-    def next_timeout(self) -> float: ...
-    def take_effects(self) -> list[GossipEffect]: ...
-    def take_events(self) -> list[Delivery]: ...
 
 
 class Connection:
@@ -48,7 +34,7 @@ class Rig:
     def __init__(self, delay: float = DELAY) -> None:
         self.now = 0.0
         self.delay = delay
-        self.services: dict[str, Service] = {}
+        self.services: dict[str, Any] = {}
         self.delivered: dict[str, list[Delivery]] = {}
         self.carried: list[tuple[str, str, bytes]] = []
         """All transported frames, as (sender, receiver, frame)."""
@@ -60,13 +46,13 @@ class Rig:
 
     # -- services ----------------------------------------------------------------------------------------------------
 
-    def add(self, name: str, service: Service | None = None, **config: object) -> GossipMachine:
+    def add(self, name: str, service: Any = None, **config: object) -> GossipMachine:
         """Add a service: a GossipMachine, unless another one is given."""
-        made = service or GossipMachine(next(self._numbers).to_bytes(16, "big"), GossipConfig(**config))  # type: ignore[arg-type]
+        made = service or GossipMachine(next(self._numbers).to_bytes(16, "big"), GossipConfig(**config))
         self.services[name] = made
         self.delivered.setdefault(name, [])
         self._settle(name)
-        return made  # type: ignore[return-value]
+        return made
 
     def do(self, name: str, verb: str, *arguments: object, **options: object) -> object:
         """Call a method of a service at the current time."""
@@ -126,7 +112,7 @@ class Rig:
 
     def at(self, seconds: float, action: Callable[[], object]) -> None:
         """Schedule a call."""
-        heapq.heappush(self._queue, (seconds, next(self._numbers), lambda: void(action())))
+        heapq.heappush(self._queue, (seconds, next(self._numbers), action))
 
     def run(self, seconds: float) -> None:
         """Advance the virtual time."""
@@ -217,12 +203,8 @@ class Rig:
         service = self.services[name]
         if isinstance(service, GossipMachine):
             return {record.key: record.value for record in service.table.live()}
-        return dict(service.tuples)  # type: ignore[attr-defined]
+        return dict(service.tuples)
 
     def agree(self, tuples: dict[str, str]) -> bool:
         """Whether all services have exactly these tuples."""
         return all(self.tuples(name) == tuples for name in self.services)
-
-
-def void(_: object) -> None:
-    """Discard the result of a lambda."""

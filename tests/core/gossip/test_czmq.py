@@ -1,8 +1,6 @@
 """Gossip services together with models of CZMQ's, in virtual time. tests/interop/test_zgossip.py uses the real
 zgossip."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.gossip.czmq import Czmq

@@ -1,7 +1,5 @@
 """A gossip machine handles any messages from its neighbours: no exceptions, limited memory, and it still answers."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import random
 
 import pytest
@@ -21,6 +19,14 @@ def rig():
         made.add(name)
     made.join("a>hub", "b>hub")
     made.run(1.0)
+    return made
+
+
+@pytest.fixture
+def alone():
+    """A hub without clients."""
+    made = Rig()
+    made.add("hub")
     return made
 
 
@@ -252,16 +258,14 @@ def test_tuples_return_after_a_long_disconnection(rig):
 
 
 @pytest.mark.slow
-def test_a_thousand_tuples_are_sent_quickly():
-    rig = Rig()
-    rig.add("hub")
+def test_a_thousand_tuples_are_sent_quickly(alone):
     for number in range(3000):
-        rig.do("hub", "publish", f"key {number}", "v" * 50)
-    rig.add("a")
-    rig.join("a>hub")
-    rig.run(0.1)
-    assert rig.tuples("a") == rig.tuples("hub")
-    assert max(len(frame) for _, _, frame in rig.carried) < 140_000
+        alone.do("hub", "publish", f"key {number}", "v" * 50)
+    alone.add("a")
+    alone.join("a>hub")
+    alone.run(0.1)
+    assert alone.tuples("a") == alone.tuples("hub")
+    assert max(len(frame) for _, _, frame in alone.carried) < 140_000
 
 
 def test_a_service_closes_a_connection_to_itself():
@@ -282,18 +286,16 @@ def test_a_disconnected_service_gets_no_more_tuples(rig):
     assert rig.ours("hub").clients == 1
 
 
-def test_a_full_table_is_not_compared_endlessly():
-    rig = Rig()
-    rig.add("hub")
-    rig.add("small", tuples=10)
-    rig.join("small>hub")
+def test_a_full_table_is_not_compared_endlessly(alone):
+    alone.add("small", tuples=10)
+    alone.join("small>hub")
     for number in range(40):
-        rig.do("hub", "publish", f"k{number}", "v")
-    rig.run(10.0)
-    assert len(rig.tuples("small")) == 10
-    compared = rig.ours("small").resyncs
-    rig.run(100.0)
-    assert rig.ours("small").resyncs == compared
+        alone.do("hub", "publish", f"k{number}", "v")
+    alone.run(10.0)
+    assert len(alone.tuples("small")) == 10
+    compared = alone.ours("small").resyncs
+    alone.run(100.0)
+    assert alone.ours("small").resyncs == compared
 
 
 # -- a single machine --------------------------------------------------------------------------------------------------
@@ -308,69 +310,57 @@ def said(rig, *frames, client=b"\0anon"):
     return [effect.frame for effect in hub.take_effects() if isinstance(effect, Reply) and effect.client == client]
 
 
-def test_a_czmq_client_gets_the_answers_of_a_czmq_hub():
-    rig = Rig()
-    rig.add("hub")
-    assert said(rig, encode_command(PING)) == [encode_command(PONG)]
-    assert said(rig, encode_publish("k", "v")) == [encode_command(INVALID)]
-    assert said(rig, encode_command(HELLO)) == []
-    assert said(rig, encode_publish("k", "v")) == []
-    assert said(rig, encode_command(HELLO), client=b"\0other") == [encode_publish("k", "v")]
-    assert said(rig, encode_command(PONG)) == [encode_command(INVALID)]
-    assert rig.tuples("hub") == {"k": "v"}
+def test_a_czmq_client_gets_the_answers_of_a_czmq_hub(alone):
+    assert said(alone, encode_command(PING)) == [encode_command(PONG)]
+    assert said(alone, encode_publish("k", "v")) == [encode_command(INVALID)]
+    assert said(alone, encode_command(HELLO)) == []
+    assert said(alone, encode_publish("k", "v")) == []
+    assert said(alone, encode_command(HELLO), client=b"\0other") == [encode_publish("k", "v")]
+    assert said(alone, encode_command(PONG)) == [encode_command(INVALID)]
+    assert alone.tuples("hub") == {"k": "v"}
 
 
-def test_a_second_hello_is_answered_with_all_tuples():
-    rig = Rig()
-    rig.add("hub")
-    rig.do("hub", "publish", "k", "v")
-    assert said(rig, encode_command(HELLO), encode_command(HELLO)) == [encode_publish("k", "v")] * 2
+def test_a_second_hello_is_answered_with_all_tuples(alone):
+    alone.do("hub", "publish", "k", "v")
+    assert said(alone, encode_command(HELLO), encode_command(HELLO)) == [encode_publish("k", "v")] * 2
 
 
 @pytest.mark.parametrize(
     "frame",
     [b"", b"\xaa", b"\xaa\xa0\x09\x01", b"\xaa\xa0\x02\x01\x05k", gossip.encode_root(gossip.PULSE, 1), b"\xaa\xa2"],
 )
-def test_malformed_frames_are_counted_and_ignored(frame):
-    rig = Rig()
-    rig.add("hub")
-    said(rig, encode_command(HELLO))
-    assert said(rig, frame) == []
-    assert rig.ours("hub").counters.violations == 1
-    rig.ours("hub").receive_frames((b"\0anon", encode_command(PING), b"more"), 0.0)
-    assert rig.ours("hub").counters.violations == 2
-    assert said(rig, encode_command(PING)) == [encode_command(PONG)]
+def test_malformed_frames_are_counted_and_ignored(alone, frame):
+    said(alone, encode_command(HELLO))
+    assert said(alone, frame) == []
+    assert alone.ours("hub").counters.violations == 1
+    alone.ours("hub").receive_frames((b"\0anon", encode_command(PING), b"more"), 0.0)
+    assert alone.ours("hub").counters.violations == 2
+    assert said(alone, encode_command(PING)) == [encode_command(PONG)]
 
 
-def test_a_forgotten_zyre_client_must_start_a_new_session():
-    rig = Rig()
-    rig.add("hub")
+def test_a_forgotten_zyre_client_must_start_a_new_session(alone):
     client = gossip.MARK + b"x" * 20
-    assert said(rig, gossip.encode_root(gossip.PULSE, 1), client=client) == [encode_command(INVALID)]
+    assert said(alone, gossip.encode_root(gossip.PULSE, 1), client=client) == [encode_command(INVALID)]
 
 
-def test_clients_expire_after_the_configured_timeout():
-    rig = Rig()
-    rig.add("hub")
-    rig.do("hub", "expire_clients_after", 0.1)
-    said(rig, encode_command(HELLO))
-    rig.run(0.05)
-    assert said(rig, encode_command(PING)) == [encode_command(PONG)]
-    rig.run(0.11)
-    assert rig.ours("hub").clients == 0
-    assert said(rig, encode_publish("k", "v")) == [encode_command(INVALID)]
+def test_clients_expire_after_the_configured_timeout(alone):
+    alone.do("hub", "expire_clients_after", 0.1)
+    said(alone, encode_command(HELLO))
+    alone.run(0.05)
+    assert said(alone, encode_command(PING)) == [encode_command(PONG)]
+    alone.run(0.11)
+    assert alone.ours("hub").clients == 0
+    assert said(alone, encode_publish("k", "v")) == [encode_command(INVALID)]
 
 
-def test_a_silent_client_stays_while_it_is_connected():
-    rig = Rig()
-    rig.add("hub")
-    said(rig, encode_command(HELLO))
-    hub = rig.ours("hub")
+def test_a_silent_client_stays_while_it_is_connected(alone):
+    said(alone, encode_command(HELLO))
+    hub = alone.ours("hub")
     hub.handle_timeout(5.0)
     assert hub.take_effects() == [Reply(b"\0anon", encode_command(PONG))], "which CZMQ's clients ignore"
     hub.handle_timeout(10.0)
-    rig.now = 10.0
-    rig._settle("hub")
+    alone.now = 10.0
+    alone._settle("hub")
     assert hub.clients == 0, "it could not be sent"
 
 
@@ -382,17 +372,15 @@ def test_the_number_of_clients_is_limited():
     assert (rig.ours("hub").clients, rig.ours("hub").counters.clients_refused) == (3, 2)
 
 
-def test_a_plain_service_sends_only_zgossip_messages():
-    rig = Rig()
-    rig.add("hub")
-    rig.add("plain", plain=True)
-    rig.add("other", plain=True)
-    rig.join("plain>hub", "hub>other", "other>plain")
-    for name in rig.services:
-        rig.do(name, "publish", name, "v")
-    rig.run(30.0)
-    assert rig.agree({"hub": "v", "plain": "v", "other": "v"})
-    assert not [frame for _, _, frame in rig.carried if gossip.is_own(frame)]
+def test_a_plain_service_sends_only_zgossip_messages(alone):
+    alone.add("plain", plain=True)
+    alone.add("other", plain=True)
+    alone.join("plain>hub", "hub>other", "other>plain")
+    for name in alone.services:
+        alone.do(name, "publish", name, "v")
+    alone.run(30.0)
+    assert alone.agree({"hub": "v", "plain": "v", "other": "v"})
+    assert not [frame for _, _, frame in alone.carried if gossip.is_own(frame)]
 
 
 def test_a_client_starts_with_hello_and_ping():

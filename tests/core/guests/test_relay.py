@@ -1,7 +1,5 @@
 """A node and the messages of gateways, right and wrong ones."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Checkpoints: a restored machine continues exactly like the original, also from files of earlier versions."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

@@ -1,7 +1,5 @@
 """Encoding and decoding of the inputs in a journal."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

@@ -1,7 +1,5 @@
 """Encoding and decoding of journal records, and the handling of invalid data."""
 
-from __future__ import annotations
-
 import json
 import zlib
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import ADDRESS, OWN, Foreign, Rig, names

@@ -1,7 +1,5 @@
 """Explicit connections, with and without the UUID of the peer: retries, and one link for each peer."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.invariants import check_machine
@@ -15,8 +13,14 @@ from zyre.events import Exit
 THERE = Endpoint("tcp", "10.0.0.2", 49152)
 
 
-def anonymous(endpoint, link=1):
-    return PeerRecord(None, endpoint, link, "connect")
+def dialled(*endpoints):
+    """Unanswered connections to these endpoints, on the links 1, 2, ..."""
+    dialling = Dialling()
+    for link, text in enumerate(endpoints, 1):
+        dial = dialling.add(Endpoint.parse(text), None)
+        assert dial is not None
+        dial.record = PeerRecord(None, dial.endpoint, link, "connect")
+    return dialling
 
 
 # -- the table of explicit connections -------------------------------------------------------------------------------
@@ -30,7 +34,7 @@ def test_an_endpoint_is_dialled_once():
 
 
 @pytest.mark.parametrize(
-    ("dialled", "says", "source", "claimed"),
+    ("endpoints", "says", "source", "claimed"),
     [
         (["tcp://10.0.0.2:49152"], "tcp://10.0.0.2:49152", "", 1),
         (["tcp://hostb:49152"], "tcp://10.0.0.2:49152", "", 1),
@@ -47,23 +51,16 @@ def test_an_endpoint_is_dialled_once():
         ([], "tcp://10.0.0.2:49152", "10.0.0.2", None),
     ],
 )
-def test_a_peer_that_answers_takes_over_the_dialled_link(dialled, says, source, claimed):
-    dialling = Dialling()
-    for link, text in enumerate(dialled, 1):
-        dial = dialling.add(Endpoint.parse(text), None)
-        assert dial is not None
-        dial.record = anonymous(dial.endpoint, link)
+def test_a_peer_that_answers_takes_over_the_dialled_link(endpoints, says, source, claimed):
+    dialling = dialled(*endpoints)
     record = dialling.claim(peer_id(1), Endpoint.parse(says), source)
     assert (record and record.link) == claimed
-    assert dialling.claim(peer_id(1), Endpoint.parse(says), source) is None or len(dialled) == 2, "it is theirs alone"
+    assert dialling.claim(peer_id(1), Endpoint.parse(says), source) is None or len(endpoints) == 2, "it is theirs alone"
 
 
 def test_resolved_host_names_are_distinguished():
-    dialling = Dialling()
+    dialling = dialled("tcp://hostb:5", "tcp://hostc:5")
     for link, host in enumerate(("hostb", "hostc"), 1):
-        dial = dialling.add(Endpoint("tcp", host, 5), None)
-        assert dial is not None
-        dial.record = anonymous(dial.endpoint, link)
         dialling.on_resolved(host, (f"10.0.0.{link}", f"10.0.1.{link}"))
     record = dialling.claim(peer_id(1), Endpoint("tcp", "10.0.1.2", 5), "")
     assert record is not None
@@ -72,11 +69,7 @@ def test_resolved_host_names_are_distinguished():
 
 def test_an_answer_contains_the_endpoint_that_was_dialled():
     """An unanswered connection to a dead host must not be assigned to another peer that happens to send HELLO."""
-    dialling = Dialling()
-    for link, endpoint in enumerate((THERE, Endpoint("tcp", "10.0.0.3", 49152)), 1):
-        dial = dialling.add(endpoint, None)
-        assert dial is not None
-        dial.record = anonymous(endpoint, link)
+    dialling = dialled(str(THERE), "tcp://10.0.0.3:49152")
     assert dialling.claim_answer(peer_id(1), "") is None
     assert dialling.claim_answer(peer_id(1), "tcp://10.0.0.9:49152") is None
     record = dialling.claim_answer(peer_id(1), "tcp://10.0.0.3:49152")
@@ -90,12 +83,18 @@ def test_an_anonymous_record_is_found_by_its_link():
     dial = dialling.add(THERE, None)
     assert dial is not None
     assert list(dialling.anonymous()) == []
-    dial.record = anonymous(THERE, 7)
+    dial.record = PeerRecord(None, THERE, 7, "connect")
     assert dialling.at_link(7) is dial.record
     assert dialling.at_link(8) is None
 
 
 # -- explicit connections of a node ----------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def rig():
+    """A node without beacons."""
+    return Rig(port=0)
 
 
 def connect(rig, endpoint="tcp://10.0.0.2:49152", peer=None):
@@ -109,16 +108,14 @@ def links(rig):
     return len(rig.links)
 
 
-def test_connecting_sends_hello_to_an_unknown_peer():
-    rig = Rig(port=0)
+def test_connecting_sends_hello_to_an_unknown_peer(rig):
     connect(rig)
     assert rig.commands() == ["HELLO"]
     assert rig.events() == []
     assert rig.machine.pending == 1
 
 
-def test_a_peer_that_answers_enters_on_the_dialled_link():
-    rig = Rig(port=0)
+def test_a_peer_that_answers_enters_on_the_dialled_link(rig):
     connect(rig)
     peer = Foreign(rig)
     peer.hello()
@@ -128,8 +125,8 @@ def test_a_peer_that_answers_enters_on_the_dialled_link():
     check_machine(rig.machine)
 
 
-def test_a_connection_with_a_uuid_accepts_only_that_peer():
-    rig, peer = Rig(port=0), peer_id(1)
+def test_a_connection_with_a_uuid_accepts_only_that_peer(rig):
+    peer = peer_id(1)
     connect(rig, peer=peer)
     assert rig.state(peer).name == "PENDING"
     Foreign(rig, 1).hello()
@@ -145,16 +142,14 @@ def test_a_dial_before_the_start_is_made_at_the_start():
     assert rig.commands() == ["HELLO"]
 
 
-def test_a_second_connect_to_an_endpoint_has_no_effect():
-    rig = Rig(port=0)
+def test_a_second_connect_to_an_endpoint_has_no_effect(rig):
     connect(rig)
     connect(rig)
     assert links(rig) == 1
 
 
 @pytest.mark.parametrize("peer", [None, peer_id(1)])
-def test_an_endpoint_can_be_given_up(peer):
-    rig = Rig(port=0)
+def test_an_endpoint_can_be_given_up(rig, peer):
     connect(rig, peer=peer)
     rig.machine.stop_connecting(THERE)
     rig.machine.stop_connecting(THERE)
@@ -163,8 +158,7 @@ def test_an_endpoint_can_be_given_up(peer):
     check_machine(rig.machine)
 
 
-def test_a_connected_peer_stays_when_its_endpoint_is_given_up():
-    rig = Rig(port=0)
+def test_a_connected_peer_stays_when_its_endpoint_is_given_up(rig):
     connect(rig)
     peer = Foreign(rig)
     peer.hello()
@@ -174,8 +168,7 @@ def test_a_connected_peer_stays_when_its_endpoint_is_given_up():
 
 
 @pytest.mark.parametrize("peer", [None, peer_id(1)])
-def test_an_unanswered_connection_is_retried_on_one_new_link(peer):
-    rig = Rig(port=0)
+def test_an_unanswered_connection_is_retried_on_one_new_link(rig, peer):
     connect(rig, peer=peer)
     for _ in range(40):
         rig.run_for(1.0)
@@ -187,8 +180,7 @@ def test_an_unanswered_connection_is_retried_on_one_new_link(peer):
 
 @pytest.mark.parametrize("identity", [None, peer_id(1)])
 @pytest.mark.parametrize("reason", ["left", "expired"])
-def test_a_dialled_peer_that_exits_is_dialled_again(identity, reason):
-    rig = Rig(port=0)
+def test_a_dialled_peer_that_exits_is_dialled_again(rig, identity, reason):
     connect(rig, peer=identity)
     peer = Foreign(rig)
     peer.hello()
@@ -213,8 +205,7 @@ def test_a_connected_peer_is_not_dialled(rig, peer):
     check_machine(rig.machine)
 
 
-def test_a_restarted_peer_of_an_explicit_connection_has_one_link():
-    rig = Rig(port=0)
+def test_a_restarted_peer_of_an_explicit_connection_has_one_link(rig):
     connect(rig)
     peer = Foreign(rig)
     peer.hello()
@@ -225,21 +216,11 @@ def test_a_restarted_peer_of_an_explicit_connection_has_one_link():
     assert links(rig) == 1
 
 
-def test_dialling_a_connected_peer_by_host_name_costs_one_replacement(rig, peer):
-    """Only its HELLO shows that the host name and the known address belong to one peer."""
-    connect(rig, "tcp://hostb:49152")
+@pytest.mark.parametrize("endpoint", ["tcp://hostb:49152", "tcp://172.16.0.9:49152"])
+def test_dialling_a_connected_peer_by_host_name_or_another_address_costs_one_replacement(rig, peer, endpoint):
+    """Only its second HELLO, while one connection waits for an answer, shows that both lead to one peer."""
+    connect(rig, endpoint)
     assert links(rig) == 2
-    peer.hello()
-    assert names(rig.events()) == ["Exit", "Enter"]
-    assert links(rig) == 1
-    rig.run_for(3.0)
-    assert links(rig) == 1
-    check_machine(rig.machine)
-
-
-def test_dialling_another_address_of_a_connected_peer_costs_one_replacement(rig, peer):
-    """The only evidence is that the peer sends HELLO again while one connection waits for an answer."""
-    connect(rig, "tcp://172.16.0.9:49152")
     peer.hello()
     assert names(rig.events()) == ["Exit", "Enter"]
     assert links(rig) == 1
@@ -257,8 +238,7 @@ def test_another_peer_at_the_dialled_endpoint_is_left_alone(rig):
     assert peer.id in rig.machine.roster
 
 
-def test_a_dial_that_cannot_be_opened_is_counted_and_tried_again():
-    rig = Rig(port=0)
+def test_a_dial_that_cannot_be_opened_is_counted_and_tried_again(rig):
     connect(rig)
     (link,) = [effect.link for effect in rig.effects() if isinstance(effect, OpenLink)]
     rig.machine.receive_report(LinkFailed(link), rig.now)
@@ -269,16 +249,14 @@ def test_a_dial_that_cannot_be_opened_is_counted_and_tried_again():
     assert rig.events() == []
 
 
-def test_group_changes_are_sent_on_unanswered_connections():
+def test_group_changes_are_sent_on_unanswered_connections(rig):
     """JOIN follows the HELLO. Without it a peer that answers late would have an old list of groups."""
-    rig = Rig(port=0)
     connect(rig)
     rig.machine.join("G", rig.now)
     assert rig.commands() == ["HELLO", "JOIN"]
 
 
-def test_events_of_a_dialled_peer_are_always_consistent():
-    rig = Rig(port=0)
+def test_events_of_a_dialled_peer_are_always_consistent(rig):
     connect(rig)
     peer = Foreign(rig)
     for step in (peer.hello, lambda: peer.send(10), peer.hello, lambda: rig.run_for(31.0), peer.hello):
@@ -293,9 +271,8 @@ def test_events_of_a_dialled_peer_are_always_consistent():
 # -- regressions ------------------------------------------------------------------------------------------------------
 
 
-def test_two_host_names_with_one_port_cause_no_hello_loop():
+def test_two_host_names_with_one_port_cause_no_hello_loop(rig):
     """A regression: a READY peer answered our second HELLO by its own, and so on without end."""
-    rig = Rig(port=0)
     connect(rig, "tcp://hostb:49152")
     connect(rig, "tcp://hostc:49152")
     peer = Foreign(rig)
@@ -306,8 +283,7 @@ def test_two_host_names_with_one_port_cause_no_hello_loop():
     assert "HELLO" not in rig.commands()
 
 
-def test_an_unanswered_connection_is_not_assigned_to_a_peer_on_another_computer():
-    rig = Rig(port=0)
+def test_an_unanswered_connection_is_not_assigned_to_a_peer_on_another_computer(rig):
     connect(rig, "tcp://10.0.0.99:49152")
     peer = Foreign(rig)
     peer.hello()

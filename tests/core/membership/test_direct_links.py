@@ -1,7 +1,5 @@
 """When two nodes use a direct connection, and that nothing is lost, repeated or overtaken when it begins or ends."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import Foreign, Rig, names
@@ -106,19 +104,13 @@ def test_the_marker_is_the_last_message_over_zeromq(pair):
     assert decode_link(switch.frames[0]) == LinkMessage(Step.SWITCHED, attempt)
 
 
-def test_the_connection_is_read_only_after_the_peer_has_switched(pair):
+@pytest.mark.parametrize("order", [1, -1], ids=["connected first", "switched first"])
+def test_the_connection_is_read_only_after_it_is_ready_and_the_peer_has_switched(pair, order):
     attempt = pair.offer()
-    pair.report(DirectReady(pair.link))
+    first, second = (lambda: pair.report(DirectReady(pair.link)), lambda: pair.tell(Step.SWITCHED, attempt))[::order]
+    first()
     assert ReadDirect(pair.link) not in pair.effects()
-    pair.tell(Step.SWITCHED, attempt)
-    assert ReadDirect(pair.link) in pair.effects()
-
-
-def test_a_peer_may_switch_before_this_node_knows_of_the_connection(pair):
-    attempt = pair.offer()
-    pair.tell(Step.SWITCHED, attempt)
-    assert ReadDirect(pair.link) not in pair.effects()
-    pair.report(DirectReady(pair.link))
+    second()
     assert ReadDirect(pair.link) in pair.effects()
 
 

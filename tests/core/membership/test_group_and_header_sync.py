@@ -1,4 +1,4 @@
-from __future__ import annotations
+import pytest
 
 from tests.core.rig import Rig, names
 from zyre.config import Timing
@@ -13,6 +13,16 @@ def supporting_peer(rig, number=1, **said):
     return rig.ready(number, headers={**NEWS, **said.pop("headers", {})}, **said)
 
 
+@pytest.fixture
+def rig():
+    return Rig(extensions=["news"])
+
+
+@pytest.fixture
+def peer(rig):
+    return supporting_peer(rig)
+
+
 def test_unconfirmed_changes_are_checked_with_backoff():
     rig = Rig(extensions=["news"], timing=Timing(expired=500, silent=400, evasive=300))
     peer = supporting_peer(rig)
@@ -25,9 +35,7 @@ def test_unconfirmed_changes_are_checked_with_backoff():
     assert asked == [2, 4, 8, 16, 32, 48]
 
 
-def test_a_confirmation_ends_the_checks():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_a_confirmation_ends_the_checks(rig, peer):
     rig.machine.join("G", rig.now)
     rig.run_for(2.0)
     (check,) = [message for message in rig.sent(peer) if message.command == "CHECK"]
@@ -40,17 +48,14 @@ def test_a_confirmation_ends_the_checks():
     assert "CHECK" in rig.commands(peer), "after a change it is asked again"
 
 
-def test_a_confirmation_of_a_future_version_is_ignored():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_a_confirmation_of_a_future_version_is_ignored(rig, peer):
     peer.send(state_sync.CONFIRM, encode_extension(state_sync.Confirm(99)))
     rig.machine.join("G", rig.now)
     rig.run_for(2.0)
     assert "CHECK" in rig.commands(peer)
 
 
-def test_plain_peers_are_left_alone():
-    rig = Rig(extensions=["news"])
+def test_plain_peers_are_left_alone(rig):
     plain = rig.ready(1)
     rig.machine.join("G", rig.now)
     rig.machine.state_sync.set_header("load", "1", rig.now)
@@ -58,7 +63,8 @@ def test_plain_peers_are_left_alone():
     assert rig.commands(plain) == ["JOIN"]
 
 
-def test_a_node_without_the_extension_ignores_its_messages(rig):
+def test_a_node_without_the_extension_ignores_its_messages():
+    rig = Rig()
     peer = supporting_peer(rig)
     rig.machine.state_sync.set_header("load", "1", rig.now)
     peer.send(state_sync.ASK)
@@ -67,8 +73,7 @@ def test_a_node_without_the_extension_ignores_its_messages(rig):
     assert rig.count("message_unknown") == 1
 
 
-def test_a_different_digest_leads_to_a_request_for_the_full_state():
-    rig = Rig(extensions=["news"])
+def test_a_different_digest_leads_to_a_request_for_the_full_state(rig):
     peer = supporting_peer(rig, headers={"load": "1"})
     peer.send(state_sync.CHECK, encode_extension(state_sync.Check(1, state_sync.digest_of([], {"load": "1"}))))
     assert rig.commands(peer) == ["CONFIRM"]
@@ -79,9 +84,7 @@ def test_a_different_digest_leads_to_a_request_for_the_full_state():
     assert [(message.command, message.fields) for message in rig.sent(peer)] == [("CONFIRM", (3).to_bytes(8, "big"))]
 
 
-def test_a_gap_causes_one_request_for_the_full_state():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_a_gap_causes_one_request_for_the_full_state(rig, peer):
     peer.whisper(b"x", skip=2)
     assert rig.commands(peer) == ["ASK"]
     peer.whisper(b"x", skip=2)
@@ -124,9 +127,7 @@ def test_header_changes_are_combined_and_sent_as_differences():
     assert "CHANGE" not in rig.commands(peer), "nothing has changed since"
 
 
-def test_the_last_change_is_sent_before_the_node_stops():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_the_last_change_is_sent_before_the_node_stops(rig, peer):
     rig.machine.state_sync.set_header("state", "works", rig.now)
     rig.machine.state_sync.set_header("state", "done", rig.now)
     rig.machine.stop(rig.now)
@@ -146,25 +147,20 @@ def test_an_unchanged_header_is_not_sent():
     assert rig.commands(peer) == []
 
 
-def test_a_change_with_a_wrong_digest_causes_a_request():
-    rig = Rig(extensions=["news"])
+def test_a_change_with_a_wrong_digest_causes_a_request(rig):
     peer = supporting_peer(rig, headers={"a": "1"})
     peer.send(state_sync.CHANGE, encode_extension(state_sync.Change(5, b"12345678", {"b": "2"}, ("c",))))
     assert names(rig.events()) == ["Updated"]
     assert rig.commands(peer) == ["ASK"]
 
 
-def test_a_truncated_message_is_a_violation():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_a_truncated_message_is_a_violation(rig, peer):
     for message_id in (state_sync.CHANGE, state_sync.CHECK, state_sync.CONFIRM, state_sync.TELL):
         peer.send(message_id, b"\0")
     assert rig.count("frame_malformed") == 4
 
 
-def test_only_messages_that_are_not_repeated_wait_for_a_full_link():
-    rig = Rig(extensions=["news"])
-    peer = supporting_peer(rig)
+def test_only_messages_that_are_not_repeated_wait_for_a_full_link(rig, peer):
     peer.record.blocked = True
     rig.machine.state_sync.set_header("a", "1", rig.now)
     peer.send(state_sync.CHECK, encode_extension(state_sync.Check(1, b"12345678")))

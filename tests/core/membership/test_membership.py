@@ -1,7 +1,5 @@
 """The life cycle of peers: one event for each change, and no events outside Enter and Exit."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest
@@ -20,9 +18,8 @@ from zyre.wire.extensions import EXTENSION_HEADER
 # -- discovery and entering ------------------------------------------------------------------------------------------
 
 
-def test_a_beacon_is_answered_with_a_hello_and_makes_no_event():
-    rig, peer = Rig(), Foreign(Rig(), 1)
-    peer.rig = rig
+def test_a_beacon_is_answered_with_a_hello_and_makes_no_event(rig):
+    peer = Foreign(rig)
     peer.beacon()
     assert rig.events() == []
     assert rig.commands() == ["HELLO"]
@@ -267,11 +264,6 @@ def test_a_sign_of_life_causes_no_timer_operation(rig, peer):
 # -- exits -----------------------------------------------------------------------------------------------------------
 
 
-def test_goodbye_on_the_link_is_an_exit_at_once(rig, peer):
-    peer.send(zre.GOODBYE)
-    assert rig.events() == [Exit(peer.id, "peer1", "left")]
-
-
 def test_after_a_goodbye_beacon_messages_in_transit_are_delivered(rig, peer):
     """A datagram may arrive before messages that were sent earlier."""
     peer.beacon(port=0)
@@ -296,9 +288,9 @@ def test_an_exit_causes_no_leave_events(rig):
     assert rig.machine.outgoing.shout("A", (b"x",)) == (0, ())
 
 
-def test_messages_after_an_exit_cause_no_events(rig, peer):
+def test_a_goodbye_is_an_exit_at_once_and_later_messages_cause_no_events(rig, peer):
     peer.send(zre.GOODBYE)
-    rig.events()
+    assert rig.events() == [Exit(peer.id, "peer1", "left")]
     peer.whisper(b"x")
     peer.join("G")
     assert rig.events() == []
@@ -448,8 +440,9 @@ def test_seventy_thousand_messages_both_ways_cause_no_gap(rig, peer):
 
 
 def test_a_wrong_group_status_is_counted_and_taken_over(rig):
-    peer = rig.ready(status=7)
-    peer.join("A", status=8)
+    peer = rig.ready(status=255)
+    peer.join("A", status=0)
+    assert rig.count("status_wrong") == 0, "a status that wraps is right"
     peer.leave("A", status=99)
     peer.join("A", status=100)
     assert names(rig.events()) == ["Join", "Leave", "Join"]
@@ -463,12 +456,6 @@ def test_any_status_is_accepted_after_missing_messages(rig):
     assert rig.count("status_wrong") == 0
     peer.join("B", status=12)
     assert rig.count("status_wrong") == 1
-
-
-def test_a_status_that_wraps_is_accepted(rig):
-    peer = rig.ready(status=255)
-    peer.join("A", status=0)
-    assert rig.count("status_wrong") == 0
 
 
 def test_repeated_group_changes_cause_one_event(rig, peer):

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from tests.core.rig import Rig, names
 from zyre.config import Limits
 from zyre.core.peers.groups import Arrival, Departure

@@ -1,10 +1,8 @@
 """Bundles between simulated nodes: messages arrive as if sent one by one, and are counted correctly."""
 
-from __future__ import annotations
-
 import pytest
 
-from tests.core.rig import Rig
+from tests.core.rig import Rig, fates
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.effects import LinkBlocked, LinkWritable, Send
 from zyre.core.messaging.outcome import Outcome
@@ -48,7 +46,7 @@ def test_a_bundle_is_one_frame_only_for_peers_that_support_it():
     assert messages(alice) == before + 23
     world.run_for(3)
     assert heard(bob) == heard(carol) == MANY
-    assert alice.host.statistics().fates == Fates(offered=40, delivered=40)
+    assert fates(alice) == Fates(offered=40, delivered=40)
 
 
 def test_peers_without_delivery_reports_get_no_bundles():
@@ -82,7 +80,7 @@ def test_bundled_shouts_reach_all_members_with_and_without_support():
     assert alice.shout_many("G", MANY) == 20
     assert alice.bundle(carol, MANY, group="G") == 0
     world.run_for(3)
-    assert alice.host.statistics().fates == Fates(offered=80, delivered=60, refused=20)
+    assert fates(alice) == Fates(offered=80, delivered=60, refused=20)
 
 
 def test_a_bundle_for_an_absent_peer_is_refused():
@@ -91,7 +89,7 @@ def test_a_bundle_for_an_absent_peer_is_refused():
     world.run_for(1)
     assert alice.bundle(bob, MANY) == 0
     assert alice.host.statistics().dropped == {"absent": 20}
-    assert alice.host.statistics().fates == Fates(offered=20, refused=20)
+    assert fates(alice) == Fates(offered=20, refused=20)
 
 
 def test_each_message_of_a_bundle_lost_in_a_reset_is_counted():
@@ -101,7 +99,7 @@ def test_each_message_of_a_bundle_lost_in_a_reset_is_counted():
     alice.bundle(bob, MANY)
     world.reset(alice, bob)
     world.run_for(3)
-    assert alice.host.statistics().fates == Fates(offered=40, delivered=20, lost=20)
+    assert fates(alice) == Fates(offered=40, delivered=20, lost=20)
 
 
 def test_the_number_of_unconfirmed_messages_is_limited():
@@ -113,7 +111,7 @@ def test_the_number_of_unconfirmed_messages_is_limited():
     while alice.bundle(bob, MANY):
         sent += 20
     assert window_of(limits) <= sent < window_of(limits) + 20
-    assert alice.host.statistics().fates == Fates(offered=sent, in_flight=sent)
+    assert fates(alice) == Fates(offered=sent, in_flight=sent)
     room = []
     alice.host.sending.on_room(lambda: room.append(True))
     world.run_for(2)
@@ -121,7 +119,7 @@ def test_the_number_of_unconfirmed_messages_is_limited():
     assert alice.bundle(bob, MANY) == 20
     world.run_for(3)
     assert heard(bob) == [*MANY * (sent // 20), *MANY]
-    assert alice.host.statistics().fates == Fates(offered=sent + 20, delivered=sent + 20)
+    assert fates(alice) == Fates(offered=sent + 20, delivered=sent + 20)
 
 
 def test_a_shed_peer_gets_bundles_again_after_it_reads():
@@ -135,7 +133,7 @@ def test_a_shed_peer_gets_bundles_again_after_it_reads():
     world.run_for(3)
     assert alice.bundle(bob, MANY) == 20
     world.run_for(3)
-    assert alice.host.statistics().fates == Fates(offered=81, delivered=60, refused=21)
+    assert fates(alice) == Fates(offered=81, delivered=60, refused=21)
 
 
 def test_waiting_senders_are_woken_when_a_full_peer_disappears():

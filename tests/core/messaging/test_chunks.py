@@ -1,11 +1,10 @@
 """Large messages in chunks, in the simulator: other messages can go between them."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest
 
+from tests.core.rig import fates
 from tests.support.seeds import seeds
 from zyre.config import Limits, NodeConfig, Timing
 from zyre.core.journal.checkpoint import freeze, thaw
@@ -45,10 +44,6 @@ def contents(node):
 
 def sizes(node):
     return [sum(map(len, content)) for content in contents(node)]
-
-
-def fates(node):
-    return node.host.statistics().fates
 
 
 def keep_reading(world, node):
@@ -253,11 +248,7 @@ def test_a_stream_with_large_messages_stays_in_order(seed, durable):
 def say(node, sender, message_id, fields, *octets):
     record = node.machine.directory.by_id[sender.uuid]
     header = zre.pack_header(message_id, record.received + 1)
-    node.machine.receive_frames([b"\x01" + sender.uuid.octets, header + fields, *octets], world_now(node))
-
-
-def world_now(node):
-    return float(node.box.clock.now())
+    node.machine.receive_frames([b"\x01" + sender.uuid.octets, header + fields, *octets], node.box.clock.now())
 
 
 def test_invalid_chunks_are_counted_and_use_no_memory():

@@ -1,10 +1,8 @@
 """Delivery reports in the simulator: every message ends with the correct outcome, whatever the network does."""
 
-from __future__ import annotations
-
 import pytest
 
-from tests.core.rig import Rig
+from tests.core.rig import Rig, fates
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig, Timing
 from zyre.core.peers.outqueue import byte_window_of
 from zyre.events import Shout, Whisper
@@ -25,10 +23,6 @@ def pair(extensions=None):
 ZEROMQ = tuple(SUPPORTED_EXTENSIONS - {"direct", "durable"})
 
 
-def fates(node):
-    return node.host.statistics().fates
-
-
 def test_arrived_messages_are_confirmed():
     world, (alice, bob) = pair()
     alice.whisper(bob, b"one")
@@ -40,36 +34,27 @@ def test_arrived_messages_are_confirmed():
     assert fates(bob) == Fates()
 
 
-def test_messages_lost_in_a_reset_are_reported_as_lost():
-    world, (alice, bob) = pair(ZEROMQ)
+@pytest.mark.parametrize(("extensions", "lost"), [(ZEROMQ, 5), (None, 0)], ids=["zeromq", "direct connection"])
+def test_messages_lost_in_a_reset_are_reported_as_lost(extensions, lost):
+    world, (alice, bob) = pair(extensions)
     alice.whisper(bob, b"#0")
     world.run_for(1)
     for number in range(1, 6):
         alice.whisper(bob, b"#%d" % number)
     world.reset(alice, bob)
     world.run_for(3)
-    assert fates(alice) == Fates(offered=6, delivered=1, lost=5)
+    assert fates(alice) == Fates(offered=6, delivered=6 - lost, lost=lost)
     alice.whisper(bob, b"#6")
     world.run_for(3)
-    assert fates(alice) == Fates(offered=7, delivered=2, lost=5)
+    assert fates(alice) == Fates(offered=7, delivered=7 - lost, lost=lost)
 
 
-def test_a_reset_loses_nothing_on_a_direct_connection():
+@pytest.mark.parametrize(("fault", "seconds"), [("reset", 3), ("crash", 40)])
+def test_messages_lost_before_the_first_report_have_an_unknown_outcome(fault, seconds):
     world, (alice, bob) = pair()
     alice.whisper(bob, b"#0")
-    world.run_for(1)
-    for number in range(1, 6):
-        alice.whisper(bob, b"#%d" % number)
-    world.reset(alice, bob)
-    world.run_for(3)
-    assert fates(alice) == Fates(offered=6, delivered=6)
-
-
-def test_messages_lost_before_the_first_report_have_an_unknown_outcome():
-    world, (alice, bob) = pair()
-    alice.whisper(bob, b"#0")
-    world.reset(alice, bob)
-    world.run_for(3)
+    world.reset(alice, bob) if fault == "reset" else bob.host.kill()
+    world.run_for(seconds)
     assert fates(alice) == Fates(offered=1, unknown=1)
 
 
@@ -90,14 +75,6 @@ def test_a_stopping_peer_sends_a_final_report():
     bob.stop()
     world.run_for(1)
     assert fates(alice) == Fates(offered=5, delivered=5)
-
-
-def test_messages_to_a_crashed_peer_have_an_unknown_outcome():
-    world, (alice, bob) = pair()
-    alice.whisper(bob, b"hello?")
-    bob.host.kill()
-    world.run_for(40)
-    assert fates(alice) == Fates(offered=1, unknown=1)
 
 
 def test_plain_peers_are_not_asked_for_reports():

@@ -1,13 +1,11 @@
 """Durable streams in the simulator, with a modelled disk: each message is processed once, despite crashes."""
 
-from __future__ import annotations
-
 import random
 from collections import OrderedDict
 
 import pytest
 
-from tests.core.rig import LOCALITY, Rig, peer_id
+from tests.core.rig import LOCALITY, Foreign, Rig, fates, peer_id
 from tests.support.seeds import seeds
 from zyre.config import Limits, NodeConfig, Timing
 from zyre.core.effects import Discard, Keep, NotPersisted, Persisted, Restored, Send, StoredMessage, Taken
@@ -62,10 +60,6 @@ def pair(seed=1, *, reads=True, **config):
 
 def numbers(first, last):
     return [b"%d" % number for number in range(first, last)]
-
-
-def fates(node):
-    return node.host.statistics().fates
 
 
 def disk(node):
@@ -416,17 +410,9 @@ def rig():
     return able()
 
 
-def say(rig, peer, message_id, fields, *contents):
-    record = rig.machine.directory.by_id[peer]
-    header = zre.pack_header(message_id, record.received + 1)
-    rig.machine.receive_frames([b"\x01" + peer.octets, header + fields, *contents], rig.now)
-
-
-def entered(rig, number=1):
-    peer = peer_id(number)
-    hello = zre.Hello(f"tcp://10.0.0.{number}:5", "peer", (), 0, {"X-ZYRE-EXT": "durable"})
-    frames = [b"\x01" + peer.octets, zre.pack_header(zre.HELLO, 1) + zre.encode_hello(hello)]
-    rig.machine.receive_frames(frames, rig.now)
+def entered(rig):
+    peer = Foreign(rig)
+    peer.hello(headers={"X-ZYRE-EXT": "durable"})
     assert [event for event in rig.events() if isinstance(event, Enter)]
     return peer
 
@@ -437,40 +423,40 @@ def letters(first, count):
 
 def test_messages_that_expired_before_a_restart_are_not_sent():
     """Also if the peer connects before the next regular search for expired messages."""
-    rig, peer = able(StoredMessage(peer_id(1), 4, "", (b"old",), 0.0)), peer_id(1)
-    entered(rig)
-    say(rig, peer, durable.HAVE, encode_extension(durable.Have(durable.ANSWER, STREAM, 3, 3, 10, 1000)))
+    rig = able(StoredMessage(peer_id(1), 4, "", (b"old",), 0.0))
+    peer = entered(rig)
+    peer.send(durable.HAVE, encode_extension(durable.Have(durable.ANSWER, STREAM, 3, 3, 10, 1000)))
     sent = [zre.unpack_header(effect.frames[0])[0] for effect in rig.effects() if isinstance(effect, Send)]
     assert durable.LETTERS not in sent
-    assert rig.machine.transfers.fates(peer) == Fates(offered=1, expired=1)
+    assert rig.machine.transfers.fates(peer.id) == Fates(offered=1, expired=1)
 
 
 def test_a_message_that_had_not_expired_after_all_gets_a_new_number(rig):
     peer = entered(rig)
-    rig.machine.durable.keep(peer, 1, "", (b"new",), 60.0, rig.now)
+    rig.machine.durable.keep(peer.id, 1, "", (b"new",), 60.0, rig.now)
     rig.machine.take_effects()
-    rig.machine.receive_report(Restored((StoredMessage(peer, 0, "G", (b"old",), 30.0),), (), ()), rig.now)
+    rig.machine.receive_report(Restored((StoredMessage(peer.id, 0, "G", (b"old",), 30.0),), (), ()), rig.now)
     (kept,) = (effect for effect in rig.machine.take_effects() if isinstance(effect, Keep))
     assert kept[2:] == (STREAM, 2, "G", (b"old",), 30.0)
 
 
 def test_messages_of_unknown_streams_or_after_a_gap_are_ignored(rig):
     peer = entered(rig)
-    say(rig, peer, durable.LETTERS, *letters(1, 2))
+    peer.send(durable.LETTERS, *letters(1, 2))
     assert rig.events() == []
-    say(rig, peer, durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
-    say(rig, peer, durable.LETTERS, *letters(2, 2))
+    peer.send(durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
+    peer.send(durable.LETTERS, *letters(2, 2))
     assert rig.events() == []
-    say(rig, peer, durable.LETTERS, *letters(1, 2))
-    say(rig, peer, durable.LETTERS, *letters(1, 3))
+    peer.send(durable.LETTERS, *letters(1, 2))
+    peer.send(durable.LETTERS, *letters(1, 3))
     assert [event.number for event in rig.events() if isinstance(event, DurableWhisper)] == [1, 2, 3]
 
 
 def test_messages_beyond_the_window_are_a_violation_and_ignored(rig):
     peer = entered(rig)
-    say(rig, peer, durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
+    peer.send(durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
     for round in range(200):
-        say(rig, peer, durable.LETTERS, *letters(1 + 100 * round, 100))
+        peer.send(durable.LETTERS, *letters(1 + 100 * round, 100))
     limits = Limits()
     assert len(rig.events()) <= limits.window_messages + 100
     assert rig.machine.counters.violations["credit_exceeded"] > 0
@@ -479,11 +465,11 @@ def test_messages_beyond_the_window_are_a_violation_and_ignored(rig):
 @pytest.mark.parametrize("have", [durable.Have(0, STREAM, 5, 5, 10, 10), durable.Have(1, STREAM, 3, 0, 10, 10)])
 def test_confirming_unsent_messages_is_a_violation(have, rig):
     peer = entered(rig)
-    rig.machine.durable.keep(peer, 1, "", (b"0",), 60.0, rig.now)
+    rig.machine.durable.keep(peer.id, 1, "", (b"0",), 60.0, rig.now)
     rig.machine.receive_report(Persisted(1), rig.now)
-    say(rig, peer, durable.HAVE, encode_extension(have))
+    peer.send(durable.HAVE, encode_extension(have))
     assert rig.machine.counters.violations["ack_wrong"] == 1
-    assert rig.machine.transfers.fates(peer) == Fates(offered=1, in_flight=1)
+    assert rig.machine.transfers.fates(peer.id) == Fates(offered=1, in_flight=1)
 
 
 @pytest.mark.parametrize(
@@ -491,21 +477,21 @@ def test_confirming_unsent_messages_is_a_violation(have, rig):
     [(durable.HAVE, durable.Have(0, STREAM, 2, 3, 4, 5)), (durable.OFFER, durable.Offer(0, STREAM, 2, 2))],
 )
 def test_numbers_in_a_wrong_order_are_malformed(rig, message_id, message):
-    say(rig, entered(rig), message_id, encode_extension(message))
+    entered(rig).send(message_id, encode_extension(message))
     assert rig.machine.counters.violations["frame_malformed"] == 1
 
 
 def test_a_checkpoint_contains_durable_messages(rig):
     peer = entered(rig)
-    rig.machine.durable.keep(peer, 1, "G", (b"0", b""), 60.0, rig.now)
+    rig.machine.durable.keep(peer.id, 1, "G", (b"0", b""), 60.0, rig.now)
     rig.machine.receive_report(Persisted(1), rig.now)
-    rig.machine.durable.keep(peer, 2, "", (b"1",), 60.0, rig.now)
-    say(rig, peer, durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
-    say(rig, peer, durable.LETTERS, *letters(1, 2))
+    rig.machine.durable.keep(peer.id, 2, "", (b"1",), 60.0, rig.now)
+    peer.send(durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, 1)))
+    peer.send(durable.LETTERS, *letters(1, 2))
     thawed = thaw(freeze(rig.machine))
     for machine in (rig.machine, thawed):
         machine.receive_report(NotPersisted(2, "full"), rig.now)
-        machine.receive_report(Taken(peer, STREAM, 2), rig.now)
+        machine.receive_report(Taken(peer.id, STREAM, 2), rig.now)
         machine.handle_timeout(rig.now + 2)
     assert thawed.take_effects() == rig.machine.take_effects()
     assert thawed.settled == rig.machine.settled == [(1, None), (2, Fate.REFUSED)]
@@ -516,14 +502,14 @@ def test_a_failed_deletion_is_repeated_although_later_writes_succeed(rig):
     peer = entered(rig)
     disk = rig.machine.durable._disk
     rig.machine.take_effects()
-    disk.discard(peer, 1, (3,))
-    disk.mark(peer, STREAM, 4)
+    disk.discard(peer.id, 1, (3,))
+    disk.mark(peer.id, STREAM, 4)
     first, mark = rig.machine.take_effects()
     rig.machine.receive_report(NotPersisted(first.serial, "full"), rig.now)
     rig.machine.receive_report(Persisted(mark.serial), rig.now)
     rig.machine.handle_timeout(rig.now + 2)
     assert [(one.peer, one.below, one.numbers) for one in rig.machine.take_effects() if isinstance(one, Discard)] == [
-        (peer, 1, (3,))
+        (peer.id, 1, (3,))
     ]
 
 
@@ -532,12 +518,12 @@ def test_numbers_that_are_not_on_disk_are_not_offered():
     the sender used it again, and the peer took the new message for an old one."""
     rig = able(StoredMessage(peer_id(1), 4, "", (b"a",), 60.0))
     peer = entered(rig)
-    say(rig, peer, durable.HAVE, encode_extension(durable.Have(durable.ANSWER, STREAM, 4, 4, 10, 1000)))
+    peer.send(durable.HAVE, encode_extension(durable.Have(durable.ANSWER, STREAM, 4, 4, 10, 1000)))
     rig.machine.receive_report(Persisted(1), rig.now)
-    rig.machine._membership.remove(rig.machine.directory.by_id[peer], "crashed")
-    entered(rig)
+    rig.machine._membership.remove(peer.record, "crashed")
+    peer = entered(rig)
     rig.machine.take_effects()
-    rig.machine.durable.keep(peer, 1, "", (b"b",), 60.0, rig.now)
+    rig.machine.durable.keep(peer.id, 1, "", (b"b",), 60.0, rig.now)
     rig.machine.receive_report(NotPersisted(2, "full"), rig.now)
     rig.run_for(2)
     frames = [effect.frames[0] for effect in rig.machine.take_effects() if isinstance(effect, Send)]

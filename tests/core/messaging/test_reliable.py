@@ -1,10 +1,8 @@
 """Reliable streams in the simulator: each message arrives once and in order, whatever the network does."""
 
-from __future__ import annotations
-
 import pytest
 
-from tests.core.rig import LOCALITY, Foreign, Rig
+from tests.core.rig import LOCALITY, Foreign, Rig, fates
 from tests.support.seeds import seeds
 from zyre.config import Limits, NodeConfig, Timing
 from zyre.core.effects import Send
@@ -28,10 +26,6 @@ def pair(seed=1, *, conditions=None, **config):
 
 def numbers(node):
     return [int(event.content[0]) for event in node.events if isinstance(event, ReliableWhisper)]
-
-
-def fates(node):
-    return node.host.statistics().fates
 
 
 class Pump:
@@ -155,10 +149,9 @@ def test_a_restarted_sender_starts_a_new_stream():
     assert numbers(bob) == [0, 1]
 
 
-def test_a_sender_continues_after_its_computer_was_restarted():
+def test_a_sender_continues_after_its_computer_was_restarted(rig, peer):
     """Regression test: streams were numbered by the time since the start of the computer. After a restart, peers took
     the new streams for older ones, and ignored their messages."""
-    made, peer = rig()
     for life, since_boot in ((1, 9000.0), (2, 30.0)):
         sender = Rig(extensions=("reliable",), incarnation=life, start=False)
         sender.now = since_boot
@@ -170,7 +163,7 @@ def test_a_sender_continues_after_its_computer_was_restarted():
             assert isinstance(effect, Send)
             message_id, _ = zre.unpack_header(effect.frames[0])
             peer.send(message_id, effect.frames[0][zre.HEADER_SIZE :], *effect.frames[1:])
-    assert [event.content for event in made.events()] == [(b"1",), (b"2",)]
+    assert [event.content for event in rig.events()] == [(b"1",), (b"2",)]
 
 
 def test_streams_of_an_earlier_process_do_not_count():
@@ -258,9 +251,14 @@ def test_a_tiny_link_queue_only_causes_delay():
 # -- a single machine with a misbehaving peer ------------------------------------------------------------------------
 
 
+@pytest.fixture
 def rig():
-    made = Rig(extensions=("reliable",))
-    return made, made.ready(headers={"X-ZYRE-EXT": "reliable"})
+    return Rig(extensions=("reliable",))
+
+
+@pytest.fixture
+def peer(rig):
+    return rig.ready(headers={"X-ZYRE-EXT": "reliable"})
 
 
 def send_batch(peer, first, *contents, stream=7):
@@ -268,53 +266,49 @@ def send_batch(peer, first, *contents, stream=7):
     peer.send(batch.BATCH, fields, *frames)
 
 
-def test_messages_of_unknown_or_old_streams_are_ignored():
-    made, peer = rig()
+def test_messages_of_unknown_or_old_streams_are_ignored(rig, peer):
     send_batch(peer, 0, b"x")
     peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
     send_batch(peer, 0, b"x", stream=6)
     peer.send(reliable.OPEN, reliable.encode_open(6, 0, 0))
     send_batch(peer, 0, b"y", stream=6)
-    assert made.events() == []
+    assert rig.events() == []
     send_batch(peer, 0, b"z")
     send_batch(peer, 0, b"z")
-    assert [event.content for event in made.events()] == [(b"z",)]
+    assert [event.content for event in rig.events()] == [(b"z",)]
 
 
-def test_messages_after_a_gap_are_ignored_and_the_gap_is_reported_once():
-    made, peer = rig()
+def test_messages_after_a_gap_are_ignored_and_the_gap_is_reported_once(rig, peer):
     peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
-    made.effects()
+    rig.effects()
     send_batch(peer, 1, b"b")
     send_batch(peer, 2, b"c")
-    (said,) = [effect.frames[0] for effect in made.effects()]
+    (said,) = [effect.frames[0] for effect in rig.effects()]
     assert reliable.decode_ack(said)[:1] == (reliable.GAP,)
     assert reliable.decode_ack(said).expected == 0
     send_batch(peer, 0, b"a", b"b", b"c")
-    assert len(made.events()) == 3
+    assert len(rig.events()) == 3
 
 
-def test_messages_beyond_the_window_are_a_violation_and_ignored():
-    made, peer = rig()
+def test_messages_beyond_the_window_are_a_violation_and_ignored(rig, peer):
     peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
     send_batch(peer, 0, *[b""] * 20_000)
-    assert made.count("credit_exceeded") == 1
-    assert made.events() == []
+    assert rig.count("credit_exceeded") == 1
+    assert rig.events() == []
 
 
-def test_acknowledging_unsent_messages_is_a_violation():
-    made, peer = rig()
-    made.machine.reliable.post(peer.id, 1, "", (b"x",), made.now)
+def test_acknowledging_unsent_messages_is_a_violation(rig, peer):
+    rig.machine.reliable.post(peer.id, 1, "", (b"x",), rig.now)
     opening = next(
-        effect.frames[0] for effect in made.effects() if zre.unpack_header(effect.frames[0])[0] == reliable.OPEN
+        effect.frames[0] for effect in rig.effects() if zre.unpack_header(effect.frames[0])[0] == reliable.OPEN
     )
     stream = reliable.decode_open(opening)[0]
     peer.send(reliable.ACK, reliable.encode_ack(reliable.Ack(0, stream, 1, 5, 100, 100)))
     peer.send(reliable.ACK, reliable.encode_ack(reliable.Ack(0, stream + 1, 1, 1, 100, 100)))
-    assert made.count("ack_wrong") == 1
-    assert made.machine.settled == []
+    assert rig.count("ack_wrong") == 1
+    assert rig.machine.settled == []
     peer.send(reliable.ACK, reliable.encode_ack(reliable.Ack(0, stream, 1, 1, 100, 100)))
-    assert made.machine.settled == [(1, Fate.DELIVERED)]
+    assert rig.machine.settled == [(1, Fate.DELIVERED)]
 
 
 def test_only_messages_in_quick_succession_are_batched():
@@ -335,30 +329,21 @@ def test_only_messages_in_quick_succession_are_batched():
     assert bob.host.statistics().messages_received - received < 50
 
 
-def test_a_stopping_sender_sends_its_incomplete_batch():
+@pytest.mark.parametrize(("end", "seconds"), [("stop", 1), ("reset", 10)])
+def test_an_incomplete_batch_survives_a_stop_and_a_reset(end, seconds):
     world, alice, bob = pair()
     for number in range(50):
         alice.post(bob, b"%d" % number)
     assert alice.machine.reliable._outgoing[bob.uuid].packing
-    alice.stop()
-    world.run_for(1)
+    alice.stop() if end == "stop" else world.reset(alice, bob)
+    world.run_for(seconds)
     assert numbers(bob) == list(range(50))
 
 
-def test_an_incomplete_batch_survives_a_reset():
-    world, alice, bob = pair()
-    for number in range(50):
-        alice.post(bob, b"%d" % number)
-    world.reset(alice, bob)
-    world.run_for(10)
-    assert numbers(bob) == list(range(50))
-
-
-def test_a_returning_peer_is_asked_for_its_position_at_once():
-    made, peer = rig()
-    made.machine.reliable.post(peer.id, 1, "", (b"x",), made.now)
-    made.machine._membership.remove(peer.record, "crashed")
-    made.effects()
+def test_a_returning_peer_is_asked_for_its_position_at_once(rig, peer):
+    rig.machine.reliable.post(peer.id, 1, "", (b"x",), rig.now)
+    rig.machine._membership.remove(peer.record, "crashed")
+    rig.effects()
     peer.hello(headers={"X-ZYRE-EXT": "reliable"})
-    messages = [zre.unpack_header(effect.frames[0])[0] for effect in made.effects() if isinstance(effect, Send)]
+    messages = [zre.unpack_header(effect.frames[0])[0] for effect in rig.effects() if isinstance(effect, Send)]
     assert messages == [zre.HELLO, reliable.OPEN]

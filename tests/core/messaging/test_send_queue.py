@@ -1,8 +1,6 @@
 """Full queues: messages stay in order, sequence numbers are taken back, control messages are kept, and data is refused
 or dropped."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,8 +1,6 @@
 """Message counts of one peer: valid answers settle the messages before their question, contradictory ones change
 nothing."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

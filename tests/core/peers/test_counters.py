@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from zyre.core.peers.counters import Counters
 from zyre.core.states import Violation
 

@@ -1,15 +1,11 @@
-from __future__ import annotations
-
-from tests.core.rig import peer_id
+from tests.core.rig import peer_record
 from zyre.core.peers.counters import Ledger
-from zyre.core.peers.peer import PeerRecord
-from zyre.endpoint import Endpoint
 from zyre.statistics import Fates
 from zyre.wire.delivery_reports import Tallied
 
 
 def record(*extensions):
-    made = PeerRecord(peer_id(1), Endpoint("tcp", "10.0.0.2", 1), 1, "beacon")
+    made = peer_record()
     made.extensions = frozenset(extensions)
     return made
 

@@ -1,7 +1,5 @@
 """The message queue of a full link: its order and its limits."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

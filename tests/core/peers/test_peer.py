@@ -1,32 +1,24 @@
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.core.rig import peer_id
-from zyre.core.peers.peer import PeerRecord
+from tests.core.rig import peer_record
 from zyre.core.peers.sequence import SHORT_MODULUS, PeerSequence, missed_before
-from zyre.endpoint import Endpoint
-
-
-def record():
-    return PeerRecord(peer_id(1), Endpoint("tcp", "10.0.0.2", 49152), 1, "beacon")
 
 
 def test_the_first_number_is_1():
-    assert record().next_sequence() == 1
+    assert peer_record().next_sequence() == 1
 
 
 def test_our_count_wraps_from_65535_through_0():
-    one = record()
+    one = peer_record()
     one.sent = 65533
     assert [one.next_sequence() for _ in range(4)] == [65534, 65535, 0, 1]
     assert one.peer_sequence.wrapped
 
 
 def test_our_count_wraps_from_65534_for_peers_with_the_short_modulus():
-    one = record()
+    one = peer_record()
     one.sent, one.peer_sequence = 65533, PeerSequence(SHORT_MODULUS)
     assert [one.next_sequence() for _ in range(3)] == [65534, 0, 1]
 
@@ -34,7 +26,7 @@ def test_our_count_wraps_from_65534_for_peers_with_the_short_modulus():
 @pytest.mark.parametrize("proven", [0, SHORT_MODULUS])
 @pytest.mark.parametrize("sent", [0, 1, 65533, 65534])
 def test_a_sequence_number_taken_back_is_used_again(sent, proven):
-    one = record()
+    one = peer_record()
     one.peer_sequence = PeerSequence(proven)
     one.sent = sent if sent < (proven or 65536) else 0
     number = one.next_sequence()
@@ -60,7 +52,7 @@ def test_a_sequence_number_taken_back_is_used_again(sent, proven):
     ],
 )
 def test_the_number_of_missing_messages(last, sequence, missed):
-    one = record()
+    one = peer_record()
     one.received = last
     assert missed_before(one, sequence) == missed
     assert one.received == sequence, "whatever came, its count is taken over"
@@ -69,13 +61,13 @@ def test_the_number_of_missing_messages(last, sequence, missed):
 @given(st.integers(0, 65535), st.integers(0, 65535))
 def test_any_sequence_number_is_in_order_after_a_gap_or_backwards(last, sequence):
     """Invariant: the result is -1 or below half the range, and the next sequence number is expected afterwards."""
-    one = record()
+    one = peer_record()
     one.received = last
     assert -1 <= missed_before(one, sequence) < 32768
     assert missed_before(one, (sequence + 1) % 65536) == 0
 
 
 def test_the_public_peer_is_cached_until_a_change():
-    one = record()
+    one = peer_record()
     assert one.to_public() is one.to_public()
     assert (one.to_public().address, one.to_public().found_by) == ("tcp://10.0.0.2:49152", "beacon")

@@ -1,7 +1,5 @@
 """The modulus of a peer's sequence numbers: the evidence for it, and its use."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.core.peers.peer import PeerRecord

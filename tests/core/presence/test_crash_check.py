@@ -1,7 +1,5 @@
 """A lost connection causes a probe before the peer is reported as crashed."""
 
-from __future__ import annotations
-
 from tests.core.invariants import check_machine
 from tests.core.rig import Foreign, Rig
 from zyre.core.effects import LinkAnswered, LinkLost, LinkRefused, Probe

@@ -1,7 +1,5 @@
 """Failure detector: signs of life, and the results of checks."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import Rig, names

@@ -1,6 +1,6 @@
 """Indirect probe: questions about a quiet peer, and the answers to them."""
 
-from __future__ import annotations
+import pytest
 
 from tests.core.invariants import check_machine
 from tests.core.rig import OWN, Rig, peer_id
@@ -10,27 +10,23 @@ from zyre.wire import indirect_probe, zre
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 
 
+@pytest.fixture
+def rig():
+    return Rig(extensions=["probe"])
+
+
 def supporting_peer(rig, number):
     return rig.ready(number, headers={EXTENSION_HEADER: "probe"})
 
 
-def asked(rig, peer):
-    """UUIDs of the peers that this peer was asked about."""
+def received(rig, peer, message_id, kind):
+    """The messages of one kind that were sent to a peer since the last call."""
     frames = [effect.frames[0] for effect in rig.effects() if isinstance(effect, Send) and effect.link == peer.link]
-    return [
-        decode_extension(indirect_probe.Enquire, frame).peer
-        for frame in frames
-        if zre.unpack_header(frame)[0] == indirect_probe.ENQUIRE
-    ]
+    return [decode_extension(kind, frame) for frame in frames if zre.unpack_header(frame)[0] == message_id]
 
 
 def answers(rig, peer):
-    frames = [effect.frames[0] for effect in rig.effects() if isinstance(effect, Send) and effect.link == peer.link]
-    return [
-        decode_extension(indirect_probe.Seen, frame)
-        for frame in frames
-        if zre.unpack_header(frame)[0] == indirect_probe.SEEN
-    ]
+    return received(rig, peer, indirect_probe.SEEN, indirect_probe.Seen)
 
 
 def pass_time(rig, seconds, *heard):
@@ -47,11 +43,10 @@ def vouch(witness, about, ago):
 # -- asking ------------------------------------------------------------------------------------------------------------
 
 
-def test_other_nodes_are_asked_about_a_quiet_peer():
-    rig = Rig(extensions=["probe"])
+def test_other_nodes_are_asked_about_a_quiet_peer(rig):
     quiet, witness, plain = rig.ready(1), supporting_peer(rig, 2), rig.ready(3)
     pass_time(rig, 4, witness, plain)
-    assert asked(rig, witness) == []
+    assert received(rig, witness, indirect_probe.ENQUIRE, indirect_probe.Enquire) == []
     pass_time(rig, 2, witness, plain)
     effects = [effect for effect in rig.effects() if isinstance(effect, Send)]
     enquiries = [effect for effect in effects if zre.unpack_header(effect.frames[0])[0] == indirect_probe.ENQUIRE]
@@ -59,8 +54,7 @@ def test_other_nodes_are_asked_about_a_quiet_peer():
     assert decode_extension(indirect_probe.Enquire, enquiries[0].frames[0]).peer == quiet.id
 
 
-def test_no_more_than_three_are_asked_at_a_time():
-    rig = Rig(extensions=["probe"])
+def test_no_more_than_three_are_asked_at_a_time(rig):
     rig.ready(1)
     witnesses = [supporting_peer(rig, number) for number in range(2, 12)]
     pass_time(rig, 5, *witnesses)
@@ -69,8 +63,7 @@ def test_no_more_than_three_are_asked_at_a_time():
     assert sum(witness.link in links for witness in witnesses) == 3
 
 
-def test_a_peer_that_others_hear_becomes_unreachable_instead_of_expired():
-    rig = Rig(extensions=["probe"])
+def test_a_peer_that_others_hear_becomes_unreachable_instead_of_expired(rig):
     quiet, witness = rig.ready(1), supporting_peer(rig, 2)
     for _ in range(28):
         pass_time(rig, 1, witness)
@@ -80,8 +73,7 @@ def test_a_peer_that_others_hear_becomes_unreachable_instead_of_expired():
     assert Exit(quiet.id, "peer1", "unreachable") in rig.events()
 
 
-def test_old_reports_of_others_do_not_delay_the_expiry():
-    rig = Rig(extensions=["probe"])
+def test_old_reports_of_others_do_not_delay_the_expiry(rig):
     quiet, witness = rig.ready(1), supporting_peer(rig, 2)
     pass_time(rig, 5, witness)
     vouch(witness, quiet.id, 5.0)
@@ -89,8 +81,7 @@ def test_old_reports_of_others_do_not_delay_the_expiry():
     assert Exit(quiet.id, "peer1", "expired") in rig.events()
 
 
-def test_reports_about_the_sender_or_unknown_peers_are_ignored():
-    rig = Rig(extensions=["probe"])
+def test_reports_about_the_sender_or_unknown_peers_are_ignored(rig):
     witness = supporting_peer(rig, 2)
     for about in (witness.id, OWN, peer_id(99)):
         vouch(witness, about, 0.0)
@@ -101,16 +92,14 @@ def test_reports_about_the_sender_or_unknown_peers_are_ignored():
 # -- answering ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_question_about_a_recently_heard_peer_is_answered_at_once():
-    rig = Rig(extensions=["probe"])
+def test_a_question_about_a_recently_heard_peer_is_answered_at_once(rig):
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     rig.run_for(0.5)
     asker.send(indirect_probe.ENQUIRE, encode_extension(indirect_probe.Enquire(peer.id)))
     assert answers(rig, asker) == [(peer.id, 500)]
 
 
-def test_a_quiet_peer_gets_a_ping_before_the_answer():
-    rig = Rig(extensions=["probe"])
+def test_a_quiet_peer_gets_a_ping_before_the_answer(rig):
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     rig.run_for(2.0)
     asker.send(indirect_probe.ENQUIRE, encode_extension(indirect_probe.Enquire(peer.id)))
@@ -121,8 +110,7 @@ def test_a_quiet_peer_gets_a_ping_before_the_answer():
     assert answers(rig, asker) == [(peer.id, 800)]
 
 
-def test_a_question_about_a_peer_that_does_not_reply_is_not_answered():
-    rig = Rig(extensions=["probe"])
+def test_a_question_about_a_peer_that_does_not_reply_is_not_answered(rig):
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     rig.run_for(2.0)
     for about in (peer.id, asker.id, peer_id(99)):
@@ -131,9 +119,8 @@ def test_a_question_about_a_peer_that_does_not_reply_is_not_answered():
     assert answers(rig, asker) == []
 
 
-def test_after_our_sleep_a_question_is_not_answered_from_old_signs_of_life():
+def test_after_our_sleep_a_question_is_not_answered_from_old_signs_of_life(rig):
     """After the sleep every peer counts as quiet for zero seconds, which proves nothing."""
-    rig = Rig(extensions=["probe"])
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     rig.now += 60.0
     rig.machine.handle_timeout(rig.now)
@@ -142,8 +129,7 @@ def test_after_our_sleep_a_question_is_not_answered_from_old_signs_of_life():
     assert answers(rig, asker) == []
 
 
-def test_the_number_of_open_questions_is_limited():
-    rig = Rig(extensions=["probe"])
+def test_the_number_of_open_questions_is_limited(rig):
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     rig.run_for(2.0)
     for _ in range(1000):
@@ -155,7 +141,8 @@ def test_the_number_of_open_questions_is_limited():
     check_machine(rig.machine)
 
 
-def test_a_node_without_the_extension_ignores_its_messages(rig):
+def test_a_node_without_the_extension_ignores_its_messages():
+    rig = Rig()
     asker, peer = supporting_peer(rig, 1), rig.ready(2)
     asker.send(indirect_probe.ENQUIRE, encode_extension(indirect_probe.Enquire(peer.id)))
     assert rig.effects() == []

@@ -1,26 +1,22 @@
 """Phases of silence as tables of times and results."""
 
-from __future__ import annotations
-
 import math
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.core.rig import peer_id
+from tests.core.rig import peer_record
 from zyre.config import Timing
-from zyre.core.peers.peer import PeerRecord
 from zyre.core.presence.timeouts import Silence, SilencePhases
 from zyre.core.states import Phase
-from zyre.endpoint import Endpoint
 
 TIMING = Timing(ask=2.5, evasive=5.0, silent=10.0, expired=30.0, unreachable=90.0, ping=1.0)
 
 
 def quiet_since(moment, phase=Phase.ALIVE):
     presence = SilencePhases(TIMING)
-    record = PeerRecord(peer_id(1), Endpoint("tcp", "10.0.0.2", 1), 1, "beacon")
+    record = peer_record()
     presence.heard(record, moment)
     record.phase = phase
     return presence, record

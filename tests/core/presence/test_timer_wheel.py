@@ -1,7 +1,5 @@
 """Timer wheel: a peer is in one slot at most, and a timer fires only for peers that are still in its slot."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.core.peers.peer import PeerRecord

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from tests.core.rig import Foreign, Rig
@@ -23,6 +21,11 @@ def rig():
     return rig_of()
 
 
+@pytest.fixture
+def peer(rig):
+    return rig.ready(headers=EXTENSION_HEADERS)
+
+
 def change_keys(rig):
     rig.machine.receive_report(KeysChanged("", ""), rig.now)
 
@@ -35,8 +38,7 @@ def whisper(rig, peer, text):
     return rig.machine.outgoing.whisper(peer.id, (text,))
 
 
-def test_a_link_is_replaced_after_the_peer_has_received_everything(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_a_link_is_replaced_after_the_peer_has_received_everything(peer, rig):
     old = peer.link
     change_keys(rig)
     assert rig.commands(peer) == ["PAUSE"]
@@ -53,8 +55,7 @@ def test_a_link_is_replaced_after_the_peer_has_received_everything(rig):
     assert not [event for event in rig.events() if isinstance(event, Exit)]
 
 
-def test_held_messages_follow_hello_in_order(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_held_messages_follow_hello_in_order(peer, rig):
     change_keys(rig)
     for text in (b"1", b"2", b"3"):
         whisper(rig, peer, text)
@@ -66,8 +67,7 @@ def test_held_messages_follow_hello_in_order(rig):
     assert [message.content for message in sent[1:]] == [(b"1",), (b"2",), (b"3",)]
 
 
-def test_a_link_is_replaced_after_a_timeout_without_an_answer(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_a_link_is_replaced_after_a_timeout_without_an_answer(peer, rig):
     change_keys(rig)
     whisper(rig, peer, b"held")
     rig.effects()
@@ -82,8 +82,7 @@ def test_the_number_of_held_messages_is_limited():
     assert [whisper(rig, peer, b"x") for _ in range(4)] == [*[Outcome.SENT] * 3, Outcome.BLOCKED]
 
 
-def test_messages_held_for_a_peer_that_leaves_are_dropped(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_messages_held_for_a_peer_that_leaves_are_dropped(peer, rig):
     change_keys(rig)
     whisper(rig, peer, b"held")
     peer.beacon(port=0)
@@ -91,8 +90,7 @@ def test_messages_held_for_a_peer_that_leaves_are_dropped(rig):
     assert rig.machine.counters.dropped["absent"] == 1
 
 
-def test_two_nodes_can_rotate_keys_at_the_same_time(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_two_nodes_can_rotate_keys_at_the_same_time(peer, rig):
     change_keys(rig)
     rig.effects()
     peer.send(key_rotation.PAUSE, encode_extension(key_rotation.Pause(7)))
@@ -100,8 +98,7 @@ def test_two_nodes_can_rotate_keys_at_the_same_time(rig):
     assert (answer.command, answer.fields) == ("PAUSED", encode_extension(key_rotation.Pause(7)))
 
 
-def test_an_answer_with_a_wrong_token_is_ignored(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_an_answer_with_a_wrong_token_is_ignored(peer, rig):
     paused(peer)
     change_keys(rig)
     rig.effects()
@@ -132,8 +129,7 @@ def test_links_to_plain_peers_are_replaced_at_once(rig):
     assert rig.commands(peer) == ["HELLO"]
 
 
-def test_a_node_that_stops_sends_held_messages(rig):
-    peer = rig.ready(headers=EXTENSION_HEADERS)
+def test_a_node_that_stops_sends_held_messages(peer, rig):
     change_keys(rig)
     whisper(rig, peer, b"held")
     rig.effects()
