@@ -103,10 +103,9 @@ class TestLife:
                     assert event.content == (b"hello",)
                     break
 
-    async def test_cancellation_stops_the_node(self, loop):
+    async def test_cancellation_stops_the_node(self, port, loop):
         """Cancellation inside ``async with`` says goodbye to the network as usual."""
 
-        port = unused_port()
         with zyre.Node("alice", port=port, interface="lo") as alice:
             inside = []
 
@@ -129,7 +128,7 @@ class TestLife:
         await loop.cancelled_when(live, lambda: node._host.life is Life.RUNNING)
         until(lambda: node._host.life is Life.STOPPED, "the end of the node")
 
-    def test_event_loop_ends_while_the_node_runs(self, loop):
+    def test_event_loop_ends_while_the_node_runs(self, port, loop):
         async def main():
             node = AsyncNode("bob", port=port, interface="lo")
             await node.start()
@@ -137,7 +136,6 @@ class TestLife:
                 await node.recv(0.001)
             return node
 
-        port = unused_port()
         left = loop.run(main)
         with zyre.Node("alice", port=port, interface="lo") as alice:
             expect(alice, Enter)
@@ -288,21 +286,18 @@ class TestWaiting:
         async with pair() as (alice, bob):
             shares = [[], [], []]
 
-            def reader(share):
-                async def read():
-                    async for event in bob:
-                        share.append(int(event.content[0]))
-                        if sum(map(len, shares)) == 600:
-                            await bob.stop()
-
-                return read
+            async def read(share):
+                async for event in bob:
+                    share.append(int(event.content[0]))
+                    if sum(map(len, shares)) == 600:
+                        await bob.stop()
 
             def write():
                 for number in range(600):
                     alice.whisper(bob, str(number))
 
             with thread(write):
-                await loop.together(*map(reader, shares))
+                await loop.together(*(partial(read, share) for share in shares))
             assert sorted(number for share in shares for number in share) == list(range(600))
             assert all(share == sorted(share) for share in shares)
 
@@ -439,6 +434,7 @@ class TestHandlers:
 
 class TestFullQueues:
     CONFIG = NodeConfig(timing=zyre.Timing(send_patience=patience(0.15)), limits=zyre.Limits(link_messages=10))
+    PATIENT = NodeConfig(timing=zyre.Timing(send_patience=1000), limits=zyre.Limits(link_messages=10))
 
     @pytest.mark.parametrize("verb", ["whisper", "shout"])
     async def test_waiting_for_a_full_queue_does_not_block_the_loop(self, loop, verb):
@@ -473,8 +469,7 @@ class TestFullQueues:
 
     async def test_send_continues_when_the_queue_has_space(self, loop):
         """The send timeout is longer than the test may take, so only free space can wake the sender."""
-        config = NodeConfig(timing=zyre.Timing(send_patience=1000), limits=zyre.Limits(link_messages=10))
-        async with pair(config=config) as (_, bob):
+        async with pair(config=self.PATIENT) as (_, bob):
             with DeafPeer(bob) as deaf:
                 await loops.expect(bob, Enter, name="deaf")
                 sent = [0]
@@ -504,8 +499,7 @@ class TestFullQueues:
 
     async def test_cancelled_while_waiting_for_a_full_queue(self, loop):
         """The cancelled call sends nothing, and other calls continue."""
-        config = NodeConfig(timing=zyre.Timing(send_patience=1000), limits=zyre.Limits(link_messages=10))
-        async with pair(config=config) as (alice, bob):
+        async with pair(config=self.PATIENT) as (alice, bob):
             with DeafPeer(bob, groups=["S"]) as deaf:
                 await loops.expect(bob, Enter, name="deaf")
                 await loops.expect(bob, Join, group="S")
@@ -528,8 +522,7 @@ class TestFullQueues:
                 assert expect(alice, Whisper)
 
     async def test_stopped_while_waiting_for_a_full_queue(self, loop):
-        config = NodeConfig(timing=zyre.Timing(send_patience=1000), limits=zyre.Limits(link_messages=10))
-        async with pair(config=config) as (_, bob):
+        async with pair(config=self.PATIENT) as (_, bob):
             with DeafPeer(bob) as deaf:
                 await loops.expect(bob, Enter, name="deaf")
 

@@ -3,7 +3,6 @@ import asyncio
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect, meeting, until
 from zyre import ReliableShout, ReliableWhisper, Shout, Whisper
 from zyre.node.bulk import batches
@@ -69,7 +68,7 @@ def test_reliable_batches():
             alice.whisper_many(bob, ["x"], mode="hopeful")
 
 
-def test_reliable_batches_from_a_task():
+def test_reliable_batches_from_a_task(port):
     async def main():
         config = zyre.NodeConfig(mode="reliable")
         async with zyre.AsyncNode("alice", port=port, interface="lo", config=config) as alice:
@@ -80,7 +79,6 @@ def test_reliable_batches_from_a_task():
             heard = [await asyncio.to_thread(expect, bob, kind) for kind in (ReliableWhisper, Whisper, ReliableShout)]
             assert [event.content[0] for event in heard] == [b"a", b"b", b"c"]
 
-    port = unused_port()
     with zyre.Node("bob", port=port, interface="lo", groups=["G"]) as bob:
         asyncio.run(main())
 

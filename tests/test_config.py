@@ -69,10 +69,20 @@ def test_invalid_limits_are_named(name, value):
         Limits(**{name: value})
 
 
-@pytest.mark.parametrize(("name", "kind"), [("timing", "Timing"), ("limits", "Limits")])
-def test_groups_of_settings_are_no_dicts(name, kind):
-    wrong = {name: {}}
-    with pytest.raises(InvalidConfig, match=f"{name} is a zyre.{kind}, not dict"):
+@pytest.mark.parametrize(
+    ("wrong", "complaint"),
+    [
+        ({"timing": {}}, "timing is a zyre.Timing, not dict"),
+        ({"limits": {}}, "limits is a zyre.Limits, not dict"),
+        ({"endpoint": "tcp://127.0.0.1:5", "peer_port": 5}, "either endpoint or peer_port"),
+        ({"when_full": "error"}, "whisper_nowait and shout_nowait, which raise WouldBlock"),
+        ({"when_full": "explode"}, "choose from: block, drop_newest, drop_oldest"),
+        # Regression test: these were an AttributeError that named no argument.
+        *(({"group_modes": given}, "group_modes is .* it must be a dict") for given in (["ORDERS"], "reliable", None)),
+    ],
+)
+def test_invalid_settings_of_a_node_are_explained(wrong, complaint):
+    with pytest.raises(InvalidConfig, match=complaint):
         NodeConfig(**wrong)
 
 
@@ -81,11 +91,6 @@ def test_settings_are_immutable_and_replaceable():
     assert NodeConfig() == NodeConfig()
     with pytest.raises(dataclasses.FrozenInstanceError):
         NodeConfig().endpoint = "inproc://x"
-
-
-def test_endpoint_excludes_peer_port():
-    with pytest.raises(InvalidConfig, match="either endpoint or peer_port"):
-        NodeConfig(endpoint="tcp://127.0.0.1:5", peer_port=5)
 
 
 def test_endpoints_are_validated():
@@ -146,11 +151,6 @@ def test_an_unknown_extension_in_the_environment_is_refused_too(monkeypatch):
         chosen_extensions()
 
 
-def test_error_policy_for_a_full_event_queue_is_explained():
-    with pytest.raises(InvalidConfig, match="whisper_nowait and shout_nowait, which raise WouldBlock"):
-        NodeConfig(when_full="error")
-
-
 def test_a_node_that_peers_would_refuse_is_refused_here():
     many = [f"room {number}" for number in range(1025)]
     with pytest.raises(InvalidConfig, match=r"1025 groups; the limit is 1024, Limits\(groups="):
@@ -176,10 +176,3 @@ def test_a_node_that_peers_would_refuse_is_refused_here():
 def test_variables_may_have_quotes_and_blanks_around_their_value(written, monkeypatch):
     monkeypatch.setenv("ZYRE_SCOPE", written)
     assert chosen_scope(None, NodeConfig()).scope == "link"
-
-
-@pytest.mark.parametrize("given", [["ORDERS"], "reliable", None])
-def test_group_modes_of_a_wrong_type_are_refused(given):
-    """Regression test: this was an AttributeError that named no argument."""
-    with pytest.raises(InvalidConfig, match=r"group_modes is .* it must be a dict"):
-        NodeConfig(group_modes=given)

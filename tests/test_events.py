@@ -61,13 +61,8 @@ def test_an_event_cannot_be_changed(kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_events_compare_by_value_and_can_be_pickled(kind):
-    assert make(kind) == make(kind) == pickle.loads(pickle.dumps(make(kind)))
-
-
-@pytest.mark.parametrize("kind", KINDS)
-def test_events_can_be_copied_hashed_and_converted(kind):
-    assert copy.deepcopy(make(kind)) == make(kind)
+def test_events_can_be_compared_pickled_copied_hashed_and_converted(kind):
+    assert make(kind) == make(kind) == pickle.loads(pickle.dumps(make(kind))) == copy.deepcopy(make(kind))
     assert len({make(kind), make(kind)}) == 1
     assert dataclasses.asdict(make(kind))["name"] == "alice"
 
@@ -93,13 +88,8 @@ def test_union_and_all_list_every_event():
 
 
 def test_shared_fields_occur_only_in_related_events():
-    assert {kind for kind in KINDS if "group" in kind.__slots__} == {
-        Join,
-        events.Leave,
-        Shout,
-        Leader,
-        events.Leaderless,
-    }
+    with_group = {Join, events.Leave, Shout, Leader, events.Leaderless}
+    assert {kind for kind in KINDS if "group" in kind.__slots__} == with_group
     assert {kind for kind in KINDS if "content" in kind.__slots__} == {Whisper, Shout}
     assert [kind for kind in KINDS if "reason" in kind.__slots__] == [Exit]
 

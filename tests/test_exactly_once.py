@@ -8,7 +8,6 @@ import pytest
 
 import zyre
 from tests.core.rig import peer_id
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect
 from zyre.events import DurableWhisper
 
@@ -53,14 +52,7 @@ def invoices(database):
 
 
 def test_duplicates_are_detected_after_a_restart(database, tmp_path):
-    events = [
-        durable_message(1),
-        durable_message(1),
-        durable_message(2),
-        durable_message(1),
-        durable_message(2),
-        durable_message(3),
-    ]
+    events = map(durable_message, (1, 1, 2, 1, 2, 3))
     assert [do(database, event) for event in events] == [True, False, True, False, False, True]
     database.close()
     again = sqlite3.connect(tmp_path / "work.db")
@@ -88,9 +80,8 @@ def test_failed_work_is_rolled_back_and_can_be_retried(database):
     assert invoices(database) == [b"1"]
 
 
-def test_redelivered_message_is_processed_once(tmp_path, database):
+def test_redelivered_message_is_processed_once(port, tmp_path, database):
     """The program dies between its commit and its next read, before the message is confirmed."""
-    port = unused_port()
 
     def receiver():
         return zyre.Node("printer", store=tmp_path / "printer.db", port=port, interface="lo")

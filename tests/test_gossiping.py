@@ -7,7 +7,7 @@ import pytest
 import zyre
 from tests.support.clusters import LabCluster
 from tests.support.gossip import until, until_all_hold
-from tests.support.nodes import expect, in_threads, unused_port
+from tests.support.nodes import expect, in_threads
 from zyre import Enter, Exit, Gossip, Node, NodeConfig
 from zyre.engine.gossip.host import GossipHost
 from zyre.engine.security.authority import load_member, save_revoked
@@ -73,8 +73,7 @@ def test_restarted_node_with_an_inproc_endpoint_is_found_again():
     until(lambda: budget._taken <= before)  # less if an earlier test still had connections
 
 
-def test_gossip_and_beacons_combine():
-    port = unused_port()
+def test_gossip_and_beacons_combine(port):
     with (
         Node("both", port=port, interface="va", gossip_bind="inproc://both") as both,
         Node("beacon", port=port, interface="va") as beacon,

@@ -1,7 +1,7 @@
 import pytest
 
 import zyre
-from zyre.events import Evasive, Join, Shout, Whisper
+from zyre.events import Join, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.node.handlers import Handlers, matcher
 
@@ -79,12 +79,6 @@ def test_handlers_may_be_added_and_removed_while_being_called():
     assert seen == ["once"]
     handlers.dispatch(WHISPER)
     assert seen == ["once", "late"]
-
-
-def test_events_of_other_kinds_are_ignored():
-    handlers = Handlers()
-    handlers.add(lambda event: 1 / 0, (Whisper,), None, None)
-    handlers.dispatch(Evasive(ALICE, "alice"))
 
 
 def test_a_group_cannot_select_events_that_have_none():

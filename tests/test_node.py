@@ -7,6 +7,7 @@ import threading
 import uuid
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -34,8 +35,18 @@ def node():
 
 @pytest.fixture
 def pair():
-    with meeting("alice", "bob", groups=["G"]) as pair:
+    with meeting("alice", "bob") as pair:
         yield pair
+
+
+@pytest.fixture
+def alice(pair):
+    return pair[0]
+
+
+@pytest.fixture
+def bob(pair):
+    return pair[1]
 
 
 class TestArguments:
@@ -185,8 +196,7 @@ class TestLife:
         assert repr(node) == f"<Node alice {node.uuid.short} new>"
         node.stop()
 
-    def test_groups_and_headers_set_before_the_start_are_in_the_first_hello(self):
-        port = unused_port()
+    def test_groups_and_headers_set_before_the_start_are_in_the_first_hello(self, port):
         early = new("early", port=port, groups=["A"])
         early.join("B")
         early.set_header("role", "test")
@@ -245,12 +255,11 @@ class TestLife:
             until(lambda: _starts(node), "a start at the free port")
             node.stop()
 
-    def test_events_before_the_stop_can_be_read_after_it(self):
-        with meeting("alice", "bob") as (alice, bob):
-            alice.whisper(bob, "last words")
-            until(lambda: bob.statistics().unread, "the message")
-            bob.stop()
-            assert [event.content for event in bob if isinstance(event, Whisper)] == [(b"last words",)]
+    def test_events_before_the_stop_can_be_read_after_it(self, alice, bob):
+        alice.whisper(bob, "last words")
+        until(lambda: bob.statistics().unread, "the message")
+        bob.stop()
+        assert [event.content for event in bob if isinstance(event, Whisper)] == [(b"last words",)]
 
     def test_iteration_ends_when_another_thread_stops_the_node(self, node):
         waiting = threading.Event()
@@ -283,8 +292,7 @@ def _starts(node):
 
 
 class TestMeeting:
-    def test_wait_for_a_peer(self):
-        port = unused_port()
+    def test_wait_for_a_peer(self, port):
         with new("alice", port=port) as alice, ThreadPoolExecutor() as pool:
             found = pool.submit(alice.wait_for, "bob", PATIENCE)
             with pytest.raises(zyre.PeerTimeout, match=r"'carl' did not appear within 0.01 s; here: nobody"):
@@ -303,8 +311,7 @@ class TestMeeting:
             with pytest.raises(zyre.NodeStopped):
                 waiting.result(PATIENCE)
 
-    def test_enter_has_the_name_and_the_address(self):
-        port = unused_port()
+    def test_enter_has_the_name_and_the_address(self, port):
         with (
             new("alice", port=port) as alice,
             new("bob", port=port, headers={"role": "test"}, groups=["G", "H"]) as bob,
@@ -329,22 +336,22 @@ class TestMeeting:
             exit_event = expect(alice, Exit)
             assert (exit_event.peer, exit_event.name, exit_event.reason) == (bob.uuid, "bob", "left")
             assert (len(alice.peers), alice.peer_groups, len(alice.peers_in("G"))) == (0, frozenset(), 0)
+            assert not alice.whisper(exit_event, "hello")
+            assert alice.statistics().dropped == {"absent": 1}
 
-    def test_join_and_leave(self):
-        with meeting("alice", "bob") as (alice, bob):
-            bob.join("G")
-            bob.join("G")
-            bob.leave("H")
-            event = expect(alice, Join)
-            assert (event.peer, event.name, event.group) == (bob.uuid, "bob", "G")
-            assert (bob.groups, alice.groups, alice.peer_groups) == ({"G"}, frozenset(), {"G"})
-            bob.leave("G")
-            bob.whisper(alice, "done")
-            assert [type(event) for event in _until_whisper(alice)] == [Leave, Whisper]
-            assert alice.peer_groups == frozenset()
+    def test_join_and_leave(self, alice, bob):
+        bob.join("G")
+        bob.join("G")
+        bob.leave("H")
+        event = expect(alice, Join)
+        assert (event.peer, event.name, event.group) == (bob.uuid, "bob", "G")
+        assert (bob.groups, alice.groups, alice.peer_groups) == ({"G"}, frozenset(), {"G"})
+        bob.leave("G")
+        bob.whisper(alice, "done")
+        assert [type(event) for event in _until_whisper(alice)] == [Leave, Whisper]
+        assert alice.peer_groups == frozenset()
 
-    def test_changed_headers_reach_all_peers(self):
-        port = unused_port()
+    def test_changed_headers_reach_all_peers(self, port):
         with meeting("alice", "bob", port=port, headers={"a": "1"}) as (alice, bob):
             bob.headers["b"] = "ü"
             event = expect(alice, Updated)
@@ -355,32 +362,29 @@ class TestMeeting:
             with new("carol", port=port) as carol:
                 assert dict(expect(carol, Enter, name="bob").headers) == {"b": "ü"}
 
-    def test_changed_headers_reach_later_plain_nodes(self):
-        port = unused_port()
+    def test_changed_headers_reach_later_plain_nodes(self, port):
         with meeting("alice", "bob", port=port, headers={"a": "1"}, extensions=()) as (alice, bob):
             bob.set_header("a", "2")
             assert dict(alice.peers[bob].headers) == {"a": "1"}
             with new("carol", port=port) as carol:
                 assert dict(expect(carol, Enter, name="bob").headers) == {"a": "2"}
 
-    def test_leader(self):
-        with meeting("alice", "bob") as (alice, bob):
-            lowest = min(alice, bob, key=lambda node: node.uuid)
-            for node in alice, bob:
-                node.contest("G")
-            for node in alice, bob:
+    def test_leader(self, alice, bob):
+        lowest = min(alice, bob, key=lambda node: node.uuid)
+        for node in alice, bob:
+            node.contest("G")
+        for node in alice, bob:
+            event = expect(node, Leader, group="G")
+            while event.peer != lowest.uuid:  # another node may have led until it heard of this one
                 event = expect(node, Leader, group="G")
-                while event.peer != lowest.uuid:  # another node may have led until it heard of this one
-                    event = expect(node, Leader, group="G")
-                assert event.name == lowest.name
-                until(lambda node=node: node.leader("G") == lowest.uuid)
-            assert alice.groups == bob.groups == {"G"}
-            assert alice.leader("H") is None
+            assert event.name == lowest.name
+            until(lambda node=node: node.leader("G") == lowest.uuid)
+        assert alice.groups == bob.groups == {"G"}
+        assert alice.leader("H") is None
 
     @pytest.mark.parametrize(("one", "other"), [("lo", "va"), ("va", "vb"), ("127.0.0.1", "10.77.1.1")])
-    def test_nodes_on_different_interfaces_do_not_meet(self, one, other):
+    def test_nodes_on_different_interfaces_do_not_meet(self, port, one, other):
         """Although they share a process and the port. A third node on each side proves that beacons were sent."""
-        port = unused_port()
 
         def on(interface):
             timing = zyre.Timing(beacon=0.05)
@@ -403,8 +407,7 @@ def _until_whisper(node):
     return events
 
 
-def test_a_peer_may_be_given_by_its_name():
-    port = unused_port()
+def test_a_peer_may_be_given_by_its_name(port):
     with zyre.Node("ann", port=port, interface="lo") as ann, zyre.Node("ben", port=port, interface="lo") as ben:
         ben.service("greet")(lambda request: b"hello " + request.name.encode())
         expect(ann, Enter)
@@ -522,8 +525,9 @@ class TestMessages:
         ],
         ids=["none", "empty", "empty text", "one", "mixed", "surrogate", "1 MB", "1000 frames"],
     )
-    def test_frames_arrive_exactly(self, pair, frames):
-        alice, bob = pair
+    def test_frames_arrive_exactly(self, alice, bob, frames):
+        bob.join("G")
+        expect(alice, Join)
         expected = tuple(
             frame.encode("utf-8", "surrogateescape") if isinstance(frame, str) else bytes(frame) for frame in frames
         )
@@ -548,8 +552,7 @@ class TestMessages:
         ],
         ids=["PeerId", "str", "lower", "dashes", "UUID", "bytes", "bytearray", "Node"],
     )
-    def test_peers_can_be_given_in_many_forms(self, pair, spelling):
-        alice, bob = pair
+    def test_peers_can_be_given_in_many_forms(self, alice, bob, spelling):
         assert alice.whisper(spelling(bob), "hello")
         event = expect(bob, Whisper)
         assert bob.whisper(event, "answer to an event")
@@ -557,20 +560,12 @@ class TestMessages:
         assert alice.whisper(alice.peers[spelling(bob)], "to a Peer")
         assert expect(bob, Whisper).content == (b"to a Peer",)
 
-    def test_messages_to_absent_peers_are_counted(self, pair):
-        alice, _ = pair
+    def test_messages_to_absent_peers_are_counted(self, alice):
         before = alice.statistics().dropped.get("absent", 0)
         assert not alice.whisper("0" * 32, "hello")
         assert not alice.whisper(alice, "myself")
         assert alice.shout("NOBODY", "hello") == 0
         assert alice.statistics().dropped["absent"] == before + 2
-
-    def test_departed_peer_gets_nothing(self):
-        with meeting("alice", "bob") as (alice, bob):
-            bob.stop()
-            exit_event = expect(alice, Exit)
-            assert not alice.whisper(exit_event, "hello")
-            assert alice.statistics().dropped == {"absent": 1}
 
     def test_shout_returns_the_number_of_receivers(self):
         with meeting("alice", "bob", "carol", groups=["G"]) as (alice, bob, carol):
@@ -594,21 +589,20 @@ class TestMessages:
             assert bob.statistics().messages_missed == 0
 
     @pytest.mark.slow
-    def test_statistics(self):
-        with meeting("alice", "bob") as (alice, bob):
-            before = alice.statistics(), bob.statistics()
-            for _ in range(3):
-                alice.whisper(bob, "hello")
-            until(lambda: bob.statistics().unread == 3)
-            after = alice.statistics(), bob.statistics()
-            assert after[0].fates.offered - before[0].fates.offered == 3
-            assert after[0].messages_sent - before[0].messages_sent >= 3
-            assert after[1].messages_received - before[1].messages_received >= 3
-            until(lambda: alice.fates(bob) == zyre.Fates(offered=3, delivered=3))
-            assert alice.statistics().fates.balanced
-            assert (after[0].peers, after[0].pending) == (1, 0)
-            assert after[0].beacons_sent >= 1
-            assert (after[0].dropped, after[0].violations, after[0].failures) == ({}, {}, {})
+    def test_statistics(self, alice, bob):
+        before = alice.statistics(), bob.statistics()
+        for _ in range(3):
+            alice.whisper(bob, "hello")
+        until(lambda: bob.statistics().unread == 3)
+        after = alice.statistics(), bob.statistics()
+        assert after[0].fates.offered - before[0].fates.offered == 3
+        assert after[0].messages_sent - before[0].messages_sent >= 3
+        assert after[1].messages_received - before[1].messages_received >= 3
+        until(lambda: alice.fates(bob) == zyre.Fates(offered=3, delivered=3))
+        assert alice.statistics().fates.balanced
+        assert (after[0].peers, after[0].pending) == (1, 0)
+        assert after[0].beacons_sent >= 1
+        assert (after[0].dropped, after[0].violations, after[0].failures) == ({}, {}, {})
 
 
 class TestReceiving:
@@ -624,11 +618,10 @@ class TestReceiving:
         with pytest.raises(zyre.WouldBlock, match=r"recv\(timeout=...\) waits"):
             node.recv_nowait()
 
-    def test_very_long_timeouts_work(self):
-        with meeting("alice", "bob") as (alice, bob):
-            for timeout in (float("inf"), 1e300, None):
-                alice.whisper(bob, "hello")
-                assert bob.recv(timeout).content == (b"hello",)
+    def test_very_long_timeouts_work(self, alice, bob):
+        for timeout in (float("inf"), 1e300, None):
+            alice.whisper(bob, "hello")
+            assert bob.recv(timeout).content == (b"hello",)
 
     def test_descriptor_is_readable_while_there_are_events(self):
         with meeting("alice", "bob") as (alice, bob):
@@ -663,22 +656,21 @@ class TestReceiving:
             in_threads(read, write)
             assert got == list(range(3000))
 
-    def test_several_readers_share_the_events(self):
-        with meeting("alice", "bob") as (alice, bob):
-            total, seen = 4000, [[], [], [], []]
+    def test_several_readers_share_the_events(self, alice, bob):
+        total, seen = 4000, [[], [], [], []]
 
-            def reader(number):
-                seen[number].extend(int(event.content[0]) for event in bob if isinstance(event, Whisper))
+        def reader(number):
+            seen[number].extend(int(event.content[0]) for event in bob if isinstance(event, Whisper))
 
-            def write():
-                for number in range(total):
-                    alice.whisper(bob, str(number))
-                until(lambda: sum(map(len, seen)) >= total)
-                bob.stop()
+        def write():
+            for number in range(total):
+                alice.whisper(bob, str(number))
+            until(lambda: sum(map(len, seen)) >= total)
+            bob.stop()
 
-            in_threads(*repeat(4, reader), write)
-            assert sorted(number for share in seen for number in share) == list(range(total))
-            assert all(share == sorted(share) for share in seen)
+        in_threads(*repeat(4, reader), write)
+        assert sorted(number for share in seen for number in share) == list(range(total))
+        assert all(share == sorted(share) for share in seen)
 
 
 class TestHandlers:
@@ -760,41 +752,37 @@ class TestHandlers:
             with pytest.raises(type(error)):
                 read(bob)
 
-    def test_coroutine_handlers_are_refused_with_a_remedy(self):
-        with meeting("alice", "bob") as (alice, bob):
+    def test_coroutine_handlers_are_refused_with_a_remedy(self, alice, bob):
+        @bob.on(Whisper)
+        async def take(event): ...
 
-            @bob.on(Whisper)
-            async def take(event): ...
+        alice.whisper(bob, "hello")
+        with pytest.raises(zyre.UsageError, match="is a coroutine function"):
+            bob.recv(PATIENCE)
 
-            alice.whisper(bob, "hello")
-            with pytest.raises(zyre.UsageError, match="is a coroutine function"):
-                bob.recv(PATIENCE)
+    def test_run_reads_until_the_node_is_stopped(self, alice, bob):
+        seen = []
 
-    def test_run_reads_until_the_node_is_stopped(self):
-        with meeting("alice", "bob") as (alice, bob):
-            seen = []
+        @bob.on(Whisper)
+        def take(event):
+            seen.append(event.content[0])
+            if event.content == (b"stop",):
+                bob.stop()
 
-            @bob.on(Whisper)
-            def take(event):
-                seen.append(event.content[0])
-                if event.content == (b"stop",):
-                    bob.stop()
-
-            for text in ("one", "two", "stop"):
-                alice.whisper(bob, text)
-            bob.run()
-            assert seen == [b"one", b"two", b"stop"]
+        for text in ("one", "two", "stop"):
+            alice.whisper(bob, text)
+        bob.run()
+        assert seen == [b"one", b"two", b"stop"]
 
     def test_run_for_a_time(self, node):
         node.run(timeout=0.01)
         node.run(timeout=0.01)
 
-    def test_event_kinds_may_be_a_union(self):
-        with meeting("alice", "bob") as (alice, bob):
-            seen = []
-            bob.on(zyre.Event)(seen.append)
-            alice.whisper(bob, "hello")
-            assert seen == [] and [bob.recv(PATIENCE)] == seen  # noqa: PT018
+    def test_event_kinds_may_be_a_union(self, alice, bob):
+        seen = []
+        bob.on(zyre.Event)(seen.append)
+        alice.whisper(bob, "hello")
+        assert seen == [] and [bob.recv(PATIENCE)] == seen  # noqa: PT018
 
 
 class TestThreads:
@@ -823,10 +811,8 @@ class TestThreads:
 
             def read(node):
                 while not done.is_set():
-                    try:
+                    with suppress(zyre.RecvTimeout):
                         got[node.uuid].append(node.recv(0.05))
-                    except zyre.RecvTimeout:
-                        pass
 
             def finish(*jobs):
                 in_threads(*jobs)
@@ -885,20 +871,20 @@ class TestThreads:
 
     @pytest.mark.slow
     def test_nodes_started_and_stopped_by_many_threads(self):
-        """One engine serves all nodes: no timer, descriptor or thread may be lost."""
+        """One engine serves all nodes: no timer, descriptor or thread may be lost. Nodes get the descriptor numbers
+        that others have just released."""
 
         def live(_):
-            for _ in range(5):
+            for _ in range(7):
                 with meeting("alice", "bob") as (alice, bob):
                     alice.whisper(bob, "hello")
                     expect(bob, Whisper)
 
         in_threads(*repeat(6, live), timeout=PATIENCE)
 
-    def test_stopped_by_many_threads_at_once(self):
-        with meeting("alice", "bob") as (alice, bob):
-            in_threads(*[alice.stop] * 6)
-            assert expect(bob, Exit).reason == "left"
+    def test_stopped_by_many_threads_at_once(self, alice, bob):
+        in_threads(*[alice.stop] * 6)
+        assert expect(bob, Exit).reason == "left"
 
 
 def test_peers_see_that_a_node_is_private():

@@ -5,7 +5,6 @@ import pickle
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.loops import LOOPS
 from tests.support.nodes import drain, expect, meeting, until
 from tests.support.patience import PATIENCE
@@ -79,11 +78,6 @@ def fill(node, peer, mode):
         node.whisper_nowait(peer, "x", mode=mode)
 
 
-def test_unknown_policy_for_a_full_event_queue_is_refused():
-    with pytest.raises(zyre.InvalidConfig, match="choose from: block, drop_newest, drop_oldest"):
-        NodeConfig(when_full="explode")
-
-
 def test_nonblocking_send_names_peers_with_full_queues():
     config = NodeConfig(limits=Limits(kept_messages=10, link_messages=10, inbox_messages=10))
     with simulated() as lan:
@@ -115,7 +109,7 @@ async def test_in_tasks(loop):
 
 
 @pytest.mark.parametrize("loop", LOOPS)
-def test_tasks_wait_until_earlier_reliable_messages_are_confirmed(loop):
+def test_tasks_wait_until_earlier_reliable_messages_are_confirmed(port, loop):
     async def main():
         config = NodeConfig(limits=Limits(kept_messages=2))
         async with zyre.AsyncNode("alice", port=port, interface="lo", config=config) as alice:
@@ -123,7 +117,6 @@ def test_tasks_wait_until_earlier_reliable_messages_are_confirmed(loop):
             for number in range(100):
                 assert await alice.whisper("bob", str(number), mode="reliable")
 
-    port = unused_port()
     with meeting("bob", port=port) as bob:
         loop.run(main)
         assert [expect(bob, zyre.Whisper).text for _ in range(100)] == [str(number) for number in range(100)]

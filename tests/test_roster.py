@@ -63,22 +63,14 @@ def test_a_name_cannot_control_the_terminal():
     assert str(NamedPeer(ALICE, "a\nb")).startswith(r"a\nb (")
 
 
-def test_a_name_of_several_peers_is_refused_with_their_identities():
+def test_a_name_of_several_peers_is_in_the_roster_but_identifies_none():
     twins = Roster({ALICE: peer(ALICE, "eve"), BOB: peer(BOB, "eve")})
     with pytest.raises(InvalidPeer, match=r"2 peers: AAAAAA at tcp://10.0.0.2:49152, BBBBBB at"):
         twins["eve"]
     with pytest.raises(InvalidPeer, match="2 peers"):
         twins.get("eve")
-
-
-def test_a_name_of_several_peers_is_in_the_roster():
-    twins = Roster({ALICE: peer(ALICE, "twin"), BOB: peer(BOB, "twin")})
-    assert "twin" in twins
-    assert "eve" not in twins
-
-
-def test_names_need_not_be_unique():
-    twins = Roster({ALICE: peer(ALICE, "eve"), BOB: peer(BOB, "eve")})
+    assert "eve" in twins
+    assert "alice" not in twins
     assert {entry.uuid for entry in twins.named("eve")} == {ALICE, BOB}
     assert twins.named("alice") == ()
 

@@ -54,6 +54,11 @@ def send_ten(alice, peer):
         (alice.shout("G", str(number)) if number % 2 else alice.whisper(peer, str(number)))
 
 
+def flood(alice, peer, stop):
+    while not stop.is_set():
+        alice.whisper(peer, "x")
+
+
 class TestStream:
     @pytest.fixture
     def pair(self):
@@ -143,10 +148,6 @@ class TestStream:
         alice, bob = pair
         stop = threading.Event()
 
-        def flood():
-            while not stop.is_set():
-                alice.whisper(bob, "x")
-
         def read():
             try:
                 assert list(bob.stream().of(Enter).until(0.05)) == []
@@ -154,7 +155,7 @@ class TestStream:
             finally:
                 stop.set()
 
-        in_threads(read, flood)
+        in_threads(read, lambda: flood(alice, bob, stop))
 
     def test_merge_over_two_nodes_waits_for_both(self):
         with meeting("alice", "bob", "carol") as (alice, bob, carol):
@@ -330,10 +331,6 @@ class TestAsyncStream:
         async with loops.meeting() as (alice, bob):
             stop = threading.Event()
 
-            def flood():
-                while not stop.is_set():
-                    alice.whisper(bob, "x")
-
             async def read():
                 async for _ in bob.stream().of(wanted):
                     pass
@@ -344,7 +341,7 @@ class TestAsyncStream:
                 stop.set()
                 await bob.stop()
 
-            thread = threading.Thread(target=flood)
+            thread = threading.Thread(target=flood, args=(alice, bob, stop))
             thread.start()
             try:
                 await loop.together(read, count)
@@ -352,8 +349,7 @@ class TestAsyncStream:
                 stop.set()
                 thread.join()
 
-    async def test_merge_over_two_nodes(self, loop):
-        port = unused_port()
+    async def test_merge_over_two_nodes(self, port, loop):
         with zyre.Node("alice", port=port, interface="lo") as alice:
             async with (
                 zyre.AsyncNode("bob", port=port, interface="lo") as bob,
@@ -380,11 +376,7 @@ class TestAsyncStream:
 def test_drained_nodes_do_not_matter_to_merge():
     with meeting("alice", "bob", "carol") as (alice, bob, carol):
         bob.stop()
-        assert drain_stopped(bob) is None
+        with pytest.raises(zyre.NodeStopped):
+            drain(bob)
         alice.whisper(carol, "hello")
         assert text(next(Stream.merge(bob.stream(), carol.stream().of(Whisper)))) == "hello"
-
-
-def drain_stopped(node):
-    with pytest.raises(zyre.NodeStopped):
-        drain(node)

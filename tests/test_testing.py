@@ -87,8 +87,7 @@ async def never_run(node):
     raise AssertionError("it runs")
 
 
-def test_coroutine_program_is_refused(lan):
-    alice = lan.node("alice")
+def test_coroutine_program_is_refused(alice, lan):
     for program in (never_run, partial(never_run, alice), never_run(alice)):
         with pytest.raises(zyre.UsageError, match=r"def program\(node\)"):
             lan.spawn(program)
@@ -188,13 +187,11 @@ def test_a_program_can_kill_its_own_node(lan):
     assert [node.name for node in lan.world.alive] == ["bob"]
 
 
-def test_a_killed_program_says_no_goodbye(lan):
+def test_a_killed_program_says_no_goodbye(alice, bob, lan):
     def program(node):
         with node:
             lan.sleep(100)
 
-    alice, bob = lan.node("alice"), lan.node("bob")
-    lan.settle()
     lan.spawn(program, bob)
     lan.run_for(1)
     lan.kill(bob)
@@ -226,22 +223,14 @@ def test_stop_sends_all_queued_messages(lan, alice, bob):
     assert len(list(bob.stream().of(zyre.Whisper).until(0.001))) == count == 3000
 
 
-def test_stop_sends_large_messages_completely(lan, alice, bob):
-    for number in range(3):
-        alice.whisper(bob, bytes([number]) * 3_000_000)
+@pytest.mark.parametrize(("mode", "count", "size"), [("best_effort", 3, 3_000_000), ("reliable", 20, 700_000)])
+def test_stop_sends_large_messages_completely(lan, alice, bob, mode, count, size):
+    for number in range(count):
+        alice.whisper(bob, bytes([number]) * size, mode=mode)
     alice.stop()
     lan.run_for(5)
     arrived = bob.stream().of(zyre.Whisper).until(0.001)
-    assert [event.content[0][:1] for event in arrived] == [b"\0", b"\1", b"\2"]
-
-
-def test_stop_sends_all_reliable_messages(lan, alice, bob):
-    for number in range(20):
-        alice.whisper(bob, bytes([number]) * 700_000, mode="reliable")
-    alice.stop()
-    lan.run_for(5)
-    arrived = bob.stream().of(zyre.Whisper).until(0.001)
-    assert [event.content[0][0] for event in arrived] == list(range(20))
+    assert [event.content[0][0] for event in arrived] == list(range(count))
 
 
 def test_stop_ends_a_call_that_waits_for_room(lan, alice, bob):
@@ -275,8 +264,7 @@ def test_streams_and_handlers_keep_virtual_time(lan):
     assert [event.content for event in heard] == [(b"one",)]
 
 
-def test_ticks_use_the_clock_of_the_merged_node(lan):
-    alice = lan.node("alice")
+def test_ticks_use_the_clock_of_the_merged_node(alice, lan):
     ticks = Stream.every(1.0).until(8.5).map(str)
     both = Stream.merge(Stream.merge(ticks, Stream.every(1.7)), alice.stream()).until(4.5)
     assert list(both) == ["1", 1, "2", "3", 2, "4"]
@@ -298,8 +286,7 @@ def test_a_partition_expires_and_heals(lan):
     assert reasons == ["expired", "expired"]
 
 
-def test_a_separated_node_does_not_reach_later_nodes_either(lan):
-    alice = lan.node("alice")
+def test_a_separated_node_does_not_reach_later_nodes_either(alice, lan):
     lan.partition(alice)
     bob = lan.node("bob")
     lan.run_for(10)
@@ -503,12 +490,11 @@ def test_nodes_of_other_networks_are_refused(lan):
             lan.kill(stranger)
 
 
-def test_exception_in_a_program_fails_the_test(lan):
+def test_exception_in_a_program_fails_the_test(alice, lan):
     def broken(node):
         node.recv()
         raise ValueError("as programs do")
 
-    alice = lan.node("alice")
     lan.spawn(broken, alice)
     lan.node("bob")
     with pytest.raises(ValueError, match="as programs do"):

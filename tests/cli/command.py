@@ -1,7 +1,5 @@
 """Run the command ``zyre`` in a process, and wait for its output line by line."""
 
-from __future__ import annotations
-
 import os
 import queue
 import re
@@ -10,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import suppress
 
 from tests.support.patience import PATIENCE
 
@@ -58,11 +57,9 @@ class Command:
         self._queue.put(None)
 
     def _feed(self, data):
-        try:
+        with suppress(BrokenPipeError):
             self.process.stdin.write(data)
             self.process.stdin.close()
-        except BrokenPipeError:
-            pass
 
     def wait_for(self, pattern):
         """Return the next line that matches."""

@@ -1,14 +1,11 @@
 """A separate beacon port on loopback for each test, and nodes on it."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest
 
 import zyre
 from tests.peers.harness import unused_port
-from tests.support.patience import PATIENCE
 
 
 @pytest.fixture
@@ -30,11 +27,3 @@ def make_node(port):
             return stack.enter_context(zyre.Node(name, port=port, interface="lo", groups=groups, **options))
 
         yield make
-
-
-def next_event(node, *kinds):
-    """Return the next event of these kinds; RecvTimeout fails the test."""
-    while True:
-        event = node.recv(PATIENCE)
-        if isinstance(event, kinds):
-            return event

@@ -1,7 +1,5 @@
 """The command itself: help, version, wrong usage, and the modules that it does not load."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -171,33 +169,6 @@ def test_a_full_disk_behind_the_output_is_reported(arguments):
     assert (ended.returncode, ended.stderr) == (3, b"zyre: cannot write: No space left on device\n")
 
 
-DESTRUCTOR = """
-import os, signal, sys, time
-import zyre.cli
-
-class Thing:
-    def __del__(self):
-        os.kill(os.getpid(), int(sys.argv[1]))
-        time.sleep(0.01)  # the handler runs here
-
-def command(**options):
-    Thing()
-    time.sleep(float(sys.argv[2]))
-
-zyre.cli.cli = command
-zyre.cli.main()
-"""
-
-
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no such signals")
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
-def test_a_signal_during_a_destructor_ends_the_command(number, code):
-    """Python ignores the exception of the signal there, so the command went on."""
-    arguments = [sys.executable, "-c", DESTRUCTOR, str(int(number)), str(PATIENCE)]
-    ended = subprocess.run(arguments, capture_output=True, timeout=PATIENCE, check=False)
-    assert (ended.returncode, ended.stderr) == (code, b"")
-
-
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a shell that can close an output")
 def test_the_output_may_be_closed():
@@ -236,6 +207,23 @@ def test_ctrl_c_while_the_package_is_loaded_ends_without_a_traceback(tmp_path):
     assert (ended.returncode, ended.stderr) == (130, b"")
 
 
+DESTRUCTOR = """
+import os, signal, sys, time
+import zyre.cli
+
+class Thing:
+    def __del__(self):
+        os.kill(os.getpid(), int(sys.argv[1]))
+        time.sleep(0.01)  # the handler runs here
+
+def command(**options):
+    Thing()
+    time.sleep(float(sys.argv[2]))
+
+zyre.cli.cli = command
+zyre.cli.main()
+"""
+
 IN_A_CLASS = """
 import dataclasses, os, signal, sys
 
@@ -253,9 +241,12 @@ main()
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no such signals")
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
-def test_a_signal_while_a_class_is_created_ends_the_command(number, code):
-    """Python 3.11 raises a RuntimeError there instead of the exception of the signal."""
-    arguments = [sys.executable, "-c", IN_A_CLASS, str(int(number)), "ports"]
+@pytest.mark.parametrize(
+    ("program", "argument"), [(DESTRUCTOR, str(PATIENCE)), (IN_A_CLASS, "ports")], ids=["destructor", "new class"]
+)
+def test_a_signal_ends_the_command_where_python_loses_its_exception(program, argument, number, code):
+    """A destructor ignores the exception. While a class is created, Python 3.11 raises a RuntimeError instead."""
+    arguments = [sys.executable, "-c", program, str(int(number)), argument]
     ended = subprocess.run(arguments, capture_output=True, timeout=PATIENCE, check=False)
     assert (ended.returncode, ended.stderr) == (code, b"")
 

@@ -1,17 +1,15 @@
 """``zyre demo``: exit code 0 only if all steps were seen, and no process is left behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
 import threading
-import time
 from pathlib import Path
 
 import pytest
 
-from tests.support.patience import PATIENCE, patience
+from tests.support.nodes import until
+from tests.support.patience import patience
 from zyre.cli.demo import stage
 from zyre.cli.demo.cast import NAMES, Cast
 from zyre.cli.demo.chronicle import Chronicle, Measurement, Report
@@ -33,15 +31,11 @@ def alive(pid):
 
 
 def assert_all_end(pids):
-    deadline = time.monotonic() + PATIENCE
-    while left := [pid for pid in pids if alive(pid)]:
-        assert time.monotonic() < deadline, f"processes left behind: {left}"
-        time.sleep(0.01)
+    until(lambda: not any(map(alive, pids)), f"the end of the processes {pids}")
 
 
 def pids_of(demo):
-    found = json.loads(demo.wait_for('"type": "processes"'))["pids"]
-    return found
+    return json.loads(demo.wait_for('"type": "processes"'))["pids"]
 
 
 @pytest.mark.slow

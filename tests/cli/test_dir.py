@@ -1,12 +1,11 @@
 """``zyre dir``: files and HTTP for programs without ZRE support."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import resource
 import signal
 import socket
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
@@ -29,16 +28,8 @@ def test_one_file_for_each_node_online(make_node, place, tmp_path):
         record = json.loads(file.read_bytes())
         since = datetime.fromisoformat(record["since"])
         assert datetime.now(UTC) - since < timedelta(seconds=PATIENCE)
-        assert (
-            record.items()
-            >= {
-                "name": "ada",
-                "uuid": str(ada.uuid),
-                "address": ada.endpoint,
-                "headers": {"role": "printer"},
-                "groups": ["CHAT"],
-            }.items()
-        )
+        expected = {"name": "ada", "uuid": str(ada.uuid), "address": ada.endpoint, "headers": {"role": "printer"}}
+        assert record.items() >= (expected | {"groups": ["CHAT"]}).items()
         ada.join("WORK")
         until(lambda: json.loads(file.read_bytes())["groups"] == ["CHAT", "WORK"])
         ada.leave("CHAT")
@@ -120,20 +111,12 @@ def test_directory_in_use_by_another_command(place, tmp_path):
         assert "another `zyre dir` uses it" in error
 
 
-class Client:
-    """Sends requests to one server, with the path exactly as given."""
-
-    def __init__(self, url):
-        self._address = urlsplit(url).netloc
-
-    def ask(self, path, method="GET"):
-        connection = http.client.HTTPConnection(self._address, timeout=PATIENCE)
-        try:
-            connection.request(method, path)
-            response = connection.getresponse()
-            return response.status, response.read()
-        finally:
-            connection.close()
+def ask(url, path, method="GET"):
+    """Send a request to a server, with the path exactly as given."""
+    with closing(http.client.HTTPConnection(urlsplit(url).netloc, timeout=PATIENCE)) as connection:
+        connection.request(method, path)
+        response = connection.getresponse()
+        return response.status, response.read()
 
 
 def test_http(make_node, place, tmp_path):
@@ -142,18 +125,17 @@ def test_http(make_node, place, tmp_path):
     with Command("dir", tmp_path, "--http", 0, "--json", *place) as keeper:
         url = json.loads(keeper.wait_for("serving"))["url"]
         assert url.startswith("http://127.0.0.1:")
-        client = Client(url)
         file = tmp_path / f"{ada.uuid}.json"
         until(file.exists)
-        assert client.ask(f"/{ada.uuid}.json") == (200, file.read_bytes())
-        assert client.ask("/") == (200, json.dumps([json.loads(file.read_bytes())], indent=2).encode() + b"\n")
-        assert client.ask("/", "HEAD") == (200, b"")
+        assert ask(url, f"/{ada.uuid}.json") == (200, file.read_bytes())
+        assert ask(url, "/") == (200, json.dumps([json.loads(file.read_bytes())], indent=2).encode() + b"\n")
+        assert ask(url, "/", "HEAD") == (200, b"")
         for path in ("/secret.json", "/../../etc/passwd", f"//{file}", "/%2e%2e/", f"/{'0' * 32}.json", f"/{ada.uuid}"):
-            assert client.ask(path)[0] == 404, path
+            assert ask(url, path)[0] == 404, path
         for method in ("POST", "PUT", "DELETE"):
-            assert client.ask(f"/{ada.uuid}.json", method)[0] == 501
+            assert ask(url, f"/{ada.uuid}.json", method)[0] == 501
         ada.stop()
-        until(lambda: client.ask("/") == (200, b"[]\n"))
+        until(lambda: ask(url, "/") == (200, b"[]\n"))
         keeper.interrupt()
         assert keeper.end() == (130, "")
     assert [file.name for file in tmp_path.iterdir()] == ["secret.json"]
@@ -176,6 +158,6 @@ def test_stalled_http_client_does_not_block_others(make_node, place, tmp_path):
         assert address.port
         with socket.create_connection((address.hostname, address.port)) as slow:
             slow.sendall(b"GET / HT")
-            assert Client(url).ask("/")[0] == 200
+            assert ask(url, "/")[0] == 200
             keeper.interrupt()
             assert keeper.end() == (130, "")

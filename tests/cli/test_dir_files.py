@@ -1,7 +1,5 @@
 """The directory of node files: atomic updates, foreign files stay, and errors are survived."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import socket

@@ -1,7 +1,5 @@
 """``zyre invite`` and ``zyre enroll`` as users run them: two processes, a code, and then two connected nodes."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

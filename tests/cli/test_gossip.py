@@ -1,7 +1,5 @@
 """``zyre gossip``: a hub, a client, or both."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """``zyre jobs work``, when programs or the reader of its output end in unusual ways."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

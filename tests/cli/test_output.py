@@ -1,7 +1,5 @@
 """Text from other machines cannot control the terminal, and JSON output is always valid."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json

@@ -1,16 +1,14 @@
 """``zyre ping`` greets and answers as libzyre's zpinger does."""
 
-from __future__ import annotations
-
 import json
 
 import pytest
 
 import zyre
 from tests.peers.harness import ReferencePeer, require
+from tests.support.nodes import expect
 
 from .command import Command
-from .conftest import next_event
 
 pytestmark = pytest.mark.slow
 
@@ -19,11 +17,11 @@ def test_it_greets_answers_and_logs(make_node, place):
     with Command("ping", "--name", "pinger", *place) as ping:
         ping.wait_for("^pinger at tcp://127.0.0.1:.* is in GLOBAL$")
         ada = make_node("ada", "GLOBAL")
-        assert next_event(ada, zyre.Enter).groups == {"GLOBAL"}
-        hello = next_event(ada, zyre.Whisper)
+        assert expect(ada, zyre.Enter).groups == {"GLOBAL"}
+        hello = expect(ada, zyre.Whisper)
         assert hello.content == (b"Hello",)
         ada.whisper(hello, "Hello")
-        answer = next_event(ada, zyre.Shout)
+        answer = expect(ada, zyre.Shout)
         assert (answer.group, answer.content) == ("GLOBAL", (b"Hello",))
         ada.shout("GLOBAL", "Hello")
         ada.leave("GLOBAL")
@@ -45,12 +43,12 @@ def test_it_greets_answers_and_logs(make_node, place):
 def test_only_a_hello_is_answered(make_node, place):
     with Command("ping", "--count", 2, "--json", *place) as ping:
         ada = make_node("ada", "GLOBAL")
-        pinger = next_event(ada, zyre.Enter)
+        pinger = expect(ada, zyre.Enter)
         ada.whisper(pinger, "Hallo")
         ada.whisper(pinger, "Hello")
-        assert next_event(ada, zyre.Shout, zyre.Exit).content == (b"Hello",)
+        assert expect(ada, (zyre.Shout, zyre.Exit)).content == (b"Hello",)
         assert ping.end() == (0, "")
-        assert isinstance(next_event(ada, zyre.Shout, zyre.Exit), zyre.Exit)
+        assert isinstance(expect(ada, (zyre.Shout, zyre.Exit)), zyre.Exit)
     records = [json.loads(line) for line in ping.lines]
     assert [record["type"] for record in records] == ["started", "enter", "join", "whisper", "whisper"]
     assert all(record["address"] == ada.endpoint for record in records[1:])

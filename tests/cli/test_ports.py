@@ -1,20 +1,16 @@
 """``zyre ports``: the ports that a firewall must open."""
 
-from __future__ import annotations
-
 import json
 
 import pytest
 
 import zyre
 from tests.cli.command import Command
-from tests.peers.harness import unused_port
 from zyre.cli.ports import firewall_commands, openings
 
 
 @pytest.mark.slow
-def test_ports_cover_all_nodes_of_a_host():
-    port = unused_port()
+def test_ports_cover_all_nodes_of_a_host(port):
     udp, tcp = openings(port)
     nodes = [zyre.Node(port=port, interface="lo") for _ in range(8)]
     try:

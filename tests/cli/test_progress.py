@@ -1,7 +1,5 @@
 """What people read about the progress of a transfer."""
 
-from __future__ import annotations
-
 import io
 import re
 import sys

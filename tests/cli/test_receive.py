@@ -1,7 +1,5 @@
 """``zyre receive``: the questions to its user."""
 
-from __future__ import annotations
-
 import io
 import sys
 import threading
@@ -11,7 +9,7 @@ import pytest
 
 import zyre
 from tests.cli.command import Command
-from tests.support.nodes import expect, meeting, until, unused_port
+from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.cli.receive import ask, while_it_runs
 from zyre.files.source import Source
@@ -57,9 +55,8 @@ def test_the_command_does_not_wait_for_a_sender_after_its_time():
     assert list(while_it_runs(states, deadline=None)) == states
 
 
-def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(tmp_path):
+def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(port, tmp_path):
     (tmp_path / "film").write_bytes(b"film")
-    port = unused_port()
     with zyre.Node("box", port=port, interface="lo") as box:
         inbox = box.files.receive(tmp_path / "in", accept="always", keep_free=1 << 60)  # waits for room on the disk
         with Command("send", tmp_path / "film", "box", "--interface", "lo", "--port", port) as sender:
@@ -72,7 +69,7 @@ def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(tmp_path):
             assert sender.end()[0] == 143
 
 
-def test_a_transfer_is_reported_while_another_one_waits(tmp_path, monkeypatch):
+def test_a_transfer_is_reported_while_another_one_waits(port, tmp_path, monkeypatch):
     """If the first sender was away, the files of others arrived without a word."""
     read, is_back = Source.read, threading.Event()
 
@@ -84,7 +81,6 @@ def test_a_transfer_is_reported_while_another_one_waits(tmp_path, monkeypatch):
     monkeypatch.setattr(Source, "read", read_later)
     for name in ("film", "photo"):
         (tmp_path / name).write_bytes(b"1")
-    port = unused_port()
     with (
         zyre.Node("ada", port=port, interface="lo") as ada,
         Command(
@@ -102,10 +98,9 @@ def test_a_transfer_is_reported_while_another_one_waits(tmp_path, monkeypatch):
         assert box.end()[0] == 0
 
 
-def test_members_that_answer_a_moment_later_get_the_files_too(tmp_path):
+def test_members_that_answer_a_moment_later_get_the_files_too(port, tmp_path):
     """``zyre send`` chose the receivers when it had found the first member of the group."""
     (tmp_path / "film").write_bytes(b"film")
-    port = unused_port()
     with meeting("near", "far", port=port) as (near, far):
         near.join("LAB")
         for node in (near, far):
@@ -118,10 +113,9 @@ def test_members_that_answer_a_moment_later_get_the_files_too(tmp_path):
 
 
 @pytest.mark.slow
-def test_members_that_only_listen_do_not_make_a_transfer_fail(tmp_path):
+def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
     """``zyre send`` ended with exit code 1, though all receivers had the files."""
     (tmp_path / "film").write_bytes(b"film")
-    port = unused_port()
     place = ("--interface", "lo", "--port", port)
     with meeting("hall", "radio", port=port, groups=["LAB"]) as (hall, radio):
         with Command("send", tmp_path / "film", "LAB", *place, first=UNTIL_BOTH) as sender:
@@ -137,7 +131,7 @@ def test_members_that_only_listen_do_not_make_a_transfer_fail(tmp_path):
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudo-terminal")
 @pytest.mark.parametrize("silent", ["os.pipe()[0]", "os.openpty()[1]"])
-def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(tmp_path, silent):
+def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(port, tmp_path, silent):
     """Python aborted, because another thread waited for the buffer of standard input."""
     (tmp_path / "film").write_bytes(b"film")
     silent_input = f"""if True:
@@ -146,7 +140,6 @@ def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(tmp_path, silent):
         os.dup2({silent}, 0)
         click.termui.visible_prompt_func = lambda prompt: print("asks", flush=True) or input()
 """
-    port = unused_port()
     place = ("--interface", "lo", "--port", port)
     with (
         zyre.Node("ada", port=port, interface="lo") as ada,

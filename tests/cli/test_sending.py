@@ -1,7 +1,5 @@
 """Standard input as messages, for ``zyre shout``, ``whisper``, ``log``, ``jobs put`` and ``sockets``."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

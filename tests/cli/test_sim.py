@@ -1,7 +1,5 @@
 """``zyre sim``: tables, pictures, JSON, and errors in scenario files."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """``zyre peers``, ``shout``, ``whisper`` and ``listen``, each with nodes of the test."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
@@ -10,6 +8,7 @@ import time
 import pytest
 
 import zyre
+from tests.support.nodes import expect
 from tests.support.patience import PATIENCE
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.find_peer import find_peer
@@ -17,7 +16,6 @@ from zyre.cli.options import split_pairs
 from zyre.cli.output import safe
 
 from .command import Command, run, run_until
-from .conftest import next_event
 
 
 def found(lines, error):
@@ -67,7 +65,7 @@ def test_a_shout_reaches_the_group_with_all_its_frames(make_node, place):
     members = make_node("ada", "CHAT"), make_node("ben", "CHAT")
     code, (line,), _ = run("shout", "CHAT", "hello", "wörld", "--members", 2, "--timeout", PATIENCE, "--json", *place)
     for member in members:
-        shout = next_event(member, zyre.Shout)
+        shout = expect(member, zyre.Shout)
         assert (shout.group, shout.content) == ("CHAT", (b"hello", "wörld".encode()))
     record = json.loads(line)
     assert code == 0
@@ -106,7 +104,7 @@ def test_a_whisper_by_any_address(address, make_node, place):
     }[address]
     code, (line,), _ = run("whisper", peer, "hello", "--timeout", PATIENCE, *place)
     assert (code, line) == (0, f"1 message to {safe(ada.name)} at {ada.endpoint}")
-    assert next_event(ada, zyre.Whisper).content == (b"hello",)
+    assert expect(ada, zyre.Whisper).content == (b"hello",)
 
 
 @pytest.mark.slow
@@ -116,7 +114,7 @@ def test_every_input_line_is_sent_as_a_message(make_node, place):
     code, output, _ = run("whisper", "ada", "-", "--timeout", PATIENCE, *place, stdin=b"\n".join(lines))
     assert code == 0
     assert output[0].startswith("5003 messages to ada")
-    assert [next_event(ada, zyre.Whisper).content for _ in lines] == [(line,) for line in lines]
+    assert [expect(ada, zyre.Whisper).content for _ in lines] == [(line,) for line in lines]
 
 
 @pytest.mark.slow
@@ -159,7 +157,7 @@ def test_listen_prints_presence_and_messages(make_node, place):
         ada = make_node("ada", "CHAT")
         listen.wait_for(r"^\d\d:\d\d:\d\d\.\d{3}  enter     ada +tcp://127.0.0.1:\d+$")
         listen.wait_for("  join      ada           CHAT$")
-        ear = next_event(ada, zyre.Enter)
+        ear = expect(ada, zyre.Enter)
         ada.shout("CHAT", "hello", "all")
         listen.wait_for(r"  shout     ada           CHAT: hello \| all$")
         ada.whisper(ear, b"\x1b[31mred")
@@ -174,7 +172,7 @@ def test_listen_prints_presence_and_messages(make_node, place):
 def test_listen_as_json_ends_by_count(make_node, place):
     with Command("listen", "CHAT", "--messages", "--count", 2, "--json", *place) as listen:
         ada = make_node("ada")
-        ear = next_event(ada, zyre.Enter)
+        ear = expect(ada, zyre.Enter)
         ada.shout("CHAT", "ü")
         ada.whisper(ear, b"\xff")
         assert listen.end() == (0, "")
@@ -208,7 +206,7 @@ def test_sigterm_cleans_up(make_node, place):
         listen.wait_for("enter")
         listen.process.terminate()
         assert listen.end() == (143, "")
-    assert next_event(ada, zyre.Exit).reason == "left"
+    assert expect(ada, zyre.Exit).reason == "left"
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 import time
 
 import zyre
+from tests.support.nodes import matches
 from tests.support.patience import PATIENCE, tolerance
 
 from ..peers.harness import ReferencePeer
@@ -53,11 +54,11 @@ class Ours:
         wanted = _plain(fields)
         deadline = time.monotonic() + timeout
         for event in self._pending:
-            if _matches(event, kind, wanted):
+            if matches(event, kind, wanted):
                 self._pending.remove(event)
                 return event
         while (event := self._read(deadline)) is not None:
-            if _matches(event, kind, wanted):
+            if matches(event, kind, wanted):
                 self._pending.pop()
                 return event
         seen = "\n  ".join(map(str, self.events[:30] + self.events[-20:])) or "nothing"
@@ -71,7 +72,7 @@ class Ours:
         deadline = time.monotonic() + within
         while self._read(deadline) is not None:
             pass
-        unwanted = [event for event in self._pending if _matches(event, kind, wanted)]
+        unwanted = [event for event in self._pending if matches(event, kind, wanted)]
         assert not unwanted
 
     def _read(self, deadline):
@@ -92,7 +93,3 @@ def _plain(fields):
 
 def _identity(value):
     return value.uuid if isinstance(value, (ReferencePeer, Ours)) else value
-
-
-def _matches(event, kind, wanted):
-    return isinstance(event, kind) and all(getattr(event, key) == value for key, value in wanted.items())

@@ -47,6 +47,17 @@ def meeting(kind, *, ours=None, theirs=None):
         yield node, peer
 
 
+def exchange(node, peer, **fields):
+    """Check that both nodes enter, and that messages arrive in both directions. Returns our node's Enter event."""
+    enter = node.wait_for(zyre.Enter, peer=peer, **fields)
+    peer.wait_for("ENTER", peer=node.uuid)
+    assert node.node.whisper(peer.uuid, b"to you")
+    peer.wait_for("WHISPER", peer=node.uuid, content=[b"to you"])
+    peer.whisper(node.uuid, b"to us")
+    node.wait_for(zyre.Whisper, peer=peer, content=(b"to us",))
+    return enter
+
+
 def numbered(index):
     """Return the messages that the harness sends in a flood: the index, padded with zeros to 32 bytes."""
     return index.to_bytes(INDEX_SIZE, "big") + bytes(32 - INDEX_SIZE)

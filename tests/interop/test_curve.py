@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import zyre
+from tests.interop.scenarios import exchange
 
 from ..peers.harness import ReferencePeer, require, unused_port
 from .ours import Ours
@@ -16,16 +17,6 @@ pytestmark = pytest.mark.interop
 
 def keys(of):
     return of.public_key, of.pair.secret
-
-
-def exchange(node, peer):
-    """Check that messages arrive in both directions."""
-    node.wait_for(zyre.Enter, peer=peer)
-    peer.wait_for("ENTER", peer=node.uuid)
-    assert node.node.whisper(peer.uuid, b"to you")
-    peer.wait_for("WHISPER", peer=node.uuid, content=[b"to you"])
-    peer.whisper(node.uuid, b"to us")
-    node.wait_for(zyre.Whisper, peer=peer, content=(b"to us",))
 
 
 @pytest.mark.parametrize("first", ["ours", "theirs"])
@@ -49,8 +40,7 @@ def test_by_beacon(first):
 
 
 @pytest.mark.slow
-def test_a_libzyre_node_whose_key_is_unknown_stays_outside():
-    port = unused_port()
+def test_a_libzyre_node_whose_key_is_unknown_stays_outside(port):
     access = zyre.Access(keys=[zyre.new_certificate().public_key])
     with (
         Ours(port=port, certificate=zyre.new_certificate(), access=access) as node,
@@ -62,8 +52,7 @@ def test_a_libzyre_node_whose_key_is_unknown_stays_outside():
 
 
 @pytest.mark.slow
-def test_an_open_libzyre_node_stays_outside():
-    port = unused_port()
+def test_an_open_libzyre_node_stays_outside(port):
     with (
         Ours(port=port, certificate=zyre.new_certificate(), access="*") as node,
         ReferencePeer("libzyre", port=port) as peer,

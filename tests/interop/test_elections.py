@@ -9,7 +9,7 @@ import zyre
 from tests.support.patience import tolerance
 from zyre.identity import PeerId
 
-from ..peers.harness import ReferencePeer, meet, unused_port
+from ..peers.harness import ReferencePeer, meet
 from ..support.nodes import until
 from .ours import HASTY, Ours
 from .scenarios import QUICK_TO_EXPIRE
@@ -48,8 +48,7 @@ def settle(node):
 
 @pytest.mark.parametrize("identity", [LOWEST, HIGHEST], ids=["ours is the lowest", "theirs is the lowest"])
 @pytest.mark.parametrize("ours_first", [True, False], ids=["we were there", "they were there"])
-def test_two_elect_the_lowest(identity, ours_first):
-    port = unused_port()
+def test_two_elect_the_lowest(port, identity, ours_first):
     peer = ReferencePeer("libzyre", port=port, start=not ours_first, **STANDS)
     with peer, candidate(identity, port) as node:
         if ours_first:
@@ -76,14 +75,12 @@ def pair(port, **options):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("identity", [LOWEST, HIGHEST], ids=["ours is the lowest", "one of theirs is"])
-def test_three_elect_the_lowest(identity):
-    port = unused_port()
+def test_three_elect_the_lowest(port, identity):
     with pair(port) as (one, two), candidate(identity, port) as node:
         agree(min(node.uuid, one.uuid), node, one, two)
 
 
-def test_their_member_votes_without_being_a_candidate():
-    port = unused_port()
+def test_their_member_votes_without_being_a_candidate(port):
     with (
         ReferencePeer("libzyre", port=port, groups=["G"]) as member,
         candidate(HIGHEST, port, votes_to_all=True) as node,
@@ -92,9 +89,8 @@ def test_their_member_votes_without_being_a_candidate():
 
 
 @pytest.mark.slow
-def test_pyre_hears_every_message_of_a_leader():
+def test_pyre_hears_every_message_of_a_leader(port):
     """Regression test: pyre disconnects the sender of a vote, and none of the messages arrived."""
-    port = unused_port()
     with ReferencePeer("pyre", port=port, groups=["G"]) as member, candidate(HIGHEST, port) as node:
         node.wait_for(zyre.Join, peer=member.uuid)
         node.wait_for(zyre.Leader, group="G", peer=HIGHEST)
@@ -106,15 +102,13 @@ def test_pyre_hears_every_message_of_a_leader():
         assert not any(event["type"] == "EXIT" for event in member.events)
 
 
-def test_our_member_votes_without_being_a_candidate():
-    port = unused_port()
+def test_our_member_votes_without_being_a_candidate(port):
     with Ours(port=port, groups=["G"]) as node, ReferencePeer("libzyre", port=port, **STANDS) as peer:
         agree(peer.uuid, node, peer)
 
 
 @pytest.mark.slow
-def test_a_new_leader_is_elected_when_theirs_is_killed():
-    port = unused_port()
+def test_a_new_leader_is_elected_when_theirs_is_killed(port):
     with pair(port, **QUICK_TO_EXPIRE) as (leader, other), candidate(HIGHEST, port, votes_to_all=True) as node:
         agree(leader.uuid, node, leader, other)
         leader.kill()
@@ -130,10 +124,9 @@ def told_since_joined(peer, newcomer):
 
 
 @pytest.mark.slow
-def test_a_new_leader_is_elected_when_ours_is_killed():
+def test_a_new_leader_is_elected_when_ours_is_killed(port):
     """The libzyre member, which is no candidate, must forget the dead node before the next election is over. Half an
     election of the dead node would disturb the new one."""
-    port = unused_port()
     with (
         ReferencePeer("libzyre", port=port, groups=["G"], **QUICK_TO_EXPIRE) as member,
         ReferencePeer("zyre", port=port, **STANDS) as leader,
@@ -151,9 +144,8 @@ def test_a_new_leader_is_elected_when_ours_is_killed():
 @pytest.mark.slow
 @pytest.mark.parametrize("stands", [False, True], ids=["it does not stand", "it stands"])
 @pytest.mark.parametrize("second", [HIGHEST, PeerId("00" * 15 + "02")], ids=["highest", "second"])
-def test_libzyre_is_not_left_without_a_leader_when_ours_says_goodbye(second, stands):
+def test_libzyre_is_not_left_without_a_leader_when_ours_says_goodbye(port, second, stands):
     """It receives the goodbye last, and counts the next votes against the members that it knows then."""
-    port = unused_port()
     options = STANDS if stands else {"groups": ["G"]}
     with (
         ReferencePeer("libzyre", port=port, **options) as member,
@@ -170,9 +162,8 @@ def test_libzyre_is_not_left_without_a_leader_when_ours_says_goodbye(second, sta
 
 @pytest.mark.slow
 @pytest.mark.parametrize("others", [0, 2])
-def test_libzyre_is_not_left_without_a_leader_when_ours_dies(others):
+def test_libzyre_is_not_left_without_a_leader_when_ours_dies(port, others):
     """It takes 30 s to detect the death, and is no candidate. It can learn the new leader only from messages."""
-    port = unused_port()
     with (
         ReferencePeer("libzyre", port=port, groups=["G"]) as member,
         ReferencePeer("zyre", port=port, **STANDS) as leader,

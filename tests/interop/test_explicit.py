@@ -6,6 +6,7 @@ In this mode libzyre sends GOODBYE when it stops, as our node does, and needs to
 import pytest
 
 import zyre
+from tests.interop.scenarios import exchange
 from tests.support.patience import tolerance
 
 from ..peers.harness import ReferencePeer, unused_port
@@ -19,36 +20,24 @@ def endpoint():
     return f"tcp://10.77.0.1:{unused_port()}"
 
 
-def exchange(node, peer):
-    """Check that messages arrive in both directions."""
-    peer.wait_for("ENTER", peer=node.uuid)
-    assert node.node.whisper(peer.uuid, b"to you")
-    peer.wait_for("WHISPER", peer=node.uuid, content=[b"to you"])
-    peer.whisper(node.uuid, b"to us")
-    node.wait_for(zyre.Whisper, peer=peer, content=(b"to us",))
-
-
 @pytest.mark.parametrize("known", [False, True], ids=["to whoever is there", "to one by name"])
 def test_we_connect(known):
     place = endpoint()
     with ReferencePeer("libzyre", name="one", endpoint=place, groups=["G"]) as peer, Ours(port=0) as node:
         node.node.connect(place, peer=peer.uuid if known else None)
-        assert node.wait_for(zyre.Enter, peer=peer, name="one").address == place
+        assert exchange(node, peer, name="one").address == place
         assert node.node.peers[peer.uuid].found_by == "connect"
-        exchange(node, peer)
         peer.close()
         node.wait_for(zyre.Exit, peer=peer, reason="left")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("module", ["libzyre", "zyre"])
-def test_a_killed_peer_dialled_by_host_name_is_reported_as_crashed(module):
-    port = unused_port()
+def test_a_killed_peer_dialled_by_host_name_is_reported_as_crashed(port, module):
     peer = ReferencePeer(module, endpoint=f"tcp://127.0.0.1:{port}")
     with Ours(port=0) as node, peer:
         node.node.connect(f"tcp://localhost:{port}")
-        assert node.wait_for(zyre.Enter, peer=peer).address == f"tcp://localhost:{port}"
-        exchange(node, peer)
+        assert exchange(node, peer).address == f"tcp://localhost:{port}"
         peer.kill()
         node.wait_for(zyre.Exit, peer=peer, reason="crashed")
 
@@ -59,20 +48,17 @@ def test_we_connect_before_they_are_there():
     with Ours(port=0, timing=zyre.Timing(redial=0.1, handshake=tolerance(1.0))) as node:
         node.node.connect(place)
         with ReferencePeer("libzyre", endpoint=place) as peer:
-            node.wait_for(zyre.Enter, peer=peer)
             exchange(node, peer)
         node.wait_for(zyre.Exit, peer=peer, reason="left")
         with ReferencePeer("libzyre", endpoint=place) as peer:
-            node.wait_for(zyre.Enter, peer=peer)
             exchange(node, peer)
 
 
 def test_they_connect():
     with ReferencePeer("libzyre", endpoint=endpoint()) as peer, Ours(port=0) as node:
         peer.require_peer(node.uuid, node.node.endpoint)
-        node.wait_for(zyre.Enter, peer=peer)
-        assert node.node.peers[peer.uuid].found_by == "hello"
         exchange(node, peer)
+        assert node.node.peers[peer.uuid].found_by == "hello"
         node.node.stop()
         peer.wait_for("EXIT", peer=node.uuid)
 
@@ -82,19 +68,16 @@ def test_both_connect():
     with ReferencePeer("libzyre", endpoint=place) as peer, Ours(port=0) as node:
         node.node.connect(place)
         peer.require_peer(node.uuid, node.node.endpoint)
-        node.wait_for(zyre.Enter, peer=peer)
         exchange(node, peer)
         node.never(zyre.Exit)
 
 
-def test_their_endpoint_differs_from_the_one_we_connect_to():
+def test_their_endpoint_differs_from_the_one_we_connect_to(port):
     """Two links to one peer would compete for our identity at its ROUTER, so they must be recognised as the
     same peer."""
-    port = unused_port()
     options = {"endpoint": f"tcp://*:{port}", "advertise": f"tcp://10.77.1.1:{port}"}
     with ReferencePeer("libzyre", **options) as peer, Ours(port=0) as node:
         node.node.connect(f"tcp://10.77.0.1:{port}")
-        node.wait_for(zyre.Enter, peer=peer)
         exchange(node, peer)
         assert len(node.node.peers) == 1
         node.never(zyre.Exit)
@@ -110,7 +93,6 @@ def test_a_node_with_beacons_connects_to_one_without():
     ):
         node.node.connect(place)
         for peer in (near, far):
-            node.wait_for(zyre.Enter, peer=peer)
             exchange(node, peer)
         node.node.stop()
         for peer in (near, far):

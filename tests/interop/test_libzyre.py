@@ -28,8 +28,7 @@ def test_they_are_silent_and_return():
         node.never(zyre.Exit)
 
 
-def test_we_are_evasive_and_return():
-    port = unused_port()
+def test_we_are_evasive_and_return(port):
     with (
         ReferencePeer("libzyre", port=port, evasive=300, expired=20_000) as peer,
         ReferencePeer("zyre", port=port) as node,

@@ -16,21 +16,18 @@ VA = "tcp://10.77.0.1:"
 VB = "tcp://10.77.1.1:"
 
 
-def test_our_fixed_peer_port():
-    port = unused_port()
+def test_our_fixed_peer_port(port):
     with meeting(LIBZYRE, ours={"config": zyre.NodeConfig(peer_port=port)}) as (node, peer):
         assert node.node.endpoint == peer.address(node.uuid) == f"{VA}{port}"
 
 
-def test_their_fixed_peer_port():
-    port = unused_port()
+def test_their_fixed_peer_port(port):
     with meeting(LIBZYRE, theirs={"peer_port": port}) as (node, peer):
         assert node.node.peers[peer.uuid].address == f"{VA}{port}"
 
 
-def test_the_advertised_endpoint_is_announced():
+def test_the_advertised_endpoint_is_announced(port):
     """A node that listens on all interfaces, as behind a NAT, and announces a single endpoint."""
-    port = unused_port()
     config = zyre.NodeConfig(endpoint=f"tcp://*:{port}", advertise=f"{VB}{port}")
     with (
         Ours(port=unused_port(), config=config) as node,
@@ -46,10 +43,9 @@ def test_the_advertised_endpoint_is_announced():
 
 
 @pytest.mark.slow
-def test_nodes_on_different_interfaces_do_not_meet():
+def test_nodes_on_different_interfaces_do_not_meet(port):
     """Both receive each other's beacons, because a socket on the port receives from all interfaces of the host. (By
     IPv6 they would meet: the two interfaces are the ends of one virtual cable.)"""
-    port = unused_port()
     va, vb = "10.77.0.1", "10.77.1.1"
     with Ours(port=port, interface=va, timing=HASTY) as one, Ours(port=port, interface=vb, timing=HASTY) as two:
         for node in (one, two):
@@ -59,8 +55,7 @@ def test_nodes_on_different_interfaces_do_not_meet():
 
 
 @pytest.mark.slow
-def test_each_peer_is_told_the_address_in_its_own_network():
-    port = unused_port()
+def test_each_peer_is_told_the_address_in_its_own_network(port):
     with (
         Ours(port=port, interface="va") as one,
         Ours(port=port, interface="vb") as two,

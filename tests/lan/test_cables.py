@@ -1,27 +1,19 @@
 """Broken interfaces and disconnected cables on real networks, with libzyre among the peers; ``cables`` is the long
 version."""
 
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from tests.support.patience import PATIENCE, tolerance
+from tests.support.nodes import until
+from tests.support.patience import tolerance
 
 from ..peers.harness import ReferencePeer
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 PORT = 5670
-SOON = PATIENCE
-
-
-def until(condition, what):
-    deadline = time.monotonic() + SOON
-    while not condition():
-        assert time.monotonic() < deadline, f"{what} did not come true in time"
-        time.sleep(0.02)
 
 
 @pytest.mark.parametrize("dead", [0, 1, 2])

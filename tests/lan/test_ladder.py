@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.support.patience import PATIENCE
+from tests.support.nodes import until
 
 from ..peers.harness import ReferencePeer
 from . import nameserver
@@ -18,7 +18,6 @@ from . import nameserver
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 PORT = 5670
-SOON = PATIENCE
 
 
 @pytest.fixture
@@ -40,13 +39,6 @@ def node(host, around=(), /, **environment):
     words = [f"{name}={value}" for name, value in environment.items()]
     prefix = (*host.prefix, *around, "env", *words)
     return ReferencePeer("zyre", name=host.name, port=PORT, peer_port=PORT, interface="*", prefix=prefix)
-
-
-def until(condition, what):
-    deadline = time.monotonic() + SOON
-    while not condition():
-        assert time.monotonic() < deadline, f"{what} did not come true in time"
-        time.sleep(0.02)
 
 
 def all_see(peers, count):

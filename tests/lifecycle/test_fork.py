@@ -162,10 +162,9 @@ def test_a_node_created_before_the_fork_can_start_after_it():
         until(lambda: not program.node.peers)
 
 
-def test_a_worker_keeps_nothing_of_a_killed_node(tmp_path):
+def test_a_worker_keeps_nothing_of_a_killed_node(port, tmp_path):
     """Peers learn of the crash, and the service starts again while the worker still runs."""
     options = {"store": str(tmp_path / "store.db"), "port": unused_port(), "interface": "lo"}
-    port = unused_port()
     with Program(
         f"""
         import os, time, warnings

@@ -3,7 +3,6 @@
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import drain, expect, until
 from tests.support.patience import PATIENCE
 from zyre import Collision, Enter, Exit
@@ -11,8 +10,7 @@ from zyre import Collision, Enter, Exit
 pytestmark = pytest.mark.lan
 
 
-def test_each_quick_restart_is_one_exit_and_one_enter(tmp_path):
-    port = unused_port()
+def test_each_quick_restart_is_one_exit_and_one_enter(port, tmp_path):
     with zyre.Node("watcher", port=port, interface="lo") as subscriber:
         uuids = set()
         for _ in range(8):
@@ -24,8 +22,7 @@ def test_each_quick_restart_is_one_exit_and_one_enter(tmp_path):
         assert [event for event in drain(subscriber) if isinstance(event, (Enter, Exit, Collision))] == []
 
 
-def test_of_two_nodes_with_one_identity_the_later_one_stays():
-    port = unused_port()
+def test_of_two_nodes_with_one_identity_the_later_one_stays(port):
     with (
         zyre.Node("third", port=port, interface="lo") as third,
         zyre.Node("early", port=port, interface="lo") as early,

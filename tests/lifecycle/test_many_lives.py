@@ -9,7 +9,6 @@ import weakref
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect, until
 from zyre import Enter, Exit
 
@@ -66,8 +65,7 @@ def live(count, port):
         node.stop()
 
 
-def test_a_thousand_starts_leave_nothing_behind():
-    port = unused_port()
+def test_a_thousand_starts_leave_nothing_behind(port):
     live(50, port)
     wait_until_released()
     before = held()
@@ -79,8 +77,7 @@ def test_a_thousand_starts_leave_nothing_behind():
     check_memory(thousand)
 
 
-def test_a_hundred_starts_with_a_peer_leave_nothing_behind():
-    port = unused_port()
+def test_a_hundred_starts_with_a_peer_leave_nothing_behind(port):
     with zyre.Node("bob", port=port, interface="lo") as bob:
 
         def meet(count):
@@ -104,8 +101,7 @@ def test_a_hundred_starts_with_a_peer_leave_nothing_behind():
         check_memory(hundred)
 
 
-def test_a_dropped_node_is_stopped():
-    port = unused_port()
+def test_a_dropped_node_is_stopped(port):
     with zyre.Node("bob", port=port, interface="lo") as bob:
         for way in ("dropped", "in a cycle", "in another thread"):
             alice = zyre.Node("alice", port=port, interface="lo")
@@ -126,9 +122,8 @@ def test_a_dropped_node_is_stopped():
             assert expect(bob, Exit).reason == "left"
 
 
-def test_a_node_can_be_collected_while_another_starts():
+def test_a_node_can_be_collected_while_another_starts(port):
     """The garbage collector may run at any time, even while the engine holds its own locks."""
-    port = unused_port()
     gc.collect()
     threshold = gc.get_threshold()
     gc.set_threshold(1)
@@ -143,8 +138,7 @@ def test_a_node_can_be_collected_while_another_starts():
     wait_until_released()
 
 
-def test_an_iterator_keeps_the_node_alive():
-    port = unused_port()
+def test_an_iterator_keeps_the_node_alive(port):
     with zyre.Node("bob", port=port, interface="lo") as bob:
         node = _started(port)
         events, alice = iter(node), weakref.ref(node)
@@ -157,8 +151,7 @@ def test_an_iterator_keeps_the_node_alive():
         assert expect(bob, Exit).reason == "left"
 
 
-def test_a_stream_keeps_the_node_alive():
-    port = unused_port()
+def test_a_stream_keeps_the_node_alive(port):
     with zyre.Node("bob", port=port, interface="lo") as bob:
         node = _started(port)
         stream, alice = node.stream().of(Enter), weakref.ref(node)

@@ -108,9 +108,6 @@ class LibzyrePeer(Peer):
     def do_leave(self, group):
         self._lib.zyre_leave(self._node, group.encode())
 
-    def do_set_name(self, name):
-        self._lib.zyre_set_name(self._node, name.encode())
-
     def do_set_header(self, key, value):
         self._lib.zyre_set_header(self._node, key.encode(), b"%s", value.encode())
 
@@ -131,9 +128,6 @@ class LibzyrePeer(Peer):
             return
         self._lib.zyre_gossip_connect(self._node, b"%s", endpoint.encode())
 
-    def do_gossip_unpublish(self, key):
-        self._lib.zyre_gossip_unpublish(self._node, key.encode())
-
     def do_peers(self):
         return libzyre.take_strings(self._lib, self._lib.zyre_peers(self._node))
 
@@ -153,9 +147,6 @@ class LibzyrePeer(Peer):
     def do_header(self, peer, key):
         value = self._lib.zyre_peer_header_value(self._node, peer.encode(), key.encode())
         return value.decode()
-
-    def do_print(self):
-        self._lib.zyre_print(self._node)
 
     def _set_endpoint(self, endpoint):
         if self._lib.zyre_set_endpoint(self._node, b"%s", endpoint.encode()) != 0:

@@ -12,8 +12,7 @@ from .harness import ReferencePeer, meet, unused_port
 pytestmark = pytest.mark.interop
 
 
-def test_two_libzyre_nodes_exchange_messages():
-    port = unused_port()
+def test_two_libzyre_nodes_exchange_messages(port):
     with (
         ReferencePeer("libzyre", name="one", port=port, headers={"X-ONE": "été"}, groups=["G"]) as one,
         ReferencePeer("libzyre", name="two", port=port) as two,
@@ -37,8 +36,7 @@ def test_two_libzyre_nodes_exchange_messages():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("foreign", "name_length"), [("pyre", 6), ("zyrejs", 12)])
-def test_other_implementations_meet_libzyre(foreign, name_length):
-    port = unused_port()
+def test_other_implementations_meet_libzyre(port, foreign, name_length):
     with (
         ReferencePeer("libzyre", name="one", port=port, headers={"X-ONE": "1"}, groups=["G"]) as one,
         ReferencePeer(foreign, port=port, headers={"X-TWO": "2"}, groups=["G", "H"]) as two,
@@ -79,8 +77,7 @@ def test_other_implementations_meet_libzyre(foreign, name_length):
         one.wait_for("EXIT", peer=two)
 
 
-def test_a_minimal_peer_meets_libzyre():
-    port = unused_port()
+def test_a_minimal_peer_meets_libzyre(port):
     with raw.RawPeer(port) as peer, ReferencePeer("libzyre", name="one", port=port, groups=["G"]) as one:
         peer.connect(peer.wait_beacon(lambda data: True).endpoint)
         peer.say(raw.HELLO, raw.hello(peer.endpoint, "raw", groups=["G"], status=1))
@@ -128,8 +125,7 @@ def test_libzyre_meets_through_gossip():
 
 
 @pytest.mark.slow
-def test_a_flood_is_counted_past_the_sequence_overflow():
-    port = unused_port()
+def test_a_flood_is_counted_past_the_sequence_overflow(port):
     # this can take longer than the default of 30 seconds on a busy machine
     lasting = {"port": port, "expired": 600_000}
     with ReferencePeer("libzyre", **lasting) as one, ReferencePeer("libzyre", **lasting) as two:
@@ -144,9 +140,8 @@ def test_a_flood_is_counted_past_the_sequence_overflow():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["libzyre", "zyrejs"])
-def test_a_missing_message_in_a_flood_is_reported(kind):
+def test_a_missing_message_in_a_flood_is_reported(port, kind):
     """The peers in Python and in JavaScript have separate code for counting."""
-    port = unused_port()
     with ReferencePeer("libzyre", port=port) as one, ReferencePeer(kind, port=port) as two:
         meet(one, two)
         two.count(until=20)
@@ -159,8 +154,7 @@ def test_a_missing_message_in_a_flood_is_reported(kind):
 
 
 @pytest.mark.slow
-def test_a_frozen_peer_is_evasive_and_returns():
-    port = unused_port()
+def test_a_frozen_peer_is_evasive_and_returns(port):
     with (
         ReferencePeer("libzyre", port=port, evasive=300, expired=10_000) as one,
         ReferencePeer("libzyre", port=port) as two,
@@ -175,8 +169,7 @@ def test_a_frozen_peer_is_evasive_and_returns():
 
 
 @pytest.mark.slow
-def test_a_killed_peer_expires():
-    port = unused_port()
+def test_a_killed_peer_expires(port):
     with (
         ReferencePeer("libzyre", port=port, evasive=300, expired=round(tolerance(900))) as one,
         ReferencePeer("libzyre", port=port) as two,
@@ -187,8 +180,7 @@ def test_a_killed_peer_expires():
         one.wait_for("EXIT", peer=two)
 
 
-def test_libzyre_elects_a_leader():
-    port = unused_port()
+def test_libzyre_elects_a_leader(port):
     with (
         ReferencePeer("libzyre", port=port, groups=["G"], contest=["G"]) as one,
         ReferencePeer("libzyre", port=port, groups=["G"], contest=["G"]) as two,

@@ -35,7 +35,7 @@ def test_a_suspend_causes_at_most_one_exit_and_one_enter(how, seconds, beacons, 
         for node in nodes:
             for other in nodes:
                 if node is not other:
-                    node.host.connect(endpoint_of(other), other.uuid)
+                    node.host.connect(Endpoint("tcp", other.address, other.transport.tcp_port), other.uuid)
     world.run_for(5.0)
     sleeper, *others = nodes
     if how == "stopped":
@@ -54,7 +54,3 @@ def test_a_suspend_causes_at_most_one_exit_and_one_enter(how, seconds, beacons, 
         assert len([event for event in node.events if isinstance(event, Enter)]) == 4 + outages
     forgotten = 4 * outages if extensions == () else 0  # other nodes announce that they are still the same process
     assert len([event for event in sleeper.events if isinstance(event, Exit)]) == forgotten
-
-
-def endpoint_of(node):
-    return Endpoint("tcp", node.address, node.transport.tcp_port)

@@ -5,7 +5,7 @@ import time
 import pytest
 
 import zyre
-from tests.peers.harness import ReferencePeer, unused_port
+from tests.peers.harness import ReferencePeer
 from tests.sim.recorded import swarm
 from tests.support.nodes import drain, expect, meeting, until
 from tests.support.seeds import seeds
@@ -69,9 +69,8 @@ def test_these_histories_have_full_queues_gaps_and_leaders(tmp_path):
 # -- real nodes --------------------------------------------------------------------------------------------------------
 
 
-def test_a_real_node_replays(tmp_path):
-    with meeting("b", "c", "d", groups=["G"]) as others:
-        port = others[0]._host.machine._profile.cluster.port
+def test_a_real_node_replays(port, tmp_path):
+    with meeting("b", "c", "d", port=port, groups=["G"]) as others:
         with zyre.Node("a", port=port, interface="lo", groups=["G"], journal=tmp_path / "j") as node:
             for other in others:
                 expect(other, zyre.Enter, peer=node.uuid)
@@ -92,8 +91,7 @@ def test_a_real_node_replays(tmp_path):
 
 
 @pytest.mark.interop
-def test_a_node_among_other_implementations_replays(tmp_path):
-    port = unused_port()
+def test_a_node_among_other_implementations_replays(port, tmp_path):
     with (
         ReferencePeer("libzyre", name="l", port=port, groups=["G"]) as one,
         ReferencePeer("pyre", name="p", port=port, groups=["G"]) as two,
@@ -113,12 +111,11 @@ def test_a_node_among_other_implementations_replays(tmp_path):
     assert told[-1] in again
 
 
-def test_the_cost_of_recording(tmp_path, capsys):
+def test_the_cost_of_recording(port, tmp_path, capsys):
     """Print the time without checking it, because the machine may be busy."""
     cost = {}
     for recorded in (False, True):
-        with meeting("one") as one:
-            port = one._host.machine._profile.cluster.port
+        with meeting("one", port=port) as one:
             journal = tmp_path / "j" if recorded else None
             with zyre.Node("two", port=port, interface="lo", journal=journal) as two:
                 expect(one, zyre.Enter, peer=two.uuid)

@@ -17,13 +17,17 @@ def call(*arguments, input=""):
     return CliRunner().invoke(sockets, arguments, input=input)
 
 
+@pytest.fixture
+def endpoint(tmp_path):
+    return f"ipc://{tmp_path}/s"
+
+
 #: The command waits so long for a receiver that is still starting.
 PATIENT = ("--option", f"linger={int(PATIENCE * 1000)}")
 
 
 @pytest.mark.slow
-def test_push_to_pull(tmp_path):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_push_to_pull(endpoint):
     with Command("sockets", "pull", "--bind", endpoint, "--count", 3) as puller:
         done = run("sockets", "push", "--connect", endpoint, *PATIENT, stdin=b"one\ntwo\nthree\n")
         assert done == (0, [], "")
@@ -31,16 +35,14 @@ def test_push_to_pull(tmp_path):
 
 
 @pytest.mark.slow
-def test_pub_waits_for_its_subscriber(tmp_path):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_pub_waits_for_its_subscriber(endpoint):
     with Command("sockets", "pub", "--bind", endpoint, "a1", "b2", "a3") as publisher:
         assert run("sockets", "sub", "--connect", endpoint, "--count", 2, "a") == (0, ["a1", "a3"], "")
         assert (publisher.end(), publisher.lines) == ((0, ""), [])
 
 
 @pytest.mark.slow
-def test_ask_a_server_that_is_stopped_by_ctrl_c(tmp_path):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_ask_a_server_that_is_stopped_by_ctrl_c(endpoint):
     with Command("sockets", "rep", "--bind", endpoint, "--exec", "tr a-z A-Z") as server:
         answers = run("sockets", "req", "--connect", endpoint, stdin=b"hello\nworld\n")
         assert answers == (0, ["HELLO", "WORLD"], "")
@@ -63,16 +65,14 @@ def test_a_broker(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_reader_that_has_enough(tmp_path):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_a_reader_that_has_enough(endpoint):
     closed = "import os; reader, writer = os.pipe(); os.close(reader); os.dup2(writer, 1)\n"
     with Command("sockets", "pull", "--bind", endpoint, first=closed) as puller:
         run("sockets", "push", "--connect", endpoint, *PATIENT, "x")
         assert puller.end() == (0, "")
 
 
-def test_json_both_ways(tmp_path, start):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_json_both_ways(endpoint, start):
     lines = ['"text ä"', '["two", "frames"]', '[{"base64": "//4="}, ""]']
     with Socket("pull", bind=endpoint) as pull:
         assert call("push", "-c", endpoint, "--json", input="\n".join(lines)).exit_code == 0
@@ -85,8 +85,7 @@ def test_json_both_ways(tmp_path, start):
         assert result().output.splitlines() == lines
 
 
-def test_bytes_that_are_not_utf_8_arrive_unchanged(tmp_path):
-    endpoint = f"ipc://{tmp_path}/s"
+def test_bytes_that_are_not_utf_8_arrive_unchanged(endpoint):
     with Socket("pull", bind=endpoint) as pull:
         assert CliRunner().invoke(sockets, ["push", "-c", endpoint], input=b"caf\xe9\n").exit_code == 0
         assert call("push", "-c", endpoint, os.fsdecode(b"\xff")).exit_code == 0

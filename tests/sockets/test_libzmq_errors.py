@@ -46,15 +46,8 @@ def test_eaddrinuse(endpoint):
     [
         ("pub", "bind", "tcp://192.0.2.1:*", AddressNotAvailable, errno.EADDRNOTAVAIL, "an address of this machine"),
         ("pub", "bind", "tcp://nosuch0:5555", NoSuchInterface, errno.ENODEV, "an interface or address"),
-        ("pub", "unsafe_bind", "carrier-pigeon://loft", TransportNotSupported, errno.EPROTONOSUPPORT, "built_with"),
-        (
-            "pub",
-            "unsafe_connect",
-            "carrier-pigeon://loft",
-            TransportNotSupported,
-            errno.EPROTONOSUPPORT,
-            "built_with",
-        ),
+        ("pub", "unsafe_bind", "pigeon://loft", TransportNotSupported, errno.EPROTONOSUPPORT, "built_with"),
+        ("pub", "unsafe_connect", "pigeon://loft", TransportNotSupported, errno.EPROTONOSUPPORT, "built_with"),
         # every build knows udp, but only draft types of sockets support it
         ("req", "unsafe_bind", "udp://127.0.0.1:5555", TransportNotCompatible, zmq.ENOCOMPATPROTO, "every type"),
         ("pub", "unsafe_bind", "nonsense", InvalidEndpoint, errno.EINVAL, "look like"),

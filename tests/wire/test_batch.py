@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -11,7 +9,6 @@ from zyre.wire.batch import BATCH, Batch, decode_batch, encode_batch, first_of
 HEADER = zre.pack_header(BATCH, 9)
 U64 = st.integers(0, (1 << 63))
 CONTENT = st.lists(st.binary(max_size=40), max_size=5).map(tuple)
-Parcels = list[tuple[str, tuple[bytes, ...]]]
 PARCELS = st.lists(st.tuples(st.sampled_from(["", "", "G", "H\u20ac"]), CONTENT), min_size=1, max_size=12)
 
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -19,12 +17,8 @@ def test_a_question_is_read_as_it_was_asked(link: int, sent: int) -> None:
 
 @given(st.builds(delivery_reports.Tallied, U32, U64, U64, U64))
 def test_an_answer_is_read_as_it_was_given(answer: delivery_reports.Tallied) -> None:
-    assert (
-        delivery_reports.decode_tallied(
-            zre.pack_header(delivery_reports.TALLIED, 7) + delivery_reports.encode_tallied(answer)
-        )
-        == answer
-    )
+    frame = zre.pack_header(delivery_reports.TALLIED, 7) + delivery_reports.encode_tallied(answer)
+    assert delivery_reports.decode_tallied(frame) == answer
 
 
 @pytest.mark.parametrize("octets", [0, 6, 17, 19, 33, 35, 100])

@@ -1,7 +1,5 @@
 """Round trips of the LINK messages, and of messages on a direct connection."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """All codecs of this package: their bytes never change, and no bytes of a peer can do harm."""
 
-from __future__ import annotations
-
 import json
 import math
 from pathlib import Path

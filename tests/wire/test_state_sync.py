@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from zyre.wire import state_sync
 
 

@@ -1,7 +1,5 @@
 """The messages, compared with bytes from libzyre (tests/vectors), and with random data."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
