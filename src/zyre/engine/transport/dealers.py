@@ -33,10 +33,14 @@ __all__ = ["FLUSH_MS", "Dealers"]
 #: Milliseconds for which a closed connection may still send its remaining messages. When a program stops the node, it
 #: can ask for more time, but not for less.
 FLUSH_MS = 500
+#: First and longest delay in milliseconds before libzmq replaces a broken connection; it doubles with each failed
+#: attempt. With libzmq's default, always 100 to 200 ms, services would agree only that long after a reset.
+_RECONNECT_MS, _MOST_RECONNECT_MS = 30, 150
 # These constants are plain integers, because pyzmq's enumerations take longer than the calls that use them.
 _DEALER = int(zmq.DEALER)
 _LINGER, _IPV6, _SNDHWM = int(zmq.LINGER), int(zmq.IPV6), int(zmq.SNDHWM)
 _ROUTING_ID, _HANDSHAKE_IVL = int(zmq.ROUTING_ID), int(zmq.HANDSHAKE_IVL)
+_RECONNECT_IVL, _RECONNECT_IVL_MAX = int(zmq.RECONNECT_IVL), int(zmq.RECONNECT_IVL_MAX)
 _FD, _EVENTS = int(zmq.FD), int(zmq.EVENTS)
 _WRITABLE = int(zmq.POLLOUT)
 
@@ -165,6 +169,9 @@ class Dealers:
         set_option(_ROUTING_ID, self._identity)
         # Without this option, libzmq would wait 30 s for a handshake if the connection broke while it was being opened.
         set_option(_HANDSHAKE_IVL, self._handshake_ms)
+        if self._protection is None:  # secured nodes wait longer, because their peers limit handshakes
+            set_option(_RECONNECT_IVL, _RECONNECT_MS)
+            set_option(_RECONNECT_IVL_MAX, _MOST_RECONNECT_MS)
 
     def _new_dealer(self, descriptors: int) -> BareSocket | None:
         """Create a socket. Returns None if the process has too few file descriptors left, or libzmq too few sockets."""
