@@ -194,6 +194,7 @@ def test_an_earlier_version_is_asked_less_and_less_often():
         b'{"unread": -1}',
         b'{"unread": NaN}',
         b'{"unread": 1e999}',
+        b'{"unread": 1%s}' % (b"0" * 400),  # too large for a float: it raised OverflowError
         b'{"unread": true}',
         b'{"leads": "STAGE"}',
         b'{"leads": [1]}',

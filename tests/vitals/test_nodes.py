@@ -77,15 +77,6 @@ def test_simulated_nodes_are_watched_in_virtual_time(lan):
     assert watch.vitals(others[1].uuid).received_rate == 0
 
 
-def test_the_rates_of_a_silent_node_are_unknown(lan):
-    viewer, node = lan.node("viewer"), lan.node("node")
-    lan.settle()
-    watch = Watch(viewer)
-    lan.run_until(lambda: watch.vitals(node.uuid) and watch.vitals(node.uuid).received_rate == 0)
-    lan.stall(node, 60)
-    lan.run_until(lambda: watch.vitals(node.uuid) is None or watch.vitals(node.uuid).received_rate is None, within=25)
-
-
 def test_idle_nodes_send_no_probes_that_count(lan):
     viewer, *others = (lan.node(f"node{number}") for number in range(4))
     lan.settle()

@@ -7,7 +7,6 @@ the counter has not changed. So later versions can add counters.
 from __future__ import annotations
 
 import json
-import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -94,7 +93,7 @@ class Vitals:
 def _number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, (int, float)):
         raise DecodeError("a counter that is not a number")
-    if not math.isfinite(value) or not 0 <= value <= _LARGEST:
+    if not 0 <= value <= _LARGEST:  # also NaN
         raise DecodeError(f"a counter of {value}")
     return float(value)
 
