@@ -51,10 +51,11 @@ def test_nothing_is_wrong():
 DEAF, SILENT = {"heard": frozenset()}, {"tcp": Reply.NOTHING}
 #: Single datagrams arrive, broadcasts do not.
 SINGLE = {"heard": frozenset((UNICAST, LARGE))}
+FAR = SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 24),)}
 
 
 @pytest.mark.parametrize(
-    ("ann", "bob", "code", "culprits"),
+    ("ann", "bob", "codes", "culprits"),
     [
         # datagrams from ann to bob are lost
         ({}, DEAF | {"hears_itself": False}, "incoming-blocked", {"there"}),
@@ -77,6 +78,7 @@ SINGLE = {"heard": frozenset((UNICAST, LARGE))}
         ({}, {"port": 0, "connected": False}, "beacons-off", {"there"}),
         ({"port": 0}, {"port": 0}, "paths-open", set()),
         ({}, {"cluster": "robots"}, "other-cluster", {"here", "there"}),
+        (SINGLE, FAR | {"port": 1, "tcp": "refuses"}, "other-port other-network tcp-refused", {"here", "there"}),
         ({}, {"security": "secret"}, "secured-peer", {"here", "there"}),
         ({}, {"local": True}, "loopback-only", {"there"}),
         ({}, {"addresses": (HostAddress("eth0", "10.0.0.2", 24, used=False),)}, "interface-unused", {"there"}),
@@ -96,14 +98,16 @@ SINGLE = {"heard": frozenset((UNICAST, LARGE))}
         ),
         ({"owners": ("10.0.0.2 aa", "10.0.0.2 bb")}, {"hardware": ("aa", "bb")}, "paths-open", set()),
         (SINGLE, SINGLE | {"addresses": (HostAddress("eth0", "10.0.0.2", 28),)}, "netmasks-differ", {"here", "there"}),
-        (SINGLE, SINGLE | {"addresses": (HostAddress("eth0", "10.0.7.2", 24),)}, "other-network", {"between"}),
+        (SINGLE, FAR, "other-network", {"between"}),
         (DEAF | SILENT | {"packets": frozenset()}, DEAF | SILENT | {"packets": frozenset()}, "isolated", {"between"}),
         (DEAF | SILENT, SILENT, "one-direction", {"here", "between"}),
     ],
 )
-def test_the_culprit(ann, bob, code, culprits):
-    finding = first(replace(ANN, **ann), replace(BOB, **bob))
-    assert (finding.code, set(finding.culprits)) == (code, culprits)
+def test_the_culprit(ann, bob, codes, culprits):
+    ends = replace(ANN, **ann), replace(BOB, **bob)
+    assert [finding.code for finding in judge(*ends, Contact("bob"))] == codes.split()
+    finding = first(*ends)
+    assert set(finding.culprits) == culprits
     assert "{" not in finding.sentence + finding.remedy
     assert "firewall" not in finding.sentence or culprits != {"between"}
 

@@ -342,7 +342,7 @@ def _lost_broadcasts(ways: tuple[_Way, ...]) -> Iterator[Finding]:
     lost = [way for way in ways if UNICAST in way.heard and not {BROADCAST, MULTICAST} & way.heard]
     here, there = ways[0].target, ways[0].source
     pair = _nearest(here.report, there.report)
-    if not lost or pair is None or not (pair[0].covers(pair[1].address) and pair[1].covers(pair[0].address)):
+    if not lost or pair is None or pair[0].prefix != pair[1].prefix or not pair[0].covers(pair[1].address):
         return  # nothing is lost, or ``_addresses`` has found the reason
     culprits = {BETWEEN}
     if len(lost) == 1:
