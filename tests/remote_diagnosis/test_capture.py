@@ -15,6 +15,7 @@ def receive(monkeypatch, kind, *packets):
     results = [(data, ("eth0", kind, direction)) for data, direction in packets]
     system = Mock(recvfrom=Mock(side_effect=[*results, BlockingIOError]), getsockname=lambda: [bytes(6)] * 5)
     monkeypatch.setattr(capture, "_packet_socket", lambda *_: system)
+    return system
 
 
 @pytest.mark.parametrize(
@@ -39,7 +40,9 @@ def test_only_answers_of_other_computers_name_the_owners_of_an_address(monkeypat
         return bytes([*bytes(7), operation, *[hardware] * 6, 10, 0, 0, host, *bytes(10)])
 
     others = [(arp(2, 0xBB, 2), OUT), (arp(1, 0xCC, 2), IN), (arp(2, 0xDD, 3), IN), (b"short", IN)]
-    receive(monkeypatch, 0x0806, *others, (arp(2, 0xAA, 2), IN))
-    search = capture.OwnerSearch("eth0", "10.0.0.1", ["10.0.0.2"])
+    system = receive(monkeypatch, 0x0806, *others, (arp(2, 0xAA, 2), IN))
+    search = capture.OwnerSearch("eth0", "10.0.0.1", ["10.0.0.1", "10.0.0.2"])
+    search.ask()
+    assert [call.args[0][17] for call in system.sendto.call_args_list] == [0, 1], "a probe names no sender (RFC 5227)"
     search.read()
     assert search.found == ("10.0.0.2 aa:aa:aa:aa:aa:aa",)

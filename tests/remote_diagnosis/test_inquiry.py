@@ -67,7 +67,7 @@ def prover(secret):
 @pytest.fixture
 def examine(port, monkeypatch):
     def examine(peer, ways, own=b"", other=b"", duration=1.0, results=(), local=()):
-        """The findings of ann, and bob. They have the secrets ``own`` and ``other``."""
+        """The findings of ann, and the path. Ann and bob have the secrets ``own`` and ``other``."""
         path, service = Path(ways, other, duration), ann._remote_diagnosis
         calls = ("select", "sendto", "recvfrom", "send_multipart", "recv_multipart")
         system = Mock(connect=path.dialled.add, **{name: getattr(path, name) for name in calls})
@@ -79,9 +79,10 @@ def examine(port, monkeypatch):
         mine = replace(ANN, security="secret" if own else "")
         deaf = replace(mine, heard=frozenset())
         service.port, service.prove, service.describe = 5670, prover(own), lambda: deaf
-        service.station = Mock(error="", begin=lambda _, seconds, keep: keep(mine if path.is_heard() else deaf))
+        path.begin = Mock(side_effect=lambda _, seconds, keep: keep(mine if path.is_heard() else deaf))
+        service.station = Mock(error="", begin=path.begin)
         service._machine.results += results
-        return ann.diagnose(1.0, peer=peer).findings, path.bob
+        return ann.diagnose(1.0, peer=peer).findings, path
 
     with zyre.Node("ann", interface="lo", port=port) as ann:
         yield examine
@@ -115,16 +116,20 @@ def examine(port, monkeypatch):
     ],
 )
 def test_the_other_end_is_asked_by_any_way_that_is_open(examine, peer, ways, more, code, subject):
-    (finding, *_), _ = examine(peer, ways, **more)
+    (finding, *_), path = examine(peer, ways, **more)
     assert (finding.code, finding.subject) == (code, subject)
+    assert path.begin.call_count <= 1
 
 
-def test_the_other_end_examines_once_and_gets_the_result(examine):
-    _, bob = examine("bob", {BROADCAST, ADDRESS})
-    assert [(task.other.name, task.seconds) for task in bob.tasks] == [("ann", 1.0)]
-    assert {(there.name, there.heard, here.name) for there, here in bob.results} == {("ann", ANN.heard, "bob")}
+def test_the_other_end_examines_once_without_a_connection_and_gets_the_result(examine):
+    _, path = examine("bob", {BROADCAST, ADDRESS})
+    assert ([task.other.name for task in path.bob.tasks], path.dialled) == (["ann"], set())
+    assert {(there.name, there.heard, here.name) for there, here in path.bob.results} == {("ann", ANN.heard, "bob")}
 
 
-def test_without_an_answer_the_problems_of_this_computer_are_added(examine):
-    findings, _ = examine("bob", set(), local=[Finding("port-open", "note", ""), Finding("few-files", "warning", "")])
-    assert [finding.code for finding in findings] == ["peer-unknown", "few-files"]
+def test_without_an_answer_this_end_examines_alone_and_adds_the_problems_of_its_computer(examine):
+    findings, path = examine(
+        ADDRESS, set(), local=[Finding("port-open", "note", ""), Finding("few-files", "warning", "")]
+    )
+    assert [finding.code for finding in findings] == ["no-answer", "few-files"]
+    assert path.begin.call_args.args[0].targets == (ADDRESS,)

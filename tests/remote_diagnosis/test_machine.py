@@ -4,7 +4,7 @@ import json
 from dataclasses import replace
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
@@ -59,6 +59,9 @@ def test_a_third_node_passes_on_questions_and_answers():
     (task,) = bob.tasks
     assert (task.examination, task.other) == (ID, REPORT)
     assert [answer["state"] for answer in ann.answers[ID]] == ["seen", "working"]
+    ann.ask(question(), "dora")  # cid knows no such node, and says nothing
+    deliver(machines)
+    assert len(ann.answers[ID]) == 2
     bob.finish(ID, replace(REPORT, connected=True))
     ann.ask(question(), "bob")
     deliver(machines, 2.0)
@@ -129,13 +132,8 @@ def test_answers_and_examinations_are_limited():
     states = [bob.answer(question(ask=f"{number:016x}"), 0.0)["state"] for number in range(50)]
     assert states.count("working") == len(bob.tasks) <= 2
     assert states[-1] == "busy"
-
-
-def test_finished_examinations_do_not_delay_the_next():
-    bob = machine("bob")
-    for number in range(5):
-        assert bob.answer(question(ask=f"{number:016x}"), float(number))["state"] == "working"
-        bob.finish(number.to_bytes(8, "big"), REPORT)
+    bob.finish(bytes(8), REPORT)
+    assert bob.answer(question(), 0.0)["state"] == "working", "a finished examination does not delay the next"
 
 
 @pytest.mark.parametrize(
@@ -166,6 +164,7 @@ def test_a_malformed_question_begins_nothing(change):
 
 @pytest.mark.parametrize("decode", [decode_small, decode_letter, read_json])
 @given(start=st.sampled_from([b"", b"ZYD\x01\x01", b"ZYD\x02", b"ZYD\x03"]), rest=st.binary(max_size=64))
+@example(start=b"ZYD\x03", rest=bytes(9) + b"\x04")  # the first kind of test datagram that does not exist
 def test_any_bytes_are_decoded_or_refused(decode, start, rest):
     try:
         decode(start + rest)

@@ -12,6 +12,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import InvalidPeer, NetworkError, NodeNotStarted, UsageError
 from zyre.remote_diagnosis.messages import Knock, decode_small, encode_knock
+from zyre.remote_diagnosis.report import EndReport
 
 
 @pytest.fixture
@@ -63,6 +64,8 @@ def test_for_a_guest_the_node_that_represents_it_is_examined(ann):
         wait_for(ann, "gate", "phone")
         for guest in ("phone", ann.peers["phone"]):
             assert ann.diagnose(0.5, peer=guest).codes == {"same-computer"}
+        assert ann._remote_diagnosis.find("10.77.0.9") is None
+        assert not ann._remote_diagnosis.is_connected(EndReport(uuid="F" * 32))
 
 
 @pytest.mark.slow
@@ -97,6 +100,8 @@ def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     first, *_ = ann.diagnose(0.5, peer="10.77.0.9")
     assert (first.code, first.subject, first.culprits) == ("interface-alone", "va", ("here",))
     assert ann._remote_diagnosis.has_network(()), "a peer without a known address may be behind vb"
+    monkeypatch.setattr("zyre.remote_diagnosis.service.has_carrier", lambda name: False)
+    assert not ann._remote_diagnosis.has_network(())
 
 
 def test_a_process_that_can_open_no_more_files(ann, monkeypatch):

@@ -2,16 +2,18 @@
 
 import socket
 import threading
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from zyre.remote_diagnosis.examination import Examination
+from zyre.remote_diagnosis.examination import Examination, Shot
 from zyre.remote_diagnosis.report import EndReport, HostAddress
-from zyre.remote_diagnosis.station import Station
+from zyre.remote_diagnosis.station import Station, _send
 
 
 def new_station(port=0):
@@ -53,24 +55,47 @@ def test_an_examination_is_possible_after_one_without_free_descriptors(monkeypat
         scarce.setattr(Station, "_open_sockets", fail)
         examine(station)
         until(lambda: not station._is_running, "the end of the thread")
+    assert station.error == "Too many open files"
     assert examine(station).wait(PATIENCE)
 
 
 @pytest.mark.lan
 def test_two_ends_on_one_computer_get_all_test_datagrams_and_try_to_connect(port):
     def observed():
-        station, reports = new_station(port), {}
+        station, reports = new_station(port), [None, None]
         station._is_running = True  # this thread does the work, so that both ends begin together
         for side, pair in enumerate((ends, ends[::-1])):
             station.begin(Examination(b"12345678", side, *pair), 0.1, partial(reports.__setitem__, side))
         station._work()
-        return [
-            (len(end.heard), end.hears_itself, end.large_sent, end.port_taken, end.tcp)
-            for end in (reports[0], reports[1])
-        ]
+        return [(len(end.heard), end.hears_itself, end.large_sent, end.port_taken, end.tcp) for end in reports]
 
-    with socket.create_server(("10.77.0.1", 0)) as server:
+    with socket.create_server(("10.77.0.1", 0)) as server, socket.socket(type=socket.SOCK_DGRAM) as other_program:
+        other_program.bind(("", 5670))  # the default port, which these nodes do not need
         closed = EndReport(port=port, tcp_port=port, addresses=(HostAddress("va", "10.77.0.1", 24),))
         ends = (closed, replace(closed, tcp_port=server.getsockname()[1]))
         wanted = [(4, True, True, False, "answers"), (4, True, True, False, "refuses")]
         until(lambda: observed() == wanted, "an examination in which no datagram is late")
+
+
+@pytest.mark.lan
+def test_a_large_datagram_fills_a_packet_of_the_interface():
+    with socket.socket(type=socket.SOCK_DGRAM) as receiver:
+        receiver.settimeout(PATIENCE)
+        receiver.bind(("10.77.0.1", 0))
+        assert _send(Shot("large", b"ZYD", None, "10.77.0.1"), receiver.getsockname()[1]) == ""
+        assert len(receiver.recv(70_000)) == 1500 - 28, "less the headers of IP and UDP"
+    assert _send(Shot("unicast", b"ZYD", None, "10.78.0.1"), 5670) == "Network is unreachable"
+
+
+@pytest.mark.parametrize(("step", "rounds", "end"), [(0.5, [2, 4, 6, 7.5], 10), (2.0, [2, 4, 6, 8], 12)])
+def test_an_examination_waits_for_datagrams_also_after_a_late_round(monkeypatch, step, rounds, end):
+    now, times = [0.0], []
+    monkeypatch.setattr("zyre.remote_diagnosis.station.time", Mock(monotonic=lambda: now[-1]))
+    selector = nullcontext(Mock(select=lambda seconds: now.append(now[-1] + step) or []))
+    monkeypatch.setattr("zyre.remote_diagnosis.station.selectors", Mock(DefaultSelector=lambda: selector))
+    station, examination = new_station(), Examination(b"12345678", 0, EndReport(), EndReport())
+    examination.shots = lambda: times.append(now[-1]) or ()
+    station._is_running = True
+    station.begin(examination, 10.0, lambda report: times.append(now[-1]))
+    station._work()
+    assert times == [*rounds, end]

@@ -171,7 +171,7 @@ class Inquiry:
             before = self.theirs
             self._collect()
             if before is None and self.theirs is not None:
-                self._begin(self.theirs)
+                self._service.station.begin(Examination(self._id, 0, self.mine, self.theirs), self._seconds, self._keep)
                 deadline = time.monotonic() + self._seconds + _RESULT
         if self.has_result and self._own is not None:
             assert self.theirs is not None
@@ -210,9 +210,6 @@ class Inquiry:
         """Addresses of nodes that this node has heard, but is not connected to."""
         acquaintances = self._service.host.ask(lambda machine: machine.directory.acquaintances())
         return {Endpoint.parse(endpoint).host for _, _, endpoint, _, ready, *_ in acquaintances if not ready}
-
-    def _begin(self, other: EndReport) -> None:
-        self._service.station.begin(Examination(self._id, 0, self.mine, other), self._seconds, self._keep)
 
     def _keep(self, report: EndReport) -> None:
         self._own = report

@@ -25,6 +25,7 @@ from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.multicast import IPV4_GROUP, IPV6_GROUP
 from zyre.engine.discovery.udp import open_udp
 from zyre.engine.network.interfaces import list_interfaces
+from zyre.engine.network.names import socket_address
 from zyre.errors import DecodeError, NetworkError
 from zyre.remote_diagnosis.capture import Capture, OwnerSearch, own_hardware, retransmission_failures
 from zyre.remote_diagnosis.examination import ROUNDS, Examination, Shot
@@ -293,22 +294,19 @@ class Station:
             if run.owners is not None:
                 run.owners.ask()
             if not run.examination.tcp:
-                self._connect(run)
+                for target in run.examination.targets:
+                    self._connect(run, target)
         for source, is_tried in run.examination.ipv6_sources.items():
             if not is_tried:
                 run.examination.ipv6_sources[source] = True
-                self._try(run, source)
+                self._connect(run, source)
         if now >= run.ends_at and not run.rounds:
             self._runs.remove(run)
             self._close(run)
             run.on_done(self._result(run))
 
-    def _connect(self, run: _Run) -> None:
-        """Try to connect to the node at the other end, at each of its addresses."""
-        for target in run.examination.targets:
-            self._try(run, target)
-
-    def _try(self, run: _Run, target: str) -> None:
+    def _connect(self, run: _Run, target: str) -> None:
+        """Try to connect to the node at the other end, at one of its addresses."""
         port, is_ipv6 = run.examination.other.tcp_port, ":" in target
         if not port:
             return
@@ -317,7 +315,7 @@ class Station:
         run.connections.append(connection)
         run.examination.on_tcp(Reply.NOTHING, is_ipv6=is_ipv6)
         try:
-            error = connection.connect_ex(_ipv6_place(target, port) if is_ipv6 else (target, port))
+            error = connection.connect_ex(socket_address(target, port))
         except OSError:  # the interface is gone
             return
         if error in (0, errno.EINPROGRESS, errno.EWOULDBLOCK):
@@ -376,17 +374,12 @@ def _send(shot: Shot, port: int) -> str:
     return ""
 
 
-def _ipv6_place(address: str, port: int) -> tuple[str, int, int, int]:
-    """The socket address for a link-local address such as ``fe80::1%eth0``. Raises OSError."""
-    plain, _, interface = address.partition("%")
-    return plain, port, 0, socket.if_nametoindex(interface)
-
-
 def _send_by_ipv6(data: bytes, link: str, port: int) -> None:
     """Send a multicast from one of this computer's link-local addresses."""
     try:
         with open_udp(socket.AF_INET6) as sender:
-            *_, scope = place = _ipv6_place(link, 0)
+            place = socket_address(link, 0)
+            scope = place[-1]
             sender.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, scope)
             sender.bind(place)
             sender.sendto(data, (IPV6_GROUP, port, 0, scope))
