@@ -3,11 +3,12 @@ requests and replies of ``zyre.calls``."""
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple, Protocol
+from typing import Final, NamedTuple
 
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
+from zyre.guests import Guest
 from zyre.identity import PeerId
 from zyre.valid_names import check_service
 from zyre.web.frames import Record, encode_frame, text_field
@@ -25,13 +26,6 @@ _REASONS: Final = {
     Reason.BUSY: "has too many requests",
     Reason.RAISED: "failed",
 }
-
-
-class Whisperer(Protocol):
-    """Sends messages in the name of one page to single peers."""
-
-    def whisper(self, peer: object, *frames: bytes) -> bool:
-        """Send a message, and return whether it was accepted."""
 
 
 class _Asked(NamedTuple):
@@ -52,7 +46,7 @@ class _Asking(NamedTuple):
 class PageCalls:
     """The unanswered requests of one page: those that it has sent to peers, and those that peers have sent to it."""
 
-    def __init__(self, guest: Whisperer, outbox: Outbox, limits: WebLimits) -> None:
+    def __init__(self, guest: Guest, outbox: Outbox, limits: WebLimits) -> None:
         self._guest = guest
         self._outbox = outbox
         self._limits = limits

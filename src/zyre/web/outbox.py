@@ -50,11 +50,6 @@ class Outbox:
         self.is_overrun = False
 
     @property
-    def last(self) -> int:
-        """Number of the latest frame that was sent."""
-        return self.confirmed + len(self._sent)
-
-    @property
     def calls(self) -> int:
         """Number of requests and answers that wait to be sent."""
         return len(self._is_call)
@@ -125,7 +120,7 @@ class Outbox:
     def confirm(self, number: int) -> bool:
         """Remove the frames up to ``number``, because the page has received them. Returns False for an impossible
         number."""
-        if not self.confirmed <= number <= self.last:
+        if not self.confirmed <= number <= self.confirmed + len(self._sent):
             return False
         while self.confirmed < number:
             self._sent_bytes -= len(self._sent.popleft())

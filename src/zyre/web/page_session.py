@@ -14,12 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Final, NamedTuple, Protocol
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
+from zyre.guests import Guest
 from zyre.identity import PeerId
-from zyre.roster import Peer, Roster
+from zyre.roster import Peer
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.calls import PageCalls
 from zyre.web.encoder import Encoder
@@ -28,7 +29,7 @@ from zyre.web.invitation import Invitation
 from zyre.web.limits import WebLimits
 from zyre.web.outbox import Outbox
 
-__all__ = ["Session", "Speaker"]
+__all__ = ["Session"]
 
 #: After this number of seconds without a frame, an ``ack`` is sent to the page, because a page reconnects after 25 s of
 #: silence.
@@ -36,48 +37,6 @@ _IDLE: Final = 10.0
 #: Seconds for which a session stays after its page was closed: if the page was only reloaded, it returns within that
 #: time.
 _FAREWELL: Final = 5.0
-
-
-class Speaker(Protocol):
-    """The peer that represents a page: those methods of ``zyre.guests.Guest`` that a session uses. None blocks."""
-
-    @property
-    def uuid(self) -> PeerId:
-        """Identity of the guest."""
-
-    @property
-    def name(self) -> str:
-        """Name of the guest."""
-
-    @property
-    def headers(self) -> Mapping[str, str]:
-        """Headers of the guest."""
-
-    @property
-    def groups(self) -> frozenset[str]:
-        """Groups of the guest."""
-
-    @property
-    def peers(self) -> Roster:
-        """All peers."""
-
-    def join(self, group: str) -> None:
-        """Join a group."""
-
-    def leave(self, group: str) -> None:
-        """Leave a group."""
-
-    def set_header(self, name: str, value: str) -> None:
-        """Set a header."""
-
-    def whisper(self, peer: object, *frames: bytes) -> bool:
-        """Send to one peer."""
-
-    def shout(self, group: str, *frames: bytes) -> int:
-        """Send to a group."""
-
-    def remove(self) -> None:
-        """Leave the cluster."""
 
 
 class _Shown(NamedTuple):
@@ -94,7 +53,7 @@ class Session:
 
     def __init__(
         self,
-        guest: Speaker,
+        guest: Guest,
         invitation: Invitation,
         gateway: PeerId,
         encode: Encoder,

@@ -67,10 +67,7 @@ def encode_presence(editors: Iterable[Editor]) -> bytes:
 def decode_presence(content: bytes) -> list[Editor]:
     """Return the editors in a presence frame. Raises DecodeError."""
     reader = _Reader(content, 0)
-    count = reader.number()
-    if count > len(content):
-        raise DecodeError("the presence of editors is truncated")
-    return [Editor(reader.number(), reader.number(), reader.content()) for _ in range(count)]
+    return [Editor(reader.number(), reader.number(), reader.content()) for _ in range(reader.number())]
 
 
 def _number(value: int) -> bytes:
