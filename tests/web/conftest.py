@@ -5,16 +5,10 @@ import os
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.web.browser import CHROMIUM, Browser
 
 #: A name of this computer in the browser. Over plain HTTP it is no secure context, like the address of a real server.
 PARTY = "party.test"
-
-
-@pytest.fixture
-def port():
-    return unused_port()
 
 
 @pytest.fixture

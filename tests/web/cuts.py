@@ -8,10 +8,8 @@ import argparse
 import asyncio
 import json
 import random
-import tempfile
 import threading
 import time
-from pathlib import Path
 
 from websockets.asyncio.client import connect
 from websockets.exceptions import ConnectionClosed
@@ -63,9 +61,7 @@ class Page:
 def run(guests, cuts, messages, rate, seed=0):
     """Return the pages after all have read the last message."""
     entropy = random.Random(seed)
-    folder = Path(tempfile.mkdtemp())
-    (folder / "index.html").write_text("hello")
-    with zyre.Node("teacher", groups=["CLASS"]) as node, zyre.web.serve(node, folder, groups=["CLASS"]) as site:
+    with zyre.Node("teacher", groups=["CLASS"]) as node, zyre.web.serve(node, groups=["CLASS"]) as site:
         key = site.url.partition("#")[2]
         pages = [Page(number, f"ws://127.0.0.1:{site.port}/zyre.ws", key) for number in range(1, guests + 1)]
         done = threading.Event()

@@ -9,16 +9,16 @@ from websockets.sync.client import connect
 from tests.support.patience import PATIENCE
 
 
-class PageClient:
-    """Connects to a site as a guest."""
+class PageClient(ExitStack):
+    """Connects to a site as a guest, until ``close`` or the end of the ``with`` block."""
 
     def __init__(self, site, name="Mia", *, guest=None, key=None, **more):
+        super().__init__()
         headers, folder = more.pop("http", {}), more.pop("folder", "")
         self.guest = guest or secrets.token_hex(16)
-        self._stack = ExitStack()
         url = f"ws://127.0.0.1:{site.port}{folder}/zyre.ws"
         connection = connect(url, additional_headers=headers, proxy=None, open_timeout=PATIENCE)
-        self._socket = self._stack.enter_context(connection)
+        self._socket = self.enter_context(connection)
         key = site.url.partition("#")[2] if key is None else key
         self.send("hello", guest=self.guest, key=key, name=name, **{"page": "1", "seen": 0, **more})
 
@@ -33,11 +33,8 @@ class PageClient:
             if frame["type"] == type:
                 return frame
 
-    def close(self):
-        self._stack.close()
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
+def welcome(site, **more):
+    """The first frame for a page that connects and disconnects."""
+    with PageClient(site, **more) as page:
+        return page.read("welcome")

@@ -29,6 +29,13 @@ def start(*arguments, port):
     return command, json.loads(command.wait_for('"serving"'))["url"]
 
 
+def result(command):
+    """Stop ``zyre web vote``, and return its count."""
+    command.interrupt()
+    command.end()
+    return json.loads(command.lines[-1])["votes"]
+
+
 def enter(browser, url, name, **options):
     page = browser.open(url, **options)
     page.fill("#name", name)
@@ -124,9 +131,7 @@ def test_a_vote_continues_when_its_gateway_is_killed(browser, port):
                 page.until("document.body.innerText.includes('3 votes')")
                 page.until("document.querySelector('[aria-label=\"Ramen: 3 votes\"]')")
             seconds = time.monotonic() - killed
-            second.interrupt()
-            second.end()
-            assert json.loads(second.lines[-1])["votes"] == {"Pizza": 0, "Ramen": 3}
+            assert result(second) == {"Pizza": 0, "Ramen": 3}
             exits = [line for line in second.lines if '"exit"' in line and '"guest' in line]
             assert exits == [] or seconds > GRACE, "the guests have moved to the other gateway in time"
 
@@ -137,9 +142,7 @@ def test_a_vote_that_has_ended_says_so_and_the_next_one_replaces_it(browser, por
         phone = browser.open(url)
         choose(phone, "Inside")
         first.wait_for("Inside")  # the vote has arrived
-        first.interrupt()
-        first.end()
-        assert json.loads(first.lines[-1])["votes"] == {"Inside": 1, "Outside": 0}
+        assert result(first) == {"Inside": 1, "Outside": 0}
         phone.until(SAYS("has ended"))
         assert phone.run("[...document.querySelectorAll('#options button')].every((one) => one.disabled)")
     http = url.partition("/#")[0].rpartition(":")[2]
@@ -176,17 +179,14 @@ def test_a_restarted_vote_counts_only_phones_that_return(browser, port):
         choose(other, "Outside")
         phone.until(SAYS("2 votes"))
         other.go("about:blank")
-        first.interrupt()
-        first.end()
+        result(first)
         phone.until(SAYS("has ended"))
     second, _ = start(*arguments, "--http", url.partition("/#")[0].rpartition(":")[2], port=port)
     with second:
         phone.until(SAYS("1 vote"))
         phone.until("document.querySelector('[aria-label=\"Inside: 1 votes\"]')")
         second.wait_for("Inside")
-        second.interrupt()
-        second.end()
-        assert json.loads(second.lines[-1])["votes"] == {"Inside": 1, "Outside": 0}
+        assert result(second) == {"Inside": 1, "Outside": 0}
 
 
 def test_a_tab_does_not_take_back_the_vote_of_a_later_tab(browser, port):
@@ -203,9 +203,7 @@ def test_a_tab_does_not_take_back_the_vote_of_a_later_tab(browser, port):
         other.until("document.querySelector('[aria-label=\"Outside: 1 votes\"]')")
         phone.run("document.querySelector('iframe').remove(), document.dispatchEvent(new Event('visibilitychange')), 1")
         phone.until("document.querySelector('[aria-pressed=true]')?.innerText.includes('Outside')")
-        command.interrupt()
-        command.end()
-        assert json.loads(command.lines[-1])["votes"] == {"Inside": 0, "Outside": 1}
+        assert result(command) == {"Inside": 0, "Outside": 1}
 
 
 def lines(page, selector):
@@ -246,58 +244,62 @@ def test_a_page_says_that_it_connects(browser, node, tmp_path):
         browser.open(site.url).until(SAYS("Connecting"))
 
 
-def test_photos_from_a_phone_appear_upright_on_all_screens(browser, port, tmp_path):
+@pytest.fixture
+def photos(browser, port, tmp_path):
+    """The link of ``zyre web photos``, a phone that has opened it, and a function that chooses files there."""
+    command, url = start("photos", tmp_path / "party", port=port)
+    with command:
+        phone = browser.open(url)
+        phone.until(
+            "document.querySelector('#add input')?.onchange && document.querySelector('#add').checkVisibility()"
+        )
+        field = phone.call("Runtime.evaluate", expression="document.querySelector('#add input')")["result"]["objectId"]
+
+        def add(*names):
+            phone.call("DOM.setFileInputFiles", files=[str(tmp_path / name) for name in names], objectId=field)
+
+        yield url, phone, add
+
+
+def test_photos_from_a_phone_appear_upright_on_all_screens(browser, photos, tmp_path):
     image = pytest.importorskip("PIL.Image", reason="makes the photo")
     photo = image.new("RGB", (60, 40), "red")
     turned = image.Exif()
     turned[0x112] = 6  # the phone was held upright
     photo.save(tmp_path / "<b>beach.jpg", exif=turned)
-    command, url = start("photos", tmp_path / "party", port=port)
-    with command:
-        phone, wall = browser.open(url), browser.open(url, PROJECTOR)
-        phone.until("document.querySelector('#add')?.checkVisibility()")
-        field = phone.call("Runtime.evaluate", expression="document.querySelector('#add input')")["result"]["objectId"]
-        phone.call("DOM.setFileInputFiles", files=[str(tmp_path / "<b>beach.jpg")], objectId=field)
-        wall.until("document.querySelector('#wall img')?.naturalHeight === 60")
-        with image.open(tmp_path / "party" / "<b>beach.jpg") as kept:
-            assert (kept.size, dict(kept.getexif())) == ((60, 40), {0x112: 6})
-        photo.save(tmp_path / "party" / "camera.jpg")  # a camera copies a picture into the folder
-        wall.until("document.querySelector('[alt=\"camera.jpg\"]')?.naturalHeight === 40")
-        (tmp_path / "party" / "camera.jpg").unlink()
-        wall.until("document.images.length === 1")
+    url, _, add = photos
+    wall = browser.open(url, PROJECTOR)
+    add("<b>beach.jpg")
+    wall.until("document.querySelector('#wall img')?.naturalHeight === 60")
+    with image.open(tmp_path / "party" / "<b>beach.jpg") as kept:
+        assert (kept.size, dict(kept.getexif())) == ((60, 40), {0x112: 6})
+    photo.save(tmp_path / "party" / "camera.jpg")  # a camera copies a picture into the folder
+    wall.until("document.querySelector('[alt=\"camera.jpg\"]')?.naturalHeight === 40")
+    (tmp_path / "party" / "camera.jpg").unlink()
+    wall.until("document.images.length === 1")
 
 
-def test_a_picture_that_is_refused_does_not_keep_back_the_others(browser, port, tmp_path):
-    names = ["beach.mp4.bak", "beach.mp4"]
-    for name in names:
+def test_a_picture_that_is_refused_does_not_keep_back_the_others(photos, tmp_path):
+    _, phone, add = photos
+    for name in ("beach.mp4.bak", "beach.mp4"):
         (tmp_path / name).write_bytes(b"film")
-    command, url = start("photos", tmp_path / "party", port=port)
-    with command:
-        phone = browser.open(url)
-        phone.until("document.querySelector('#add input')?.onchange")
-        field = phone.call("Runtime.evaluate", expression="document.querySelector('#add input')")["result"]["objectId"]
-        phone.call("DOM.setFileInputFiles", files=[str(tmp_path / name) for name in names], objectId=field)
-        phone.until(SAYS("A file with this name is not accepted"))
-        assert (tmp_path / "party" / "beach.mp4").read_bytes() == b"film"
+    add("beach.mp4.bak", "beach.mp4")
+    phone.until(SAYS("A file with this name is not accepted"))
+    assert (tmp_path / "party" / "beach.mp4").read_bytes() == b"film"
 
 
-def test_pictures_that_are_added_during_an_upload_wait_for_it(browser, port, tmp_path):
+def test_pictures_that_are_added_during_an_upload_wait_for_it(photos, tmp_path):
     """The second choice removed the message about a file of the first one."""
-    names = ["empty.jpg", "one.mp4", "two.mp4"]
-    for name in names:
+    _, phone, add = photos
+    for name in ("empty.jpg", "one.mp4", "two.mp4"):
         (tmp_path / name).write_bytes(b"film" if name != "empty.jpg" else b"")
-    command, url = start("photos", tmp_path / "party", port=port)
-    with command:
-        phone = browser.open(url)
-        phone.until("document.querySelector('#add input')?.onchange")
-        field = phone.call("Runtime.evaluate", expression="document.querySelector('#add input')")["result"]["objectId"]
-        phone.run("window.send = fetch, window.fetch = async (...all) => (await window.gate, send(...all)), 1")
-        phone.run("window.gate = new Promise((open) => (window.open = open)), 1")
-        for chosen in (names[:2], names[2:]):
-            phone.call("DOM.setFileInputFiles", files=[str(tmp_path / name) for name in chosen], objectId=field)
-        phone.run("window.open(), 1")
-        phone.until("document.querySelectorAll('#wall li').length === 2")
-        phone.until(SAYS("empty.jpg: This file is empty."))
+    phone.run("window.send = fetch, window.fetch = async (...all) => (await window.gate, send(...all)), 1")
+    phone.run("window.gate = new Promise((open) => (window.open = open)), 1")
+    add("empty.jpg", "one.mp4")
+    add("two.mp4")
+    phone.run("window.open(), 1")
+    phone.until("document.querySelectorAll('#wall li').length === 2")
+    phone.until(SAYS("empty.jpg: This file is empty."))
 
 
 #: A page that keeps all events, and can lose its connection without notice, like a phone that sleeps.
@@ -334,13 +336,7 @@ def test_a_phone_that_slept_gets_what_it_missed(browser, node, own_page):
             assert expect(node, zyre.Shout).text == f"from the sleeping phone {number}"
         expected = [entry for number in range(3) for entry in ("offline", "resumed", f"during sleep {number}")]
         assert page.run("events") == expected
-
-
-def test_a_phone_that_loses_its_network_knows_it_at_once(browser, node, own_page):
-    with serve(node, own_page, groups=["CLASS"]) as site:
-        page = browser.open(site.url)
-        page.until("window.wake")
-        page.run("window.dispatchEvent(new Event('offline'))")
+        page.run("events.length = 0, window.dispatchEvent(new Event('offline'))")  # a lost network is known at once
         page.until("events[0] === 'offline' && events[1] === 'resumed'")
 
 

@@ -15,7 +15,7 @@ def site(place, key, name="chat"):
 
 
 def deliver(nodes):
-    """Deliver all messages until none is left, and return their number."""
+    """Deliver all messages until none is left."""
     count = 0
     while any(node.outbox for node in nodes.values()):
         for sender, node in nodes.items():
@@ -25,7 +25,6 @@ def deliver(nodes):
                 nodes[receiver].receive(sender, frames, 0)
                 count += 1
             assert count < 20
-    return count
 
 
 def two_nodes():
@@ -44,21 +43,18 @@ def exchange(first, second):
     return nodes
 
 
-def test_gateways_exchange_addresses_and_invitations():
+def test_gateways_exchange_addresses_and_invitations_until_one_closes():
     nodes, first, second = two_nodes(), site("http://a", "1"), site("http://b", "2")
+    first.invitations["once"] = Invitation("once", once=True)  # valid at one gateway only
     nodes[A].open(first)
     deliver(nodes)
     nodes[B].open(second)
     deliver(nodes)
     assert (first.other_places, second.other_places) == (["http://b"], ["http://a"])
-    assert set(first.invitations) == set(second.invitations) == {"1", "2"}
-
-
-def test_an_invitation_that_works_once_is_valid_at_one_gateway():
-    first, second = site("http://a", "1"), site("http://b", "2")
-    first.invitations["once"] = Invitation("once", once=True)
-    exchange(first, second)
-    assert set(second.invitations) == {"1", "2"}
+    assert (set(first.invitations), set(second.invitations)) == ({"1", "2", "once"}, {"1", "2"})
+    nodes[A].close(first)
+    deliver(nodes)
+    assert second.other_places == []
 
 
 def test_other_sites_share_nothing():
@@ -93,14 +89,6 @@ def test_a_gateway_accepts_new_ones_after_many_restarts_and_invitations():
     assert "http://b" in first.origins
     assert len(first.invitations) < 150
     assert len(first.origins) < 50
-
-
-def test_a_closed_site_is_no_place_to_continue():
-    first, second = site("http://a", "1"), site("http://b", "2")
-    nodes = exchange(first, second)
-    nodes[A].close(first)
-    deliver(nodes)
-    assert second.other_places == []
 
 
 def test_expired_invitations_leave_room_for_valid_ones():
@@ -147,9 +135,8 @@ def test_a_site_forgets_expired_invitations():
 
 
 def test_the_main_invitation_of_another_gateway_outlives_its_many_others():
-    nodes, first, second = two_nodes(), site("http://a", "main"), site("http://b", "2")
-    nodes[A].open(first)
-    nodes[B].open(second)
+    first, second = site("http://a", "main"), site("http://b", "2")
+    nodes = exchange(first, second)
     for number in range(50):
         first.invitations[f"guest {number}"] = Invitation(f"guest {number}")
         nodes[A].open(first)

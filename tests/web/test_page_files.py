@@ -10,7 +10,7 @@ from urllib.parse import quote
 import httpx
 import pytest
 
-from tests.web.page_client import PageClient
+from tests.web.page_client import welcome
 from zyre.errors import InvalidConfig
 from zyre.web import WebLimits, serve
 from zyre.web.arrivals import Arrivals
@@ -39,10 +39,9 @@ class Pages:
 def pages(node, tmp_path):
     with (
         serve(node, files=tmp_path, limits=WebLimits(upload=3_000_000)) as site,
-        PageClient(site) as page,
         httpx.Client(base_url=f"http://127.0.0.1:{site.port}/", trust_env=False, timeout=60) as client,
     ):
-        yield Pages(client, page.read("welcome"))
+        yield Pages(client, welcome(site))
 
 
 def test_an_interrupted_upload_continues_where_it_stopped(pages, tmp_path):
@@ -72,11 +71,6 @@ def test_a_connection_that_breaks_within_a_piece_keeps_what_arrived(pages):
     assert pages.put("a.txt", b"x" * (1_000_000 - have), have, 1_000_000).json()["name"] == "a.txt"
 
 
-def test_uploads_continue_after_their_hidden_folder_was_deleted(pages, tmp_path):
-    (tmp_path / ".zyre-uploads").rmdir()
-    assert pages.put("a.txt", b"x", 0, 1).json()["name"] == "a.txt"
-
-
 def test_nothing_is_written_under_the_mount_point_of_a_missing_drive(pages, tmp_path, monkeypatch):
     (tmp_path / ".zyre-uploads").rmdir()
     stat = os.stat_result((*os.stat(tmp_path)[:2], -1, *os.stat(tmp_path)[3:]))  # another disk
@@ -94,7 +88,8 @@ def test_an_upload_is_forgotten_after_a_week(pages, tmp_path):
     assert [pages.put("a.txt", b"", 0, 2, id=f"{days:016}").json()["have"] for days in (6, 8)] == [1, 0]
 
 
-def test_nothing_is_overwritten(pages, tmp_path):
+def test_nothing_is_overwritten_and_the_hidden_folder_of_uploads_may_be_deleted(pages, tmp_path):
+    (tmp_path / ".zyre-uploads").rmdir()
     names = [pages.put("a.txt", b"x", 0, 1, id=digit * 16).json()["name"] for digit in "12"]
     assert names == ["a.txt", "a (2).txt"]
 
@@ -162,10 +157,8 @@ def test_a_folder_that_cannot_be_used_is_refused(node, tmp_path):
 
 
 def test_only_guests_know_the_address_and_read_only_ones_cannot_add_files(node, tmp_path):
-    with serve(node, files=tmp_path, read_only=True) as site, PageClient(site) as page:
-        welcome = page.read("welcome")
-    assert "files" in welcome
-    assert "upload" not in welcome
+    with serve(node, files=tmp_path, read_only=True) as site:
+        assert welcome(site).keys() & {"files", "upload"} == {"files"}
 
 
 def test_a_file_of_another_program_is_announced_when_it_has_stopped_growing(tmp_path):

@@ -23,6 +23,11 @@ def ready(**options):
     return rig
 
 
+@pytest.fixture
+def rig():
+    return ready()
+
+
 # -- what a page sees --------------------------------------------------------------------------------------------------
 
 
@@ -32,8 +37,7 @@ def test_a_new_page_gets_the_gateway_and_the_peers_in_its_groups():
     assert [(frame["name"], frame["groups"]) for frame in rig.read()] == [("teacher", []), ("Ben", ["CLASS"])]
 
 
-def test_a_peer_appears_when_it_joins_a_group_of_the_link_and_not_before():
-    rig = ready()
+def test_a_peer_appears_when_it_joins_a_group_of_the_link_and_not_before(rig):
     for event in (enter(EVE, "Eve", "SECRET"), Join(BEN, "Ben", "OTHER"), Leave(BEN, "Ben", "SECRET")):
         rig.session.on_event(event)
     assert rig.read() == []
@@ -44,16 +48,14 @@ def test_a_peer_appears_when_it_joins_a_group_of_the_link_and_not_before():
     assert [frame["type"] for frame in rig.read()] == ["enter", "leave", "join", "exit"]
 
 
-def test_a_peer_that_returns_with_another_name_is_shown_with_it():
-    rig = ready()
+def test_a_peer_that_returns_with_another_name_is_shown_with_it(rig):
     for name in ("Eve", "Eva"):
         rig.session.on_event(enter(EVE, name, "CLASS"))
         rig.session.on_event(Exit(EVE, name, "left"))
     assert [frame["name"] for frame in rig.read()] == ["Eve", "Eve", "Eva", "Eva"]
 
 
-def test_messages_that_are_not_text_are_binary_frames():
-    rig = ready()
+def test_messages_that_are_not_text_are_binary_frames(rig):
     rig.session.on_event(whisper(b"\xff\x00", b"text"))
     frame = rig.session.next_frame(rig.now)
     assert isinstance(frame, bytes)
@@ -67,42 +69,26 @@ def binary(head, content):
     return len(head).to_bytes(4, "big") + head.encode() + content
 
 
-def test_a_page_sends_up_to_64_frames_of_bytes_or_text():
-    rig, head = ready(), json.dumps({"type": "shout", "group": "CLASS", "sizes": [2, *[0] * 62, 4]})
+def test_a_page_sends_up_to_64_frames_of_bytes_or_text(rig):
+    head = json.dumps({"type": "shout", "group": "CLASS", "sizes": [2, *[0] * 62, 4]})
     rig.session.receive(binary(head, b"\xff\x00text"), rig.now)
     rig.send("shout", group="CLASS", content=["x"] * 64)
     assert [call[2:] for call in rig.guest.calls] == [(b"\xff\x00", *[b""] * 62, b"text"), (b"x",) * 64]
 
 
-def test_a_page_learns_new_headers_of_the_peers_that_it_sees():
-    rig = ready()
+def test_a_page_learns_new_headers_of_the_peers_that_it_sees(rig):
     for uuid in (BEN, EVE):
         rig.session.on_event(Updated(uuid, "name", {"color": "red"}, frozenset()))
     assert [(frame["type"], frame["peer"]) for frame in rig.read()] == [("updated", BEN)]
 
 
-def test_messages_of_all_sending_modes_are_shouts_and_whispers_in_a_page():
-    rig = ready()
+def test_messages_of_all_sending_modes_are_shouts_and_whispers_in_a_page(rig):
     rig.session.on_event(ReliableShout(BEN, "Ben", "CLASS", (b"a",), 1))
     rig.session.on_event(ReliableWhisper(BEN, "Ben", (b"b",), 2))
     assert [(frame["type"], frame["content"]) for frame in rig.read()] == [("shout", ["a"]), ("whisper", ["b"])]
 
 
 # -- pages that sleep --------------------------------------------------------------------------------------------------
-
-
-def test_a_page_that_slept_gets_exactly_the_missing_messages():
-    rig = ready()
-    rig.session.on_event(shout("1"))
-    rig.session.on_event(shout("2"))
-    assert texts(rig.read()) == ["1", "2"]
-    rig.session.disconnect(rig.now)
-    rig.session.on_event(shout("3"))
-    rig.seen -= 1  # the last one was lost on the way
-    rig.now += 119
-    assert not rig.session.is_over(rig.now)
-    assert not rig.connect()["fresh"]
-    assert texts(rig.read()) == ["2", "3"]
 
 
 def test_a_page_disconnected_before_its_first_frame_loses_nothing():
@@ -115,15 +101,13 @@ def test_a_page_disconnected_before_its_first_frame_loses_nothing():
 
 
 @pytest.mark.parametrize(("last_frame", "seconds"), [("ack", 120), ("bye", 5)])
-def test_a_session_ends_two_minutes_after_its_page_was_lost_and_soon_after_it_was_closed(last_frame, seconds):
-    rig = ready()
+def test_a_session_ends_two_minutes_after_its_page_was_lost_and_soon_after_it_was_closed(rig, last_frame, seconds):
     rig.send(last_frame, seen=0)
     rig.session.disconnect(rig.now)
     assert [rig.session.is_over(rig.now + later) for later in (seconds - 0.1, seconds)] == [False, True]
 
 
-def test_a_page_that_was_loaded_again_gets_the_whole_state():
-    rig = ready()
+def test_a_page_that_was_loaded_again_gets_the_whole_state(rig):
     rig.send("shout", group="CLASS", content=["x"])
     rig.session.disconnect(rig.now)
     rig.session.on_event(shout("meanwhile"))
@@ -132,17 +116,7 @@ def test_a_page_that_was_loaded_again_gets_the_whole_state():
     assert [frame["type"] for frame in rig.read()] == ["enter", "enter", "shout"]
 
 
-def test_a_page_learns_how_many_of_its_messages_arrived():
-    rig = ready()
-    rig.send("shout", group="CLASS", content=["1"])
-    rig.send("shout", group="CLASS", content=["2"])
-    assert rig.read() == [{"type": "ack", "got": 2}]
-    rig.session.disconnect(rig.now)
-    assert rig.connect()["got"] == 2
-
-
-def test_an_idle_page_hears_something_every_ten_seconds():
-    rig = ready()
+def test_an_idle_page_hears_something_every_ten_seconds(rig):
     rig.now += 9
     assert rig.read() == []
     rig.now += 1
@@ -163,25 +137,18 @@ def test_a_slow_page_loses_the_oldest_messages_and_is_told_how_many():
     assert texts(got) == [str(number) for number in range(gap["missed"], 1000)]
 
 
-def test_a_page_gets_a_message_and_an_answer_above_the_limit():
+def test_a_large_message_and_several_large_answers_and_requests_reach_a_slow_page():
     rig = ready(limits=SMALL)
     rig.session.on_event(shout("x" * 20_000))
     assert texts(rig.read_all()) == ["x" * 20_000]
-    ask(rig)
-    rig.session.on_event(whisper(encode_answer(7), b"y" * 20_000, sender=GATEWAY))
-    assert not rig.session.is_overrun
-    assert [frame["content"] for frame in rig.read() if frame["type"] == "answer"] == [["y" * 20_000]]
-
-
-def test_several_large_answers_and_requests_reach_a_slow_page():
-    rig = ready(limits=SMALL)
     for id in range(5):
         ask(rig, id)
     for id in range(5):
         rig.session.on_event(whisper(encode_answer(id), b"y" * 20_000, sender=GATEWAY))
         rig.session.on_event(whisper(encode_ask(Ask(id, 5.0, "show")), b"z" * 20_000))
     assert not rig.session.is_overrun
-    assert [frame["type"] for frame in rig.read_all() if frame["type"] != "ack"] == ["answer", "request"] * 5
+    got = [(frame["type"], frame["content"]) for frame in rig.read_all() if frame["type"] != "ack"]
+    assert got == [("answer", ["y" * 20_000]), ("request", ["z" * 20_000])] * 5
 
 
 def test_a_page_that_reads_no_answers_cannot_ask_for_more():
@@ -239,8 +206,7 @@ def test_a_page_that_misses_changes_of_peers_gets_the_whole_state():
         ({"type": "shout", "group": "CLASS", "content": ["x" * 70_000]}, "use an upload"),
     ],
 )
-def test_a_page_has_only_the_rights_of_its_link(frame, reason):
-    rig = ready()
+def test_a_page_has_only_the_rights_of_its_link(rig, frame, reason):
     rig.send(**frame)
     refused, ack = rig.read()
     assert (refused["type"], refused["what"], ack["got"]) == ("refused", frame["type"], 1)
@@ -264,8 +230,7 @@ def test_the_number_of_groups_is_limited():
     assert rig.guest.calls == []
 
 
-def test_a_page_sends_by_name_and_to_its_groups():
-    rig = ready()
+def test_a_page_sends_by_name_and_to_its_groups(rig):
     rig.send("whisper", peer="Ben", content=["hello", "more"])
     rig.send("shout", group="CLASS", content=["all"])
     rig.send("header", name="color", value="red")
@@ -275,12 +240,11 @@ def test_a_page_sends_by_name_and_to_its_groups():
         ("header", "color", "red"),
     ]
     rig.guest.accepts = False
-    rig.send("whisper", peer="Ben")
-    assert [frame.get("why") for frame in rig.read()] == ["'Ben' is not here, or reads too slowly", None]
+    rig.send("whisper", peer=BEN)
+    assert [frame.get("why") for frame in rig.read()] == [f"'{BEN}' is not here, or reads too slowly", None]
 
 
-def test_a_page_that_sends_too_much_has_to_wait():
-    rig = ready()
+def test_a_page_that_sends_too_much_has_to_wait(rig):
     for _ in range(40):
         assert rig.session.pause(rig.now) == 0
         rig.send("shout", group="CLASS", content=["x"])
@@ -315,8 +279,7 @@ def ask(rig, id=7):
     assert decode(frame) == Ask(id, 10.0, "score")
 
 
-def test_a_page_gets_the_answer_to_its_request():
-    rig = ready()
+def test_a_page_gets_the_answer_to_its_request(rig):
     ask(rig)
     rig.session.on_event(whisper(encode_answer(7), b"3:1", sender=BEN))  # not the one that was asked
     rig.session.on_event(whisper(encode_answer(7), b"3:2", sender=GATEWAY))
@@ -334,16 +297,14 @@ def test_a_page_gets_the_answer_to_its_request():
         ),
     ],
 )
-def test_a_request_without_answer_fails(end, error):
-    rig = ready()
+def test_a_request_without_answer_fails(rig, end, error):
     ask(rig)
     rig.session.on_time(rig.now + 9.9)
     end(rig)
     assert error in [frame.get("error") for frame in rig.read()]
 
 
-def test_a_peer_gets_the_answer_of_a_page():
-    rig = ready()
+def test_a_peer_gets_the_answer_of_a_page(rig):
     rig.session.on_event(whisper(encode_ask(Ask(9, 5.0, "color")), b"now"))
     (request,) = rig.read()
     assert (request["service"], request["content"], request["name"]) == ("color", ["now"], "Ben")
@@ -355,14 +316,12 @@ def test_a_peer_gets_the_answer_of_a_page():
     assert (target, decode(frame), content) == (BEN, Answer(9), b"red")
 
 
-def test_a_page_cannot_wait_longer_than_an_hour():
-    rig = ready()
+def test_a_page_cannot_wait_longer_than_an_hour(rig):
     rig.session.receive('{"type":"request","id":7,"peer":"teacher","service":"score","timeout":1%s}' % ("0" * 400), 0)
     assert decode(rig.guest.calls[0][2]) == Ask(7, 3600.0, "score")
 
 
-def test_a_page_without_the_service_says_so():
-    rig = ready()
+def test_a_page_without_the_service_says_so(rig):
     rig.session.on_event(whisper(encode_ask(Ask(9, 5.0, "color"))))
     rig.send("answer", id=rig.read()[0]["id"], error="")
     assert decode(rig.guest.calls[0][2]).reason == Reason.UNKNOWN

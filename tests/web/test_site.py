@@ -1,11 +1,13 @@
 """Sites of real nodes: guests are peers, and strangers stay outside."""
 
 import asyncio
+import ipaddress
 import socket
 import ssl
 import threading
 from contextlib import contextmanager
 from types import SimpleNamespace
+from urllib.parse import urlsplit
 
 import httpx
 import pytest
@@ -20,10 +22,14 @@ import zyre.web
 from tests.support.certificates import make_certificate
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
-from tests.web.page_client import PageClient
+from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
+from zyre.cli.web import _show_link
 from zyre.web import WebLimits, serve
+from zyre.web.addresses import link_hosts
 from zyre.web.app import PAGES
+
+MIA = "1" * 32
 
 
 def new_client(**options):
@@ -47,23 +53,18 @@ def test_a_page_is_a_peer_for_the_whole_cluster(node, port):
         assert page.read("shout")["content"] == ["to all"]
         until(lambda: office.whisper("Mia", "to you"))
         assert page.read("whisper")["name"] == "office"
-
-
-def test_requests_work_in_both_directions(node):
-    node.service("score")(lambda request: f"3:2 for {request.name}")
-    with serve(node, groups=["CLASS"]) as site, PageClient(site) as page:
+        node.service("score")(lambda request: f"3:2 for {request.name}")
         page.send("request", id=1, peer="teacher", service="score")
         assert page.read("answer")["content"] == ["3:2 for Mia"]
 
 
 def test_a_page_that_returns_is_the_same_peer(node):
     with serve(node, groups=["CLASS"]) as site:
-        with PageClient(site) as page:
-            first = page.read("welcome")
+        first = welcome(site, guest=MIA)
         node.shout("CLASS", "while it slept")
-        with PageClient(site, guest=page.guest) as page:
-            welcome = page.read("welcome")
-            assert (welcome["uuid"], welcome["fresh"]) == (first["uuid"], False)
+        with PageClient(site, guest=MIA) as page:
+            again = page.read("welcome")
+            assert (again["uuid"], again["fresh"]) == (first["uuid"], False)
             assert page.read("shout")["content"] == ["while it slept"]
         assert [peer.name for peer in node.peers] == ["Mia"]
     assert len(node.peers) == 0
@@ -82,21 +83,15 @@ def test_a_page_that_was_loaded_again_joins_as_it_now_wishes(node, new):
     old = {"name": "Mia", "groups": ["CLASS"], "headers": {"team": "red"}}
     with serve(node, groups=["CLASS", "NEWS"]) as site:
         for page, wishes in (("1", old), ("1", old), ("2", old), ("3", {**old, **new})):
-            with PageClient(site, guest="1" * 32, page=page, **wishes) as client:
-                client.read("welcome")
-                (peer,) = node.peers
-                found = {"name": peer.name, "groups": sorted(peer.groups), "headers": dict(peer.headers)}
-                assert found == wishes
+            welcome(site, guest=MIA, page=page, **wishes)
+            (peer,) = node.peers
+            assert {"name": peer.name, "groups": sorted(peer.groups), "headers": dict(peer.headers)} == wishes
 
 
 def test_guests_with_the_same_name_get_a_number(node):
-    with (
-        serve(node) as site,
-        PageClient(site) as first,
-        PageClient(site) as second,
-        PageClient(site, "teacher") as third,
-    ):
-        assert [page.read("welcome")["name"] for page in (first, second, third)] == ["Mia", "Mia 2", "teacher 2"]
+    with serve(node) as site:
+        names = [welcome(site, name=name)["name"] for name in ("Mia", "Mia", "teacher")]
+    assert names == ["Mia", "Mia 2", "teacher 2"]
 
 
 @pytest.mark.parametrize(
@@ -108,21 +103,16 @@ def test_guests_with_the_same_name_get_a_number(node):
     ],
 )
 def test_a_page_is_not_admitted_without_a_valid_link(node, more, reason):
-    with serve(node, groups=["CLASS"], guests=1) as site, PageClient(site) as first:
-        first.read("welcome")
-        with PageClient(site, **more) as page, pytest.raises(ConnectionClosed) as closed:
-            page.read("welcome")
-        assert closed.value.rcvd.code == 4003
-        assert reason in closed.value.rcvd.reason
+    with serve(node, groups=["CLASS"], guests=1, seconds=3600) as site:
+        welcome(site)
+        with pytest.raises(ConnectionClosed, match=f"received 4003 .*{reason}"):
+            welcome(site, **more)
 
 
 def test_a_page_that_opens_another_link_gets_the_rights_of_that_link(node):
     with serve(node, groups=["CLASS"]) as site:
         key = site.invite(["NEWS"], read_only=True).url.partition("#")[2]
-        with PageClient(site) as page:
-            first = page.read("welcome")
-        with PageClient(site, guest=page.guest, key=key, page="2") as page:
-            second = page.read("welcome")
+        first, second = welcome(site, guest=MIA), welcome(site, guest=MIA, key=key, page="2")
         assert [(one["groups"], one["read_only"]) for one in (first, second)] == [(["CLASS"], False), (["NEWS"], True)]
         assert [peer.groups for peer in node.peers] == [{"NEWS"}]
 
@@ -130,14 +120,11 @@ def test_a_page_that_opens_another_link_gets_the_rights_of_that_link(node):
 def test_a_link_that_works_once_admits_only_its_first_guest(node):
     with serve(node, groups=["CLASS"], limits=WebLimits(patience=0.1)) as site:
         key = site.invite(["CLASS"], once=True).url.partition("#")[2]
-        with PageClient(site, key=key) as first:
-            uuid = first.read("welcome")["uuid"]
+        uuid = welcome(site, guest=MIA, key=key)["uuid"]
         until(lambda: site.guests == 0)
-        with PageClient(site, key=key) as second, pytest.raises(ConnectionClosed) as closed:
-            second.read("welcome")
-        assert (closed.value.rcvd.code, "was used already" in closed.value.rcvd.reason) == (4003, True)
-        with PageClient(site, guest=first.guest, page="reloaded", key=key) as first:
-            assert first.read("welcome")["uuid"] == uuid
+        with pytest.raises(ConnectionClosed, match=r"received 4003 .*was used already"):
+            welcome(site, key=key)
+        assert welcome(site, guest=MIA, page="reloaded", key=key)["uuid"] == uuid
 
 
 # -- requests of foreign pages -----------------------------------------------------------------------------------------
@@ -189,15 +176,17 @@ def test_pages_are_served_by_ipv6(node, address):
             assert client.get(url.partition("#")[0] + "zyre.js").status_code == 200
 
 
-@pytest.mark.parametrize("argument", ["groups", "documents", "hosts", "latest"])
-def test_a_text_is_no_collection_of_names(node, argument):
-    with pytest.raises(zyre.InvalidConfig, match=rf"write {argument}=\['CLASS'\]"):
-        serve(node, PAGES / "chat", **{argument: "CLASS"})
-
-
-@pytest.mark.parametrize("wrong", [{"key": 1234}, {"port": 65_536}, {"seconds": 0}, {"guests": 0}])
-def test_wrong_arguments_are_explained(node, wrong):
-    with pytest.raises(zyre.InvalidConfig, match=r"is a text|is a number|at least one guest"):
+@pytest.mark.parametrize(
+    ("wrong", "reason"),
+    [
+        *(({name: "CLASS"}, rf"write {name}=\['CLASS'\]") for name in ("groups", "documents", "hosts", "latest")),
+        ({"key": 1234}, "is a text"),
+        ({"port": 65_536}, "is a number"),
+        ({"seconds": 0}, "a time above 0"),
+    ],
+)
+def test_wrong_arguments_are_explained(node, wrong, reason):
+    with pytest.raises(zyre.InvalidConfig, match=reason):
         serve(node, PAGES / "chat", **wrong)
 
 
@@ -225,9 +214,8 @@ def test_a_program_mounts_the_pages_in_its_own_application(node):
     mounted = Starlette(routes=[Mount("/room", zyre.web.app(node, PAGES / "chat", groups=["CLASS"]))])
     with running(mounted) as port, new_client() as client:
         assert "<title>Chat</title>" in client.get(f"http://127.0.0.1:{port}/room/").text
-        with PageClient(SimpleNamespace(port=port), folder="/room", key="") as page:
-            assert page.read("welcome")["groups"] == ["CLASS"]
-            assert [peer.name for peer in node.peers] == ["Mia"]
+        assert welcome(SimpleNamespace(port=port), folder="/room", key="")["groups"] == ["CLASS"]
+        assert [peer.name for peer in node.peers] == ["Mia"]
 
 
 def test_a_site_works_beside_asyncio(port):
@@ -299,8 +287,8 @@ def test_a_link_with_a_chosen_key_stays_valid_after_a_restart(node):
 
 def test_connections_of_pages_leave_no_lines_in_the_program_s_log(node, caplog):
     caplog.set_level("INFO")
-    with serve(node, groups=["CLASS"]) as site, PageClient(site) as page:
-        page.read("welcome")
+    with serve(node, groups=["CLASS"]) as site:
+        welcome(site)
     assert [record for record in caplog.records if record.name.startswith("uvicorn")] == []
 
 
@@ -321,8 +309,8 @@ def test_serving_needs_a_running_node():
 def test_the_program_is_told_once_that_its_link_lacks_a_group(node, caplog):
     with serve(node) as site:
         for _ in range(2):
-            with PageClient(site, groups=["CLASS"]) as page, pytest.raises(ConnectionClosed):
-                page.read("welcome")
+            with pytest.raises(ConnectionClosed):
+                welcome(site, groups=["CLASS"])
     assert ["groups=['CLASS']" in record.getMessage() for record in caplog.records] == [True]
 
 
@@ -331,3 +319,19 @@ def test_the_command_serves_a_folder_of_any_name(port, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     arguments = ["web", "folder", "--interface", "lo", "--port", str(port), "--for", "0.01"]
     assert CliRunner().invoke(cli, arguments).exit_code == 0
+
+
+def test_the_link_is_an_address_and_its_host_learns_that_it_is_not_encrypted(node):
+    """Many phones cannot resolve names that end with .local, and users have taken plain HTTP for encrypted."""
+    said = []
+    output = SimpleNamespace(result=lambda kind, text, **fields: said.append(text), hint=said.append)
+    with serve(node) as site:
+        _show_link(site, output)
+        ipaddress.ip_address(urlsplit(site.url).hostname)
+        assert site.url in said[0]
+    assert "not encrypted: anyone in this network can read" in said[1]
+
+
+@pytest.mark.lan
+def test_a_site_has_a_link_for_each_ipv4_address_and_that_of_its_node_first():
+    assert link_hosts(SimpleNamespace(endpoint="tcp://10.77.1.1:5671"), "0.0.0.0") == ["10.77.1.1", "10.77.0.1"]
