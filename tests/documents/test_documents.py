@@ -65,7 +65,7 @@ def test_no_edit_is_lost_if_a_function_that_observes_fails(lan, error):
         lan.run_for(1)
     with pytest.raises(ExceptionGroup) as caught:
         two["text"] += "u"
-    assert caught.group_contains(ValueError if error is ValueError else RuntimeError)
+    assert set(map(type, caught.value.exceptions)) == {ValueError if error is ValueError else RuntimeError}
     lan.run_for(1)
     assert text(one) == text(two) == "abcdefghijklmnopqrstu"
 
@@ -79,6 +79,7 @@ def test_a_program_meets_a_peer_and_edits_and_ends(lan, closes):
         document = node.document("notes")
         document["text"] += "Present: Bob"
         (document.close if closes else node.stop)()
+        assert not closes or node.document("notes") is not document
 
     lan.run_for(3)
     lan.spawn(edit, lan.node("bob"))

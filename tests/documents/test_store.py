@@ -71,7 +71,7 @@ def test_a_document_has_one_file_until_it_is_closed(path):
         with node.document("notes", "saved", store=path) as notes, pytest.raises(zyre.InvalidConfig, match="already"):
             node.document("notes", store=path.with_name("other"))
         with pytest.raises(zyre.ObjectClosed):
-            notes["text"] += " too late"
+            _ = notes["text"]
         assert str(node.document("notes", "ignored", store=path)["text"]) == "saved"
 
 

@@ -168,8 +168,8 @@ class DocumentMachine(GroupMachine[Exchange]):
 
 def _read_head(frames: Frames) -> tuple[int, int, str]:
     """Decode the first frame of a message: its kind, the number of the sender's last edit, and the name of the
-    document. Raises DecodeError."""
-    if len(frames) < 2 or len(frames[0]) < _HEAD.size:
+    document. Raises DecodeError, struct.error."""
+    if len(frames) < 2:
         raise DecodeError("message of a document is truncated")
     first = bytes(frames[0])
     version, kind, number = _HEAD.unpack_from(first)
