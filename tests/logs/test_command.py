@@ -72,12 +72,7 @@ def test_lines_as_json(place, log):
     assert [record["type"] for record in records] == ["private", "log", "log"]
     assert {record["name"] for record in records[1:]} == {"cam1", "cam2"}
     record = records[1]
-    assert (record["level"], record["level_number"], record["logger"], record["text"]) == (
-        "ERROR",
-        40,
-        "lens",
-        "failed",
-    )
+    assert [record[key] for key in ("level", "level_number", "logger", "text")] == ["ERROR", 40, "lens", "failed"]
     assert record["traceback"].endswith("ValueError: no light")
     assert 0 <= record["error"] < PATIENCE
     assert record["order"] == "sure"

@@ -57,13 +57,13 @@ def test_arguments_are_inserted_later_unless_they_can_change(node, log):
 
 def test_warnings_are_kept_in_a_program_without_a_last_resort(node, log, monkeypatch):
     monkeypatch.setattr(logging, "lastResort", None)
-    log.handlers = [one for one in log.handlers if isinstance(one, zyre.logs.Handler)]
+    log.handlers = [zyre.logs.Handler(node)]
     log.warning("hot")
     assert kept(node) == [("WARNING", "hot")]
 
 
 def test_a_program_without_other_handlers_still_prints_each_warning_once(node, log, capsys):
-    log.handlers = [zyre.logs.Handler(node), zyre.logs.Handler(node)]
+    log.handlers = [zyre.logs.Handler(node) for _ in range(3)]
     log.warning("hot")
     log.handlers.append(logging.NullHandler())
     log.warning("handled by the program")
@@ -73,7 +73,7 @@ def test_a_program_without_other_handlers_still_prints_each_warning_once(node, l
 def test_long_texts_keep_their_beginning_and_long_tracebacks_their_end(node, log):
     longest = "x" * 16_384
     for text in (longest, f"{longest}!"):
-        log.handle(logging.makeLogRecord({"msg": text, "stack_info": text, "levelno": 20, "name": "lens"}))
+        log.handle(log.makeRecord("lens", logging.INFO, "", 0, "%s", (text,), None, sinfo=text))
     whole, cut = [(line.text, line.traceback) for line in store_of(node).since(0)[1]]
     assert (whole, cut) == ((longest, longest), (f"{longest}… (16,385 characters)", f"...\n{longest[1:]}!"))
 
@@ -142,6 +142,8 @@ def test_old_lines_are_dropped():
     assert store.since(3000) == (3000, [])
     now += 601.0
     assert store.since(5) == (3000, [])
+    store.add(20, "INFO", "lens", "as large as the store", None, "", (1 << 20) - 200)
+    assert len(store.since(0)[1]) == 1
 
 
 def test_many_threads_log_at_once(node, log):

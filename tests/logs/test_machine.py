@@ -30,8 +30,7 @@ def test_lines_of_many_nodes_are_merged_in_order():
     assert check(room, viewer) == logged
     delays = [seen + 1.8e9 - entry.time for seen, entry in viewer.seen]
     assert max(delays) < 0.3
-    orders = {entry.order for _, entry in viewer.seen}
-    assert orders == {"sure", "uncertain"}
+    assert {entry.order for _, entry in viewer.seen} == {"sure", "uncertain"}
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 12))])
@@ -124,8 +123,7 @@ def test_filters_are_applied_by_the_node():
     room.log(node, "other", level=30, logger="lens")
     room.log(node, "line 104", level=20, logger="lens")
     room.run_for(1)
-    assert lines(viewer)[3:][0].text == "line 103"
-    assert len(lines(viewer)) == 4
+    assert [entry.text for entry in lines(viewer)[3:]] == ["line 103"]
     assert set(arrived) == {"cam2"}
     other = room.viewer(names=("odd [1]",))
     room.log(odd, "odd 0")

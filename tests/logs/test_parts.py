@@ -66,8 +66,12 @@ def test_a_view_ends_with_the_65th_one_with_its_viewer_and_after_15_seconds():
 
 @pytest.mark.parametrize(
     ("changes", "due", "error"),
-    [({}, 1.5, 0.5), ({"clock": None}, 4.0, NEVER), ({"clock": ClockReading(1e9, 0.5, "scale", 5.0)}, 1.5, NEVER)],
-    ids=["common time", "no common time", "impossible time"],
+    [
+        pytest.param({"clock": ClockReading(1000.0, 0.5, "scale", 6.0)}, 1.5, 0.5, id="common time"),
+        pytest.param({"clock": ClockReading(1e9, 0.5, "scale", 5.0)}, 1.5, NEVER, id="impossible time"),
+        pytest.param({"clock": None}, 4.0, NEVER, id="no common time"),
+        pytest.param({"is_complete": False}, 4.0, 0.5, id="more lines to come"),
+    ],
 )
 def test_the_first_lines_are_shown_after_the_nodes_had_time_to_answer(changes, due, error):
     clock = ClockReading(1000.0, 0.5, "scale", 5.0)
@@ -75,8 +79,9 @@ def test_the_first_lines_are_shown_after_the_nodes_had_time_to_answer(changes, d
     view.peer_entered(ANN, "ann", 0.0)
     batch = Batch(1, 1, 1, 1, 1, 7, False, True, 1.0, clock, (LINE._replace(time=1.0),))
     view.receive(ANN, batch._replace(**changes), 1.0)
+    view.peer_exited(BEN, 1.0)  # its lines were not wanted
     assert view.next_timeout > 1.0
-    assert not view.is_due(due - 0.1)
+    assert (view.is_due(due - 0.1), view.take(due - 0.05)) == (False, [])
     view.handle_timeout(due)
     assert (view.is_due(due), view.is_over) == (True, False)
     remark, line = view.take(due)

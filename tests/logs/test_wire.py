@@ -46,10 +46,11 @@ def test_nonsense_is_refused(letter, content):
         pass
 
 
-@pytest.mark.parametrize("wrong", [b"", b"L", b"L[]", b"W" + b"[" * 100_000, b"E[true]", b"E[-1]", b"L{}", b"W[1]"])
-def test_malformed_messages_are_refused(wrong):
-    with pytest.raises(DecodeError):
-        decode(wrong)
+def test_malformed_messages_are_refused():
+    nameless = encode_batch(BATCH._replace(lines=(LINE._replace(logger=None),)))
+    for wrong in (b"", b"L", b"L[]", b"W" + b"[" * 100_000, b"E[true]", b"E[-1]", b"L{}", b"W[1]", nameless):
+        with pytest.raises(DecodeError):
+            decode(wrong)
 
 
 @given(
