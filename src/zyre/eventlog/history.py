@@ -22,9 +22,6 @@ __all__ = ["Gap", "History", "Keep", "Stream"]
 #: Largest number of streams that are remembered after all their records were removed. The records of a forgotten stream
 #: could be fetched again from other members.
 _MOST_EMPTY: Final = 10_000
-#: Removed batches leave empty entries at the beginning of a stream's lists. The lists are shortened when they have at
-#: least this number of empty entries.
-_SLACK: Final = 1024
 
 
 class Keep(NamedTuple):
@@ -85,19 +82,14 @@ class Stream:
         self.trimmed = batch.end
         self._batches[self._start] = None
         self._start += 1
-        if self._start >= _SLACK and self._start * 2 > len(self._batches):
+        if self._start * 2 > len(self._batches):  # not each time, because this moves all later entries
             del self._batches[: self._start], self._firsts[: self._start]
             self._start = 0
 
     def find(self, number: int) -> Batch | None:
         """Return the batch that contains the record ``number``, or the next batch if this record was removed."""
         index = max(bisect_right(self._firsts, number) - 1, self._start)
-        if index >= len(self._batches):
-            return None
-        batch = self._batches[index]
-        if batch is not None and batch.end < number:
-            return self._batches[index + 1] if index + 1 < len(self._batches) else None
-        return batch
+        return next((batch for batch in self._batches[index : index + 2] if batch and batch.end >= number), None)
 
     def following(self, batch: Batch, size: int, count: int, span: float = float("inf")) -> list[Batch]:
         """Return ``batch`` and as many of the next batches as fit into one message with ``size`` bytes and ``count``

@@ -342,11 +342,10 @@ class Replica:
             assert stream is not None
             if number > batch.first:
                 batch = wire.tail_of(batch, number)
-            elif batch.end < stream.last and len(following := self._following(stream, batch)) > 1:
+            elif len(following := self._following(stream, batch)) > 1:
                 batch = wire.joined(following)
             self._send_batch(member, batch, now)
-            if key != self.own or batch.end < stream.last:
-                member.ready[key] = None
+            member.ready[key] = None
 
     def _following(self, stream: Stream, batch: Batch) -> list[Batch]:
         """Return ``batch`` and the next batches that can be sent with it."""
@@ -442,7 +441,10 @@ class Replica:
                 search = self._search(span.key)
                 search.sources[peer] = span
                 self._lacking.add(span.key)
-                self._seek_or_wait(span.key, search, now)
+                if search.asked is None:
+                    self._seek(span.key, search, now)
+                else:
+                    self._plan_retry(span.key, search, now + _RETRY)
         if heads.ends:
             self._settle_at = NEVER
             key = (peer, heads.life)
@@ -562,12 +564,6 @@ class Replica:
         self._seek(gone.key, search, now)
 
     # -- looking for records ---------------------------------------------------------------------------------------
-
-    def _seek_or_wait(self, key: StreamKey, search: _Search, now: float) -> None:
-        if search.asked is None:
-            self._seek(key, search, now)
-        else:
-            self._plan_retry(key, search, now + _RETRY)
 
     def _seek(self, key: StreamKey, search: _Search, now: float, silent: PeerId | None = None) -> None:
         """Ask a member for the next records of a stream, if possible the node that has written them. The member

@@ -60,6 +60,7 @@ __all__ = [
     "decode_records",
     "encode_ack",
     "encode_age",
+    "encode_begin",
     "encode_closed",
     "encode_digest",
     "encode_fetch",
@@ -265,7 +266,7 @@ def decode_records(frame: bytes) -> Batch:
 
 @lru_cache(maxsize=1000)
 def _stream_begin(group: str, key: StreamKey) -> bytes:
-    return _begin(RECORDS, group) + _KEY.pack(key[0].octets, key[1])
+    return encode_begin(RECORDS, group) + _KEY.pack(key[0].octets, key[1])
 
 
 @lru_cache(maxsize=1000)
@@ -335,7 +336,8 @@ def decode_age(frames: Sequence[bytes | memoryview]) -> float:
 # -- the other messages ------------------------------------------------------------------------------------------------
 
 
-def _begin(kind: int, group: str) -> bytes:
+def encode_begin(kind: int, group: str) -> bytes:
+    """Encode the fields with which every message begins."""
     return bytes((VERSION, kind)) + pack_string(group)
 
 
@@ -355,7 +357,7 @@ def encode_heads(group: str, life: int, spans: Sequence[Span], *, asks: bool, se
         ends = start + MOST_STREAMS >= len(spans)
         flags = (_ASKS if asks and ends else 0) | (_ENDS if ends else 0) | (_SENDS if sends else 0)
         entries = (_SPAN.pack(span.key[0].octets, span.key[1], span.first, span.last) for span in part)
-        yield b"".join((_begin(HEADS, group), struct.pack(">QB", life, flags), *entries))
+        yield b"".join((encode_begin(HEADS, group), struct.pack(">QB", life, flags), *entries))
 
 
 def decode_heads(cursor: Cursor) -> Heads:
@@ -370,7 +372,7 @@ def decode_heads(cursor: Cursor) -> Heads:
 
 def encode_digest(group: str, digest: int) -> bytes:
     """Encode the hash of a member's streams."""
-    return _begin(DIGEST, group) + digest.to_bytes(8, "big")
+    return encode_begin(DIGEST, group) + digest.to_bytes(8, "big")
 
 
 def decode_digest(cursor: Cursor) -> int:
@@ -383,7 +385,7 @@ def encode_fetch(group: str, places: Iterable[tuple[StreamKey, int]]) -> Iterato
     each stream."""
     entries = [_PLACE.pack(key[0].octets, key[1], number) for key, number in places]
     for start in range(0, len(entries), MOST_STREAMS):
-        yield _begin(FETCH, group) + b"".join(entries[start : start + MOST_STREAMS])
+        yield encode_begin(FETCH, group) + b"".join(entries[start : start + MOST_STREAMS])
 
 
 def decode_fetch(cursor: Cursor) -> list[tuple[StreamKey, int]]:
@@ -396,7 +398,7 @@ def decode_fetch(cursor: Cursor) -> list[tuple[StreamKey, int]]:
 
 def encode_gone(group: str, span: Span) -> bytes:
     """Encode the notice that the sender does not have these records any more."""
-    return _begin(GONE, group) + _SPAN.pack(span.key[0].octets, span.key[1], span.first, span.last)
+    return encode_begin(GONE, group) + _SPAN.pack(span.key[0].octets, span.key[1], span.first, span.last)
 
 
 def decode_gone(cursor: Cursor) -> Span:
@@ -410,7 +412,7 @@ def decode_gone(cursor: Cursor) -> Span:
 def encode_ack(group: str, size: int, number: int) -> bytes:
     """Encode a confirmation of ``size`` received bytes, and of all records of the receiver's current run up to
     ``number``."""
-    return _begin(ACK, group) + struct.pack(">IQ", min(size, 0xFFFFFFFF), number)
+    return encode_begin(ACK, group) + struct.pack(">IQ", min(size, 0xFFFFFFFF), number)
 
 
 def decode_ack(cursor: Cursor) -> tuple[int, int]:
@@ -420,12 +422,12 @@ def decode_ack(cursor: Cursor) -> tuple[int, int]:
 
 def encode_probe(group: str) -> bytes:
     """Encode a request for an immediate ACK."""
-    return _begin(PROBE, group)
+    return encode_begin(PROBE, group)
 
 
 def encode_closed(group: str) -> bytes:
     """Encode the notice that the sender takes part in the log no longer."""
-    return _begin(CLOSED, group)
+    return encode_begin(CLOSED, group)
 
 
 def _check(spans: Iterable[Span]) -> None:

@@ -20,7 +20,7 @@ from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed import wire
 from zyre.eventlog.agreed.ages import Ages
-from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Install, Member, Role, Write
+from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Member, Role, Write
 from zyre.eventlog.agreed.founding import Founding, Voter
 from zyre.eventlog.agreed.journal import Commit, Memory, Seen, Start, Trim, encode_write
 from zyre.eventlog.agreed.wire import Offer
@@ -193,11 +193,11 @@ class AgreedReplica:
         self._claims.pop(peer, None)
         offer = self._offers.pop(peer, None)
         if offer is not None:
-            self._founding.leave(offer.voter.member)
             self._unlink(offer.voter.member, peer, now)
         self._finish(now)
 
     def _unlink(self, member: Member, peer: PeerId, now: float) -> None:
+        self._founding.leave(member)
         if self._peers.get(member) == peer:
             del self._peers[member]
             self.consensus.leave(member, now)
@@ -267,7 +267,6 @@ class AgreedReplica:
             return
         before = self._offers.get(peer)
         if before is not None and before.voter.member != member:
-            self._founding.leave(before.voter.member)
             self._unlink(before.voter.member, peer, now)
         self._offers[peer] = offer
         self._names[member] = offer.voter.name
@@ -543,18 +542,10 @@ class AgreedReplica:
             return
         message, streams = found
         before = consensus.base.place
-        if isinstance(message, Install):
-            self._base_streams, kept = streams, self._base_streams  # written to the disk together with the new base
-            try:
-                consensus.receive(member, message, now)
-            finally:
-                if consensus.base.place == before:
-                    self._base_streams = kept
-            if consensus.base.place != before:
-                self._skip(streams)
-            return
         consensus.receive(member, message, now)
-        if isinstance(message, Append) and consensus.leader == member:
+        if consensus.base.place != before:  # after an INSTALL
+            self._skip(streams)
+        elif isinstance(message, Append) and consensus.leader == member:
             if self._known_commit < 0:
                 self._old_until = message.commit
             self._known_commit = max(self._known_commit, message.commit)

@@ -30,9 +30,9 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed.consensus import Append, Ask, Base, Entry, Install, Member, Message, Number, Stored, Vote
 from zyre.eventlog.agreed.founding import Choice, Voter
-from zyre.eventlog.wire import VERSION, StreamKey
+from zyre.eventlog.wire import StreamKey, encode_begin
 from zyre.wire.codec import Layout, Number1, Number8
-from zyre.wire.fields import Cursor, pack_string
+from zyre.wire.fields import Cursor
 
 __all__ = [
     "MOST_VOTERS",
@@ -109,10 +109,6 @@ def log_of(choice: Choice) -> bytes:
     return blake2b(CHOICE_FIELDS.encode(choice), digest_size=8).digest()
 
 
-def _begin(kind: int, group: str) -> bytes:
-    return bytes((VERSION, kind)) + pack_string(group)
-
-
 def _number(cursor: Cursor, field: str) -> int:
     number = cursor.number8(field)
     if number >= _LAST:
@@ -149,17 +145,17 @@ def decode_entry(cursor: Cursor) -> Entry:
 
 def encode_offer(group: str, offer: Offer) -> bytes:
     """Encode an OFFER."""
-    return _begin(OFFER, group) + OFFER_FIELDS.encode(offer)
+    return encode_begin(OFFER, group) + OFFER_FIELDS.encode(offer)
 
 
 def encode_proposal(group: str, log: bytes, frame: bytes) -> bytes:
     """Encode a message with which a member sends new records to the leader. ``log`` is the result of ``log_of``."""
-    return _begin(PROPOSE, group) + log + frame
+    return encode_begin(PROPOSE, group) + log + frame
 
 
 def encode_replace(group: str, log: bytes, lost: Member, own: Member) -> bytes:
     """Encode a request to the leader: the member ``own`` wants the vote of the member ``lost``."""
-    return _begin(REPLACE, group) + log + lost + own
+    return encode_begin(REPLACE, group) + log + lost + own
 
 
 def encode_message(group: str, log: bytes, message: Message, streams: Mapping[StreamKey, int]) -> bytes:
@@ -167,12 +163,12 @@ def encode_message(group: str, log: bytes, message: Message, streams: Mapping[St
     stream in the removed entries."""
     if isinstance(message, Append):
         head = struct.pack(">QQQQ", message.term, message.place, message.last_term, message.commit)
-        return b"".join((_begin(_APPEND, group), log, head, *map(encode_entry, message.entries)))
+        return b"".join((encode_begin(_APPEND, group), log, head, *map(encode_entry, message.entries)))
     if isinstance(message, Install):
         removed = REMOVED_FIELDS.encode(Removed(message.base, dict(streams)))
-        return _begin(_INSTALL, group) + log + message.term.to_bytes(8, "big") + removed
+        return encode_begin(_INSTALL, group) + log + message.term.to_bytes(8, "big") + removed
     kind = _KINDS[type(message)]
-    return _begin(kind, group) + log + _SHORT[kind].encode(message)
+    return encode_begin(kind, group) + log + _SHORT[kind].encode(message)
 
 
 def decode_message(kind: int, cursor: Cursor) -> tuple[Message, dict[StreamKey, int]] | None:
