@@ -19,17 +19,12 @@ def begun(seed=1, **options):
     return network, *sorted(network.running, key=lambda one: one.log.consensus.leader != one.log.consensus.own)
 
 
-@pytest.mark.parametrize(("kind", "seed", "n"), [*((kind, 1, 30) for kind in AGREED_KINDS), ("five, loss", 418, 60)])
-def test_the_order_is_never_contradicted_in_a_short_history(kind, seed, n):
-    """With seed 418, two voters had to hear of each voter's choice, but one of these had lost its disk."""
-    AGREED_KINDS[kind](seed).play(steps=n)
-
-
-@pytest.mark.slow
+@pytest.mark.parametrize("seeds", [[1], [418], pytest.param(range(50), marks=pytest.mark.slow)])
 @pytest.mark.parametrize("kind", AGREED_KINDS)
-def test_the_order_is_never_contradicted(kind):
-    """`make order` plays thousands."""
-    for seed in range(50):
+def test_the_order_is_never_contradicted(kind, seeds):
+    """`make order` plays thousands. With seed 418, two voters had to hear of each voter's choice, but one of these had
+    lost its disk."""
+    for seed in seeds:
         AGREED_KINDS[kind](seed).play()
 
 
@@ -57,10 +52,10 @@ def test_a_log_begins_although_a_voter_has_lost_its_disk(seed):
     network.check()
 
 
-@pytest.mark.parametrize("most", [1000, pytest.param(3000, marks=pytest.mark.slow)])
-def test_short_histories_before_a_log_begins(most):
+@pytest.mark.slow
+def test_short_histories_before_a_log_begins():
     """See exhaustive_founding.py for more."""
-    assert exhaustive_founding.explore(losses=2, restarts=1, most=most) >= most
+    assert exhaustive_founding.explore(losses=2, restarts=1, most=3000) >= 3000
 
 
 def test_a_single_voter_confirms_records_at_once():

@@ -49,7 +49,7 @@ def test_a_damaged_file_costs_the_vote_only_if_a_promise_may_be_lost(tmp_path, c
     path.write_bytes(path.read_bytes().replace(wrong, bytes(len(wrong))))
     assert opened(user, tmp_path) == left
     assert warning in caplog.text
-    assert left or path.with_name(f"{path.name}.damaged").exists()
+    assert path.with_name(f"{path.name}.damaged").exists() == ("completely" not in warning)
 
 
 def test_files_without_needed_entries_are_removed(tmp_path):

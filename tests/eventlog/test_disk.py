@@ -37,8 +37,7 @@ def scores(tmp_path):
 
 
 def append_numbers(log, count):
-    for number in range(count):
-        log.append(f"{number}")
+    return [log.append(f"{number}") for number in range(count)]
 
 
 def texts(reading):
@@ -51,8 +50,7 @@ def numbers(reading):
 
 def test_stored_records_survive_a_killed_process(scores, tmp_path):
     with scores() as log:
-        for number in range(100):
-            receipt = log.append(f"{number}")
+        receipt = append_numbers(log, 100)[-1]
         assert receipt.wait_stored(PATIENCE)
         assert receipt.stored
         life = next(log.read()).life
@@ -162,6 +160,7 @@ def test_a_damaged_position_of_a_reader_names_its_file(scores, tmp_path, content
         next(log.reader("billing"))
     (path,) = tmp_path.rglob("*.place")
     path.write_bytes(content)
+    log.disk.places.save()  # writes only positions that have changed
     with scores() as log, pytest.raises(zyre.StoreError, match=path.name):
         log.reader("billing")
 

@@ -6,13 +6,15 @@ from collections import Counter
 
 import pytest
 
-from tests.eventlog.network import DAY, GROUP, KINDS, LogNetwork
+from tests.eventlog.network import DAY, KINDS, LogNetwork
 from tests.support.seeds import seeds
-from zyre.eventlog.wire import HEADS, RECORDS, encode_fetch
+from zyre.eventlog.wire import HEADS, RECORDS
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_members_agree_after_a_short_history(kind):
+    """With seed 7387, a member had missed the first messages of another one, and ignored its requests."""
+    KINDS[kind](7387).play()
     for seed in range(8):
         KINDS[kind](seed).play(steps=30)
 
@@ -81,16 +83,6 @@ def test_all_members_get_a_record_that_one_has_when_its_writer_dies():
     network.check()
     for program in network.running:
         assert {key: number for key, number in program.heads.items() if number} == {writer.own: 5, again.own: 2}
-
-
-def test_a_member_answers_one_that_it_does_not_know_yet():
-    """It had missed the first messages of that member, and ignored its requests for records that it had removed."""
-    KINDS["trimming and loss"](7387).play()
-    network = LogNetwork(nodes=2, delay=lambda source, target: 0.01)
-    ada, bob = network.start_all()
-    network.run_for(0.015)  # both are connected, and their first messages are on the way
-    bob.receive(ada.member.peer, tuple(encode_fetch(GROUP, [(bob.own, 1)])), bob.member.now())
-    assert [(peer, frames[0][1]) for peer, frames in bob.outbox] == [(ada.member.peer, HEADS)]
 
 
 def test_both_sides_of_a_partition_go_on_and_then_have_everything():

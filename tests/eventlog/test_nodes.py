@@ -157,7 +157,11 @@ def test_readers_of_the_latest_records_begin_after_two_seconds_without_new_ones(
     lan.run_for(1.9)
     assert (programs[0].finished, texts(log.read(order="time"))) == (False, [])
     lan.run_for(0.2)
-    assert [program.result.text for program in programs] == ["3", "4"]
+    assert programs[0].finished
+    programs.append(lan.spawn(log.read("now").get))
+    lan.spawn(log.append, "5")  # while the last reader waits
+    lan.run_for(0.01)
+    assert [program.result.text for program in programs] == ["3", "4", "5"]
 
 
 def test_a_limit_may_be_written_as_a_float(lan):
@@ -205,8 +209,9 @@ def test_real_nodes_confirm_copies_and_are_asked_once(monkeypatch):
         assert [log.append("two").wait(copies, timeout=0.05) for copies in (3, 1)] == [False, True]
         assert asked == [2]
         assert [reading.get(PATIENCE).text for _ in range(2)] == ["two", "two"]
-        with pytest.raises(zyre.RecvTimeout):
-            reading.get(0.01)
+        for idle in (reading, log.read("now", order="time")):
+            with pytest.raises(zyre.RecvTimeout):
+                idle.get(0.01)
 
 
 @pytest.mark.slow

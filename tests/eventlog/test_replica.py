@@ -103,6 +103,8 @@ def test_a_member_learns_who_has_its_records_and_asks_only_the_others():
     assert (ada.members, ada.has_undelivered(10)) == ((BOB[0],), False)
     ada.enter(DORA[0], 10)
     assert [ada.has_undelivered(now) for now in (10.4, 10.5)] == [True, False]
+    ada.hear(DORA, fetch(ADA, 1))  # its first messages were lost
+    assert ada.until(10).endswith("10 dora heads, 10 dora heads")
 
 
 def test_records_that_never_come_are_requested_ten_times():
@@ -114,6 +116,7 @@ def test_records_that_never_come_are_requested_ten_times():
     assert (ada.until(20), ada.is_complete) == ("19.1 bob fetch 1", True)
     assert ada.until(60) == "24.1 cleo digest, 29.1 bob digest"
     ada.hear(CLEO, heads((BOB, 1, 1000)))
+    assert ada.until(60.9) == ""
     assert (ada.until(75).count("fetch"), ada.is_complete) == (10, True)
     ada.hear(BOB, records(BOB, 1, 1))
     assert ada.history.records == 1
@@ -138,8 +141,10 @@ def test_lost_records_are_reported_as_gone_and_requested_from_a_member_that_has_
     for number in (1, 4):
         ada.hear(BOB, records(BOB, number, number))
         ada.history.lose(BOB, number + 2)
-    ada.hear(CLEO, fetch(BOB, 2), fetch(BOB, 5), heads((BOB, 1, 6)), records(BOB, 2, 3), records(BOB, 5, 6))
-    assert ada.until(10) == "10 cleo gone 2-3, 10 cleo gone 5-6, 10 cleo fetch 2, 10 cleo fetch 7"
+    ada.hear(CLEO, fetch(BOB, 2), fetch(BOB, 5), heads((BOB, 1, 6)), records(BOB, 2, 3))
+    assert ada.until(10) == "10 cleo gone 2-3, 10 cleo gone 5-6, 10 cleo fetch 2"
+    ada.hear(CLEO, records(BOB, 5, 6))
+    assert ada.until(10) == "10 cleo fetch 7"
 
 
 def test_old_records_are_sent_together_if_they_have_equal_frames_and_similar_ages():
