@@ -60,13 +60,15 @@ def test_a_text_is_no_collection_of_groups(lan):
         lan.node("teacher").guests.add("Mia", groups="CLASS")
 
 
-def test_messages_of_the_gateway_do_not_wait_for_the_network(lan):
+def test_messages_of_the_gateway_arrive_at_once_unless_too_many_wait(lan, monkeypatch):
+    monkeypatch.setattr("zyre.guests.feed.MOST_MESSAGES", 2)
     node = lan.node("teacher", port=0)
     events = []
     mia = node.guests.add("Mia", groups=["CLASS"], on_event=events.append)
-    lan.run_for(1)
+    lan.run_for(60)  # the idle thread ends
     events.clear()
     node.whisper(mia, "one")
     assert node.shout("CLASS", "two") == 1
+    node.whisper(mia, "three")
     lan.run_for(0)
-    assert [event.text for event in events] == ["one", "two"]
+    assert ([event.text for event in events], node.guests.dropped) == (["one", "two"], 1)

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import sys
-from threading import Thread
 
 import pytest
 
 import zyre
 from tests.peers.harness import ReferencePeer, require, unused_port
-from tests.support.nodes import expect, meeting, until
+from tests.support.nodes import expect, in_threads, meeting, until
 
 
 class Page:
@@ -109,13 +108,9 @@ def test_changes_of_a_guest_in_several_threads_all_count():
     with zyre.Node("gateway", interface="lo", port=unused_port()) as gateway:
         mia = gateway.guests.add("Mia")
         names = [[f"{thread}.{number}" for number in range(50)] for thread in range(4)]
-        threads = [Thread(target=lambda own=own: [mia.join(name) for name in own]) for own in names]
         sys.setswitchinterval(1e-6)
         try:
-            for thread in threads:
-                thread.start()
-            for thread in threads:
-                thread.join()
+            in_threads(*(lambda own=own: [mia.join(name) for name in own] for own in names))
         finally:
             sys.setswitchinterval(before)
         assert mia.groups == gateway.peers["Mia"].groups == set().union(*names)
