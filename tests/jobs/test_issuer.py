@@ -124,3 +124,4 @@ def test_the_jobs_of_a_dead_worker_are_assigned_again(farm):
     farm.judge_silent(ANN, False, 34.0)
     assert (farm.states(34.0), farm.silent) == ("waiting waiting waiting", {})
     assert [farm.begin("RENDER", number, 34.0).tries for number in (1, 2, 3)] == [1, 1, 0]
+    assert farm.states(34.0) == "running running running"
