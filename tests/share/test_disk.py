@@ -39,6 +39,8 @@ def test_a_file_arrives_with_time_and_executable_bit(tmp_path, disk):
     assert file == Present("0" * 64, 3, 10**18, True, disk.look(about).mark)
     assert about.st_mtime_ns == 10**18
     assert about.st_mode & 0o100
+    file = disk.perform(Task("a/b", Version("0" * 64, 3, 1, False, "a", "w", 2), file), None)
+    assert disk.scan({})["a/b"][:3] == (3, 10**18, False), "only the bit has changed"
     assert disk.perform(Task("a/b", None, file), None) is None
     disk.drop_empty_folders()
     assert not (tmp_path / "a").exists(), "the empty folder goes, too"

@@ -29,7 +29,7 @@ def fetch_film(fetcher, available):
     """Fetch the film, of which only peer "b" has pieces, and only the first ones. Returns the numbers of those sent."""
     pieces = {("b", number): (piece_digest(data), data) for number, data in enumerate(PIECES[:available])}
     fetch = fetcher._remote.fetch = Mock(side_effect=lambda peer, version, number: pieces.get((peer, number)))
-    fetcher.want([FILM])
+    fetcher.want([FILM._replace(digest="small", size=SMALL), FILM])
     fetcher._fetch_large()
     return sorted(call.kwargs["number"] for call in fetch.call_args_list if call.args == ("b",))
 
@@ -52,7 +52,7 @@ def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(
 def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damaged, first):
     """Only the last pieces were compared."""
     fetch_film(fetcher, 100)
-    assert fetcher.left == (1, 30_000)
+    assert fetcher.left == (2, SMALL + 30_000)
     fetcher._remote.fetch = lambda peer, version, number: (b"", f"from {peer}".encode())
     fetcher._sources = {"b"}
     assert [fetcher.read(FILM, number) for number in (99, 100)] == [PIECES[99], b"from b"], "the last source is first"
@@ -68,7 +68,7 @@ def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damag
 
 def test_a_piece_that_the_old_file_has_is_not_fetched(fetcher):
     digests = [*map(piece_digest, PIECES)]
-    fetcher._members.request = lambda peer, question, timeout: digests[question.since :][:64]
+    fetcher._members.request.side_effect = [digests[:64], digests[64:128], digests[128:]]
     fetcher._old = lambda digest, number: b"old" if number == 70 else PIECES[number]
     assert fetch_film(fetcher, 130) == [70]
 

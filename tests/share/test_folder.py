@@ -235,19 +235,13 @@ def test_a_film_waits_for_a_node_that_has_it(hall):
 
 def test_a_full_disk_pauses_and_goes_on_by_itself(hall, monkeypatch):
     """In LocalSend issue 2440 the transfer never continues."""
-    write, is_full = fetching.write_at, True
-
-    def write_at(*arguments):
-        if is_full:
-            raise OSError(errno.ENOSPC, "full")
-        write(*arguments)
-
+    write_at = Mock(wraps=fetching.write_at, side_effect=OSError(errno.ENOSPC, "full"))
     monkeypatch.setattr(fetching, "write_at", write_at)
     monkeypatch.setattr(fetching, "_DISK_RETRY", 0.05)
     a, b = hall.share("a"), hall.share("b")
     (a / "film").write_bytes(os.urandom(MIB))
     hall.until(lambda: hall.folders[1].status.problems == {".": "the disk is full"})
-    is_full = False
+    write_at.side_effect = None
     hall.until(lambda: content(a) == content(b))
     assert not hall.folders[1].status.problems
 
@@ -295,8 +289,8 @@ def test_a_file_that_the_disk_refuses_is_reported_and_does_not_travel_again(hall
     fill(a, {"link/x": b"1", "other": b"22"})
     hall.until(lambda: "link/x" in hall.folders[1].status.problems and (b / "other").exists())
     assert "symbolic link" in hall.folders[1].status.problems["link/x"]
-    (a / "last").write_bytes(b"333")
-    hall.until((b / "last").exists)
+    fill(a, {"last": b"333", "copy of other": b"22"})
+    hall.until(lambda: {"last", "copy of other"} <= content(b).keys())
     assert hall.folders[1].status.received == 5
     assert not list((tmp_path / "outside").iterdir())
 

@@ -78,9 +78,9 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
     assert restored.is_copy != way.startswith("after")
 
 
-def test_the_last_line_of_earlier_releases_is_understood(index):
+def test_the_lines_of_earlier_releases_are_understood(index):
     with index.path.open("ab") as file:
-        file.write(index_module._sealed('"end"'))
+        file.write(index_module._sealed('["b", {"w": 9}, [], null, null]') + index_module._sealed('"end"'))
     assert len(Index(index.path).load()) == 3
 
 

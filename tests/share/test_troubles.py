@@ -106,27 +106,20 @@ def test_a_file_that_changes_all_the_time_does_not_hold_up_others(hall):
     until(lambda: equal(a, b))
 
 
-def size_of(path):
-    """The size of a file, or 0 if it was renamed a moment ago."""
-    try:
-        return path.stat().st_size
-    except FileNotFoundError:
-        return 0
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("unplugged", [0, 1])
 def test_a_drive_is_unplugged_during_a_transfer(hall, tmp_path, monkeypatch, unplugged):
-    write, is_unplugged = fetching.write_at, threading.Event()
+    write, has_begun, is_unplugged = fetching.write_at, threading.Event(), threading.Event()
 
     def write_at(file, offset, data):
         if offset > MIB:  # the transfer must not be over before
+            has_begun.set()
             is_unplugged.wait(PATIENCE)
         write(file, offset, data)
 
     monkeypatch.setattr(fetching, "write_at", write_at)
     a, b = hall.share("a", {"film": os.urandom(60 * MIB), "small": b"1"}), hall.share("b")
-    until(lambda: any(size_of(part) > MIB for part in (b / CONTROL).glob("*.part")))
+    assert has_begun.wait(PATIENCE)
     drive, folder = (a, b)[unplugged], hall.folders[unplugged]
     drive.rename(tmp_path / "drive")
     is_unplugged.set()
