@@ -138,12 +138,9 @@ def test_a_next_file_that_cannot_be_created_leaves_the_last_one_open(tmp_path):
     files.write([])  # a file with only its first lines is never full
     with pytest.raises(FileNotFoundError):
         files.write([shout(1)])
-    other = os.open(os.devnull, os.O_RDONLY)  # it would get the number of a closed descriptor
-    try:
+    with open(os.devnull) as other:  # it would get the number of a closed descriptor
         files.close()
-        assert os.fstat(other)
-    finally:
-        os.close(other)
+        assert os.fstat(other.fileno())
 
 
 def test_files_are_read_as_people_save_them(tmp_path):

@@ -4,6 +4,7 @@ import logging
 import threading
 from itertools import pairwise
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -74,10 +75,6 @@ def test_the_recorder_can_be_turned_off(monkeypatch):
 
 
 def test_warnings_are_kept_as_text():
-    class Broken:
-        def __str__(self):
-            raise RuntimeError
-
     log = logging.getLogger("recorder.lens")  # of this test alone, because it stays as it is now
     log.propagate = False
     log.addHandler(logging.NullHandler())
@@ -86,7 +83,7 @@ def test_warnings_are_kept_as_text():
         log.warning("it is %s", changing)
         changing.append("or not")
         log.info("fine")
-        log.error("broken %s", Broken())
+        log.error("broken %s", Mock(__str__=Mock(side_effect=RuntimeError)))
     found = [(line.level, line.logger, line.text) for line in recent_warnings.lines if line.logger == "recorder.lens"]
     assert found[-2:] == [("WARNING", log.name, "it is ['hot']"), ("ERROR", log.name, "broken %s")]
 

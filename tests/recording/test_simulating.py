@@ -67,7 +67,7 @@ def test_a_partition_is_repeated(path):
 
     nodes = [{"name": one["name"], "uuid": one["peer"]} for one in (ann, ben)]
     lines = [
-        header(iso_time(1e9 - 60), "C" * 32, "collect", nodes=nodes),
+        header(iso_time(1e9 - 60), ben["peer"], "ben", nodes=nodes),
         at(0, "state", node="ann", groups=["G"], headers={}),
         at(0, "state", node="ben", groups=["G"], headers={"x": "1"}),
         *both(0, "enter", present=True, groups=["G"]),
@@ -98,6 +98,7 @@ def test_a_plain_recording_is_simulated(path):
         header(iso_time(1e9), "C" * 32, "record"),
         at(0, "enter", present=True, headers={"role": "eye"}, groups=["G"], **peer),
         at(2, "enter", **other),
+        at(2, "join", group="G", **other),
         at(3, "shout", group="G", content=["71"], **peer),
         at(4, "join", group="H", **peer),
         at(5, "leave", group="G", **peer),
