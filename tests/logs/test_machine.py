@@ -59,6 +59,23 @@ def test_lost_messages_slow_programs_and_sleep_lose_no_line_uncounted(seed):
     assert check(room, viewer) == expected
 
 
+@pytest.mark.parametrize("is_ending", [False, True])
+def test_lines_arrive_soon_after_a_connection_has_broken(is_ending):
+    """The viewer hears of the end of a program's connection before it has read the program's last lines."""
+    room = Room()
+    node, viewer = room.source("node"), room.viewer()
+    room.run_for(2.5)
+    room.log(node, "node 0")
+    node.service.source.send_last(node.now())
+    if is_ending:
+        viewer.service.messages_lost(node.peer, viewer.now())
+        room.stop(node)
+    else:
+        room.reset(node, viewer)
+    room.run_for(0.3)  # lines are held back for 0.2 s, to bring them into order
+    assert len(lines(viewer)) == 1
+
+
 def test_a_busy_node_does_not_hide_a_quiet_one():
     room = Room()
     busy, quiet = room.source("busy"), room.source("quiet")

@@ -56,6 +56,10 @@ class LogsMachine(ServiceMachine):
         for view in self.views.values():
             view.peer_exited(peer, now)
 
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        for view in self.views.values():
+            view.messages_lost(peer, now)
+
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         try:
             message = decode(frames[0])

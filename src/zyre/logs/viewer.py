@@ -143,6 +143,13 @@ class LogView:
             node.next_request = node.stream.complete_until = NEVER
             self._place_all(node, now, is_last=True)
 
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        """Send the next request now: its answer shows whether lines are missing. A new attempt would ignore the last
+        lines of a program whose connection has broken only because it ends."""
+        node = self._nodes.get(peer)
+        if node is not None and node.next_request < NEVER:  # otherwise the node is gone, or shows no lines
+            node.next_request = now
+
     def _forget_gone(self, now: float) -> None:
         for peer, node in list(self._nodes.items()):
             if now - node.gone_at > _RETURN and not node.stream.items:
