@@ -143,6 +143,7 @@ def test_a_member_with_a_restored_backup_has_no_vote(count, restarts):
     one = network.start(name)
     network.run_for(5)
     assert (bool(one.log.retired), one.log.has_vote, one.log.history.records) == (True, False, count)
+    assert sum(one.log.old.values()) == count, "readers of new records skip those from before the start"
 
 
 @pytest.mark.parametrize("is_complete", [False, True])

@@ -36,6 +36,7 @@ def test_all_that_was_written_is_read(tmp_path):
         (Member, WORDS[4], WORDS[:4], "not written completely"),  # nothing was promised with the last write
         (Member, WORDS[5], WORDS[:5], "not written completely"),
         (Member, b"SCORES", WORDS, "damaged at its beginning"),
+        (Member, b"SCORES\n\0", [], "begins with something else"),
         (Agreed, WORDS[3], WORDS[:3] + WORDS[4:], "1 entries are lost"),  # no other voter relies on a single one
     ],
 )
@@ -46,7 +47,7 @@ def test_a_damaged_file_costs_the_vote_only_if_a_promise_may_be_lost(tmp_path, c
     member.write(Entries(5, (Entry(1, WORDS[4]),)), Entries(6, (Entry(1, WORDS[5]),)), Commit(4))
     member.close()
     path = data_file(tmp_path)
-    path.write_bytes(path.read_bytes().replace(wrong, bytes(len(wrong))))
+    path.write_bytes(path.read_bytes().replace(wrong, b"?" * len(wrong)))
     assert opened(user, tmp_path) == left
     assert warning in caplog.text
     assert path.with_name(f"{path.name}.damaged").exists() == ("completely" not in warning)

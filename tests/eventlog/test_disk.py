@@ -335,4 +335,4 @@ def test_a_single_voter_with_a_damaged_file_keeps_the_other_records(scores, tmp_
             left = [record.text for record in log.read().at_hand() if record]
             assert len(set(left)) >= 30
             assert left.count("new") == count + 1
-    assert str(path.parent) in caplog.text
+    assert (str(path.parent) in caplog.text, place != 0 or any(tmp_path.rglob("*.damaged"))) == (True, True)

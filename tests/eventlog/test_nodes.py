@@ -172,6 +172,7 @@ def test_a_limit_may_be_written_as_a_float(lan):
     late = lan.node("bob").eventlog("SCORES").read()
     lan.run_for(5)
     assert [record.text for record in late.at_hand() if record] == [f"{number}" for number in range(900, 1000)]
+    assert len(texts(log.read(datetime.fromtimestamp(1e-6, UTC)))) == 100, "the times of removed records are not known"
 
 
 @pytest.mark.parametrize("since", ["yesterday", -1, None, 1.5])

@@ -86,7 +86,7 @@ def test_records_are_confirmed_after_a_delay_unless_they_are_large_or_the_writer
     ada.hear(BOB, records(BOB, 1, 2), records(BOB, 2, 4), wire.encode_probe(GROUP), records(BOB, 5, 5))
     ada.hear(CLEO, records(CLEO, 1, 1, content=bytes(256 * 1024 - len(records(CLEO, 1, 1)) + 1)))
     ada.hear(BOB, heads((BOB, 1, 5), (ADA, 1, 9)), wire.encode_digest(GROUP, ada.history.digest()))  # no news
-    assert (ada.history.records, ada.is_complete) == (6, True)
+    assert (ada.history.records, ada.is_complete, ada.old) == (6, True, {})
     assert ada.until(14) == "10 bob ack 4, 10 cleo ack 1, 10.25 bob ack 5"
 
 
@@ -98,7 +98,7 @@ def test_a_member_learns_who_has_its_records_and_asks_only_the_others():
     ada.hear(CLEO, fetch(ADA, 2), wire.encode_digest(GROUP, 0))
     ada.probe(2)
     assert ada.until(10).endswith("2-2, 10 cleo records 2-2, 10 cleo heads sends, 10 cleo probe")
-    assert (ada.copies, ada.has_undelivered(10)) == ([2, 1], False)
+    assert (ada.copies, ada.has_undelivered(0)) == ([2, 1], False)
     ada.hear(CLEO, wire.encode_closed(GROUP))
     assert (ada.members, ada.has_undelivered(10)) == ((BOB[0],), False)
     ada.enter(DORA[0], 10)

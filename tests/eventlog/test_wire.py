@@ -19,7 +19,7 @@ MIXED = [(b"", b"a"), (b"bc", b""), (b"x" * 5000, b"d")]
 
 @pytest.mark.parametrize("contents", [EQUAL, MIXED, [(b"",)], [(b"", b"")], EQUAL * (MOST_RECORDS // 3)])
 def test_records_are_decoded_as_they_were_encoded(contents):
-    times = list(range(10**15, 10**15 + len(contents)))
+    times = list(range(2**53 + 1 - len(contents), 2**53 + 1))  # up to the last valid time
     batch = decode_records(encode_records(GROUP, KEY, "älice", 5, times, contents).frame)
     records = records_of(batch, 5)
     assert [record.content for record in records] == contents

@@ -203,11 +203,10 @@ class EventLog(Closable):
     def hurry(self, number: int) -> int:
         """Sync this node's record ``number`` to this node's disk now. Returns the number of the attempt to write to the
         disk that includes this record. Raises UsageError for a node without a store."""
-        disk = self.disk
         if self.is_stored(number):
             return 0
         self.probe(number)
-        return disk.hurry()
+        return self.disk.hurry()
 
     @property
     def members(self) -> tuple[PeerId, ...]:

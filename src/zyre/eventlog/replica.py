@@ -543,9 +543,8 @@ class Replica:
     def _settle(self, key: StreamKey, now: float) -> None:
         """Called after new records of a stream have arrived. If their sender has no more records of the stream, but
         other members have, request these from one of the others."""
-        last = self._last(key)
         search = self._search(key)
-        self._drop_sources(key, search, last)
+        self._drop_sources(key, search, self._last(key))
         if search.asked in search.sources:
             return
         if search.asked != key[0]:
@@ -633,8 +632,7 @@ class Replica:
         """Forget which members claim to have records of a stream, until the next comparison with one of them."""
         self._compare_at = min(self._compare_at, now + _COMPARE)
         for peer in search.sources:
-            if peer in self._members:
-                self._members[peer].compared = None
+            self._members[peer].compared = None
         search.sources.clear()
         search.failures = 0
 
