@@ -24,17 +24,14 @@ pytestmark = pytest.mark.lan
 
 @pytest.mark.parametrize("target", ["b", "LAB"])
 @pytest.mark.parametrize("size", [5, 2 * PIECE])
-def test_a_new_version_with_the_same_size_and_time_arrives_once(a, b, tmp_path, size, target):
+def test_a_new_version_with_the_same_size_and_time_arrives_once(a, inbox, tmp_path, size, target):
     """npm gives all files one time. The result was ``done``, but the old version stayed."""
-    file, inbox = tmp_path / "app.bin", tmp_path / "in"
-    b.files.receive(inbox, accept="always")
-    sent = []
+    file, sent = tmp_path / "app.bin", []
     for letter in (b"1", b"2", b"2", b"1"):
         file.write_bytes(bytes(size - 1) + letter)
         os.utime(file, (1, 1))
-        transfer = deliver(a, target, file)
-        sent.append(transfer.sent)
-    assert content(inbox) == {"app.bin": bytes(size - 1) + b"1", "app (2).bin": bytes(size - 1) + b"2"}
+        sent.append(deliver(a, target, file).sent)
+    assert content(inbox.folder) == {"app.bin": bytes(size - 1) + b"1", "app (2).bin": bytes(size - 1) + b"2"}
     assert sent[3] == 0, "the first version is here, so only checksums are sent"
 
 

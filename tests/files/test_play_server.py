@@ -60,7 +60,7 @@ def test_a_player_gets_the_whole_file_and_its_type(server):
 def test_a_player_that_jumps_gets_that_part_at_once(server, asked, begin, end):
     film = Film()
     response, data = get(server.url(film), Range=f"bytes={asked}")
-    assert (response.status, data) == (206, DATA[begin:end])
+    assert (response.status, response.length, data) == (206, end - begin, DATA[begin:end])
     assert response.headers["Content-Range"] == f"bytes {begin}-{end - 1}/10240"
     assert film.asked == list(range(begin, end, 1000))
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import os
 import shutil
-from collections import namedtuple
 from unittest.mock import Mock
 
 import pytest
@@ -20,13 +19,11 @@ from zyre.files.source import Source
 
 pytestmark = pytest.mark.lan
 
-Usage = namedtuple("Usage", "total used free")
-
 
 def test_a_full_disk_pauses_both_ends_until_there_is_room(a, b, tmp_path, monkeypatch):
     (tmp_path / "film").write_bytes(os.urandom(3 * MIB))
     free = [2 * MIB]
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: Usage(100 * MIB, 0, free[0]))
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: Mock(total=100 * MIB, free=free[0]))
     monkeypatch.setattr(incoming, "_DISK_RETRY", 0.05)
     inbox = b.files.receive(tmp_path / "in", accept="always", keep_free=MIB)
     transfer = a.files.send("b", tmp_path / "film")
@@ -48,7 +45,7 @@ def test_a_file_that_does_not_fit_leaves_room_for_the_one_before(a, b, tmp_path,
         except FileNotFoundError:  # a file has just got its final name
             return disk_usage(path)
         looks.append(path)
-        return Usage(20 * MIB, 0, 6 * MIB - used)
+        return Mock(total=20 * MIB, free=6 * MIB - used)
 
     def write_later(self, number, data):
         until(lambda: len(looks) > 1)
@@ -68,7 +65,7 @@ def test_a_file_that_cannot_be_read_needs_no_room(a, inbox, tmp_path, monkeypatc
     """The next file waited without end for the room of a file that the sender could not read."""
     before_reading(monkeypatch, "damaged", Mock(side_effect=OSError(errno.EIO, "damaged")))
     monkeypatch.setattr(incoming, "_DISK_RETRY", 0.05)
-    monkeypatch.setattr(shutil, "disk_usage", lambda path: Usage(20 * MIB, 0, 6 * MIB))
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: Mock(total=20 * MIB, free=6 * MIB))
     write(tmp_path, damaged=os.urandom(3 * MIB), whole=os.urandom(3 * MIB))
     transfer = send(a, "b", tmp_path / "damaged", tmp_path / "whole")
     assert transfer.results == {"b": "failed"}
@@ -78,10 +75,9 @@ def test_a_file_that_cannot_be_read_needs_no_room(a, inbox, tmp_path, monkeypatc
 @pytest.mark.slow
 def test_a_huge_file_begins_at_once(a, b, tmp_path):
     """Other tools first read the whole file, to make its checksum. Here that would take minutes."""
-    with (tmp_path / "disk.img").open("wb") as file:
-        file.truncate(20 << 30)
+    os.truncate(write(tmp_path, disk=b"") / "disk", 20 << 30)
     inbox = b.files.receive(tmp_path / "in", accept="always", keep_free=0)
-    transfer = a.files.send("b", tmp_path / "disk.img")
+    transfer = a.files.send("b", tmp_path / "disk")
     receiving = inbox.next(PATIENCE)
     until(lambda: receiving.progress.bytes > 0 or receiving.progress.state == "paused")
     receiving.cancel()

@@ -84,12 +84,11 @@ def test_nobody_waits_for_a_slow_receiver(clock):
 
 
 @pytest.mark.parametrize("receivers", [2, 5, 10, 20])
-def test_a_group_has_a_file_soon_after_its_first_receiver(receivers, monkeypatch):
+def test_a_group_has_a_file_soon_after_its_first_receiver(receivers, clock):
     """All links are equally fast. The sender sent twenty pieces at the same time, so all of them arrived late, and ten
     receivers had nothing to pass on: the group needed 2.3 times as long as one receiver. With any number of receivers,
     the sender sends each piece once, and none arrives twice."""
-    pieces, workers, now = 40, 4, 0.0
-    monkeypatch.setattr("zyre.files.swarm.time.monotonic", lambda: now)
+    pieces, workers, clock.now = 40, 4, 0.0
     peers = [PeerId.parse(f"{number:032X}") for number in range(1, receivers + 1)]
     swarm = Swarm(lambda peer: True)
     news = {peer: [] for peer in peers}
@@ -110,7 +109,7 @@ def test_a_group_has_a_file_soon_after_its_first_receiver(receivers, monkeypatch
                 sent += share.source is None
         idle = waiting
         ups, downs = Counter(flow[1] for flow in flows), Counter(flow[0] for flow in flows)
-        now += 0.1  # a link carries a piece in a second
+        clock.now += 0.1  # a link carries a piece in a second
         for flow in flows:
             flow[3] -= 0.1 / max(ups[flow[1]], downs[flow[0]])
         for peer, _, piece, rest in flows:
@@ -120,7 +119,7 @@ def test_a_group_has_a_file_soon_after_its_first_receiver(receivers, monkeypatch
                 left[peer] -= 1
                 idle.append(peer)
         flows = [flow for flow in flows if flow[3] > 0]
-    assert now < 1.6 * pieces
+    assert clock.now < 1.6 * pieces
     assert sent == pieces
     assert len(arrived) == arrived.total() == pieces * receivers
 

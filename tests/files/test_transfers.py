@@ -80,11 +80,9 @@ def test_a_program_without_files_gets_no_messages_of_their_protocol(note):
             until(lambda: "b" not in a.peers)
 
 
-def test_partly_received_files_are_deleted_after_a_month(a, b, tmp_path, monkeypatch):
-    folder = tmp_path / "in"
-    b.files.receive(folder, accept="always")
-    entry = Entry("film.mkv", 3 * MIB, 0)
-    PartialFile(folder / "film.mkv", entry).close()
+def test_partly_received_files_are_deleted_after_a_month(a, inbox, tmp_path, monkeypatch):
+    folder = inbox.folder
+    PartialFile(folder / "film.mkv", Entry("film.mkv", 3 * MIB, 0)).close()
     assert len(os.listdir(folder)) == 2, "the content, and the list of its pieces"
     looked = []
     monkeypatch.setattr("zyre.files.incoming.remove_forgotten", lambda path: looked.append(remove_forgotten(path)))
@@ -137,8 +135,7 @@ def test_names_that_differ_only_in_their_unicode_form_stay_apart(a, b, inbox, tm
 def test_an_offer_is_refused_if_the_function_that_decides_fails_or_says_no(a, b, note, tmp_path, accept):
     """After SystemExit, as from argparse, the sender never got an answer."""
     b.files.receive(tmp_path / "in", accept=accept)
-    transfer = send(a, "b", note)
-    assert transfer.progress.state == "refused"
+    assert send(a, "b", note).progress.state == "refused"
 
 
 def test_ended_transfers_do_not_fill_the_memory(a, inbox, note):

@@ -23,6 +23,11 @@ FILM = os.urandom(2 * PIECE + 7)
 
 
 @pytest.fixture
+def pair(site):
+    return site[:2]
+
+
+@pytest.fixture
 def trip(tmp_path):
     return write(tmp_path / "trip", film=FILM, empty=b"", notes=b"notes")
 
@@ -74,8 +79,7 @@ def test_an_offer_without_an_answer_is_repeated_after_three_seconds(site, clock,
 
 
 @pytest.mark.parametrize(("asks", "offers"), [(False, [1, 1, 1, 2, 2]), (True, [1] * 5)])
-def test_a_receiver_that_returns_gets_the_offer_again_unless_it_continues(site, clock, note, asks, offers):
-    a, b, _ = site
+def test_a_receiver_that_returns_gets_the_offer_again_unless_it_continues(a, b, clock, note, asks, offers):
     transfer = offer(a, "b", note)
     watch(transfer, clock, 5)
     if asks:
@@ -109,8 +113,7 @@ def test_a_receiver_that_left_is_not_taken_for_another_one_with_its_name(site, c
 
 
 @pytest.mark.parametrize(("is_ours", "offers"), [(True, 5), (False, 2)])
-def test_a_node_that_receives_no_files_is_named_with_a_remedy(site, note, monkeypatch, is_ours, offers):
-    a, b, _ = site
+def test_a_node_that_receives_no_files_is_named_with_a_remedy(a, b, note, monkeypatch, is_ours, offers):
     monkeypatch.setattr("zyre.files.outgoing._LOOK", 0)
     b.peer = b.peer if is_ours else replace(b.peer, extensions=frozenset())
     fail(a, NoSuchService("files", "b") if is_ours else RequestTimeout("files", "b", 2), "offer")
@@ -127,8 +130,7 @@ def test_only_receivers_learn_of_each_other_and_of_the_digests_of_sent_pieces(si
     assert OfflineNode("d", a.site).request(a.uuid, Message("news", transfer.transfer))[0] == ENDED
 
 
-def test_a_shared_folder_answers_members_of_its_group_with_up_to_a_mebibyte(site):
-    a, b, _ = site
+def test_a_shared_folder_answers_members_of_its_group_with_up_to_a_mebibyte(a, b):
     a.files.folders |= dict.fromkeys(("LAB", "OTHER"), lambda message: (b"data",))
     assert b.request(a.uuid, Message("read", "LAB", length=MIB)) == (b"data",)
     assert b.request(a.uuid, Message("read", "OTHER"))[0] == ENDED
@@ -139,7 +141,7 @@ def test_a_shared_folder_answers_members_of_its_group_with_up_to_a_mebibyte(site
 # -- the receiver ------------------------------------------------------------------------------------------------------
 
 
-def test_each_peer_may_have_16_waiting_offers_and_cancel_only_its_own(site):
+def test_each_peer_may_have_16_waiting_offers_and_cancel_only_its_own(site, monkeypatch):
     a, b, c = site
     for number in (*range(16), 0):
         a.request(b.uuid, Message("offer", f"a{number}"))
@@ -147,7 +149,9 @@ def test_each_peer_may_have_16_waiting_offers_and_cancel_only_its_own(site):
         a.request(b.uuid, Message("offer", "one more"))
     for message in (Message("offer", "c"), Message("end", "a0"), Message("end", "unknown")):
         c.request(b.uuid, message)
-    assert len(b.files.offers) == 17
+    monkeypatch.setattr("zyre.files.service._MOST_OFFERS", 17)
+    with pytest.raises(ServiceError, match="too many offers"):
+        c.request(b.uuid, Message("offer", "one more"))
     incoming = b.files.accept_offer(b.files.offers[0])
     a.request(b.uuid, Message("offer", "a0"))
     a.request(b.uuid, Message("end", "a1"))
@@ -157,9 +161,8 @@ def test_each_peer_may_have_16_waiting_offers_and_cancel_only_its_own(site):
 
 
 @pytest.mark.parametrize("way", ["done", "cancelled"])
-def test_a_transfer_that_has_ended_does_not_begin_again(site, clock, note, way):
+def test_a_transfer_that_has_ended_does_not_begin_again(a, b, clock, note, way):
     """If the sender did not hear that the receiver had cancelled, it offered the files again, and they arrived."""
-    a, b, _ = site
     fail(b, RequestTimeout("files", "a", 5), "end")
     transfer = offer(a, "b", note)
     b.jobs.pop()()  # accepts the offer
@@ -179,8 +182,7 @@ def test_a_transfer_ends_if_its_sender_was_restarted_with_the_same_identity(site
     assert receive(site[1]).progress.state == "gone"
 
 
-def test_a_receiver_asks_a_silent_sender_for_an_hour_with_growing_timeouts(site, clock, note, monkeypatch):
-    a, b, _ = site
+def test_a_receiver_asks_a_silent_sender_for_an_hour_with_growing_timeouts(a, b, clock, note, monkeypatch):
     monkeypatch.setattr(Incoming, "_pause", pause := Mock())
     timeouts = fail(b, error := RequestTimeout("files", "a", 30), "list", clock=clock)
     offer(a, "b", note)
@@ -190,8 +192,7 @@ def test_a_receiver_asks_a_silent_sender_for_an_hour_with_growing_timeouts(site,
 
 
 @pytest.mark.parametrize("is_silent", [True, False])
-def test_the_wait_for_room_ends_without_the_sender(site, clock, note, is_silent):
-    a, b, _ = site
+def test_the_wait_for_room_ends_without_the_sender(a, b, clock, note, is_silent):
     b.inbox.keep_free = 1 << 60
     b.on_request = lambda message, timeout: message.do == "paused" and (ENDED, b"over")
     if is_silent:
@@ -203,9 +204,8 @@ def test_the_wait_for_room_ends_without_the_sender(site, clock, note, is_silent)
 
 @pytest.mark.parametrize("target", ["b", "LAB"])
 @pytest.mark.parametrize(("name", "free", "lacks"), [("notes", 105, 0), ("notes", 104, 1), ("empty", 0, 0)])
-def test_a_file_may_fill_the_disk_up_to_the_reserve(site, trip, monkeypatch, target, name, free, lacks):
+def test_a_file_may_fill_the_disk_up_to_the_reserve(a, b, trip, monkeypatch, target, name, free, lacks):
     """On a small disk, the reserve is a tenth."""
-    a, b, _ = site
     b.inbox.keep_free = None
     monkeypatch.setattr(shutil, "disk_usage", Mock(side_effect=[Mock(total=1000, free=n) for n in (free, 999)]))
     offer(a, target, trip / name)
@@ -213,8 +213,7 @@ def test_a_file_may_fill_the_disk_up_to_the_reserve(site, trip, monkeypatch, tar
 
 
 @pytest.mark.parametrize(("count", "end"), [(3, "/3'"), (5, "/3'; and 2 more files")])
-def test_three_reasons_are_named(site, tmp_path, monkeypatch, count, end):
-    a, b, _ = site
+def test_three_reasons_are_named(a, b, tmp_path, monkeypatch, count, end):
     monkeypatch.setattr(Source, "read", lambda self, look, number, *_: (tmp_path / str(number)).read_bytes())
     offer(a, "b", write(tmp_path / "trip", **dict.fromkeys("vwxyz"[:count], b"1")))
     assert receive(b).progress.why.endswith(end)
@@ -230,16 +229,14 @@ def test_three_reasons_are_named(site, tmp_path, monkeypatch, count, end):
         ("notes", "list", (b'[["trip/link", 0, 0, false, "../secret"]]',), "leads out of the folder that was sent"),
     ],
 )
-def test_a_wrong_reply_ends_the_transfer(site, trip, name, kind, reply, end):
-    a, b, _ = site
+def test_a_wrong_reply_ends_the_transfer(a, b, trip, name, kind, reply, end):
     b.on_request = lambda message, timeout: message.do == kind and reply
     offer(a, "b", write(trip, film=bytes(PIECE)) / name)
     assert receive(b).progress.why.endswith(end)
 
 
 @pytest.mark.parametrize("target", ["b", "LAB"])
-def test_a_repeated_transfer_sends_only_the_missing_files(site, trip, tmp_path, monkeypatch, target):
-    a, b, _ = site
+def test_a_repeated_transfer_sends_only_the_missing_files(a, b, trip, tmp_path, monkeypatch, target):
     for module in ("incoming", "outgoing"):
         monkeypatch.setattr(f"zyre.files.{module}.PAGE", 2)
     (trip / "link").symlink_to("notes")
@@ -256,17 +253,18 @@ def test_a_repeated_transfer_sends_only_the_missing_files(site, trip, tmp_path, 
 
 
 @pytest.mark.parametrize(("address", "reads"), [("tcp://127.0.0.1:2", 1), ("tcp://10.0.0.1:1", 8)])
-def test_small_files_share_a_request_and_a_piece_from_another_computer_takes_several(site, tmp_path, address, reads):
-    a, b, _ = site
+def test_small_files_share_a_request_and_a_piece_from_another_computer_takes_several(a, b, tmp_path, address, reads):
     a.peer = replace(a.peer, address=address)
-    files = {f"{number:02}": bytes(PIECE // 16) for number in range(32)}
+    files = {f"{number:02}": bytes(PIECE // 16) for number in range(18)}
     offer(a, "b", write(tmp_path / "trip", **files, film=bytes(PIECE)))
-    assert (receive(b).progress.state, b.requests.count("pack"), b.requests.count("read")) == ("done", 2, reads)
+    sizes = []
+    b.on_request = lambda message, timeout: sizes.append(message.length)
+    assert receive(b).progress.state == "done"
+    assert list(filter(None, sizes)) == [16, 2, *[PIECE // reads] * reads]
 
 
 @pytest.mark.parametrize("name", ["a", "renamed"])
-def test_a_restarted_sender_replaces_its_former_transfer(site, note, monkeypatch, name):
-    a, b, _ = site
+def test_a_restarted_sender_replaces_its_former_transfer(a, b, note, monkeypatch, name):
     monkeypatch.setattr("zyre.files.incoming._LOOK", 0)
     monkeypatch.setattr("zyre.files.incoming._CLOSING", 0)
     offer(a, "b", note)
@@ -278,9 +276,8 @@ def test_a_restarted_sender_replaces_its_former_transfer(site, note, monkeypatch
     assert [b.inbox.next(0).progress.state for _ in range(2)] == ["cancelled", "done"]
 
 
-def test_a_player_gets_the_end_of_a_film_before_its_beginning(site, trip, monkeypatch):
+def test_a_player_gets_the_end_of_a_film_before_its_beginning(a, b, trip, monkeypatch):
     """If the player had completed the file when a piece arrived again, the transfer never ended."""
-    a, b, _ = site
     monkeypatch.setattr("zyre.files.film.PlayServer", Mock())
     transfer = offer(a, "b", trip)
     b.jobs.clear()  # the test decides about the offer
