@@ -323,7 +323,8 @@ def test_a_device_follows_a_change_of_the_network(make, monkeypatch):
 def test_a_device_that_accepts_no_connections_is_answered_by_multicast(make):
     hall, phone = make("hall", port=0), Multicast(PORT, ("127.0.0.1",))
     phone.say(RemoteDevice("phone", "", 1, encrypted=False, fingerprint="AB"), announce=True)
-    until(lambda: any((device.name, asks) == ("hall", False) for device, asks in phone.receive()))
+    heard, wanted = set(), {("phone", True), ("hall", False)}
+    until(lambda: heard.update((device.name, asks) for device, asks in phone.receive()) or wanted <= heard)
     phone.close()
     assert hall.find("phone", PATIENCE).port == 1
 
