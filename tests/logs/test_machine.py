@@ -76,6 +76,19 @@ def test_lines_arrive_soon_after_a_connection_has_broken(is_ending):
     assert len(lines(viewer)) == 1
 
 
+def test_a_view_goes_on_after_all_unconfirmed_lines_were_lost():
+    """The node waited for a confirmation, and the viewer for lines, until one of them ended."""
+    room = Room()
+    node, viewer = room.source("node"), room.viewer()
+    room.run_for(3)
+    room.cut(node, viewer, unnoticed=10)
+    logged = room.chatter(node, 400, 4, size=1000)
+    room.run_for(5)
+    room.heal()
+    room.run_for(3)
+    assert check(room, viewer) == {"node": logged}
+
+
 def test_a_busy_node_does_not_hide_a_quiet_one():
     room = Room()
     busy, quiet = room.source("busy"), room.source("quiet")

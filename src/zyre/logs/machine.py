@@ -57,6 +57,8 @@ class LogsMachine(ServiceMachine):
             view.peer_exited(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
+        if self.source is not None:
+            self.source.messages_lost(peer, now)
         for view in self.views.values():
             view.messages_lost(peer, now)
 

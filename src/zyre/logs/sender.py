@@ -139,6 +139,14 @@ class LogSource:
             del self._watches[key]
         self._note_levels(now)
 
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        """Send each view of a peer another batch, even if it has no room. Its number shows which ones are missing.
+        Lost batches are never confirmed, so they could use up the room for good."""
+        for (viewer, _), watch in self._watches.items():
+            if viewer == peer:
+                watch.room, watch.is_told = max(watch.room, 1), False
+                self._advance(peer, watch, now)
+
     def _note_levels(self, now: float) -> None:
         levels: dict[str, int] = {}
         for watch in self._watches.values():
