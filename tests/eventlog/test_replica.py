@@ -25,7 +25,7 @@ class Ada(Replica):
     """A log at the time 10. It has met Bob and Cleo, and Bob has asked for its records."""
 
     def __init__(self, keep=2000):
-        limits = {"keep": keep, "size": 1 << 30, "age": 320.0}
+        limits = {"keep": keep, "size": 7 << 20, "age": 320.0}
         super().__init__(GROUP, ADA, "ada", send=self._note, clock=lambda: 0.0, now=0.0, **limits)
         self.now, self.said = 0.0, []
         for other in (BOB, CLEO):
@@ -83,9 +83,9 @@ def test_a_record_is_sent_at_once_compared_with_each_member_and_removed_when_it_
 
 def test_records_are_confirmed_after_a_delay_unless_they_are_large_or_the_writer_asks():
     ada = Ada()
-    ada.hear(BOB, records(BOB, 1, 2), records(BOB, 2, 4), wire.encode_probe(GROUP), records(BOB, 5, 5))
+    ada.hear(BOB, records(BOB, 1, 2), records(BOB, 2, 4), wire.encode_probe(GROUP), *[records(BOB, 5, 5)] * 2)
     ada.hear(CLEO, records(CLEO, 1, 1, content=bytes(256 * 1024 - len(records(CLEO, 1, 1)) + 1)))
-    ada.hear(BOB, heads((BOB, 1, 5), (ADA, 1, 9)), wire.encode_digest(GROUP, ada.history.digest()))  # no news
+    ada.hear(BOB, heads(*[(BOB, 1, 5)] * 999, (ADA, 1, 9)), wire.encode_digest(GROUP, ada.history.digest()))  # no news
     assert (ada.history.records, ada.is_complete, ada.old) == (6, True, {})
     assert ada.until(14) == "10 bob ack 4, 10 cleo ack 1, 10.25 bob ack 5"
 
@@ -131,9 +131,9 @@ def test_records_of_an_absent_writer_come_from_any_member_that_has_them():
     ada.hear(CLEO, wire.encode_gone(GROUP, wire.Span(DORA, 2, 2)))
     assert ada.until(12) == "12 cleo fetch 2, 12 cleo digest, 12 bob fetch 2"
     ada.leave(BOB[0], 12)
-    assert not ada.is_complete
+    assert (ada.until(12.6), ada.is_complete) == ("12 cleo fetch 3", False)
     ada.hear(CLEO, records(DORA, 3, 9))
-    assert (ada.until(12), ada.is_complete, ada.history.records) == ("12 cleo fetch 3", True, 8)
+    assert (ada.until(14), ada.is_complete, ada.history.records) == ("12.85 cleo ack 0, 13.1 cleo digest", True, 8)
 
 
 def test_lost_records_are_reported_as_gone_and_requested_from_a_member_that_has_them():
@@ -168,4 +168,4 @@ def test_a_member_gets_four_unconfirmed_mebibytes_and_then_slows_the_writer():
     ada.write(large)
     assert [ada.is_ahead(now, patience=1) for now in (10.9, 11)] == [True, False]
     ada.hear(BOB, wire.encode_ack(GROUP, 1 << 20, 1))
-    assert ada.until(10) == "10 bob records 5-5"
+    assert (ada.until(10), ada.history.records) == ("10 bob records 5-5", 7), "exactly as many bytes as it may keep"
