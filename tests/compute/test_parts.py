@@ -19,8 +19,7 @@ import zyre
 from tests.cli.command import run
 from zyre.cli.dask import dask
 from zyre.compute import client
-from zyre.compute.authority import Authority
-from zyre.compute.cluster import (
+from zyre.compute.announcements import (
     SCHEDULER_HEADER,
     VERSIONS_HEADER,
     Place,
@@ -30,6 +29,7 @@ from zyre.compute.cluster import (
     new_identity,
     schedulers,
 )
+from zyre.compute.authority import Authority
 from zyre.compute.machine import Machine, Settings, divide
 from zyre.compute.packages import describe, look_for
 from zyre.compute.scratch import Scratch
@@ -202,7 +202,7 @@ def test_a_worker_without_heartbeats_keeps_its_task(chosen: str, seconds: int | 
     program = """
 import asyncio
 from unittest.mock import Mock
-from zyre.compute.scheduling import _start
+from zyre.compute.scheduler_process import _start
 async def main():
     place = dict.fromkeys(("host", "own_host", "dashboard_host"), "127.0.0.1")
     scheduler = await _start({"security": {}, "ports": [], "name": "ann", **place}, Mock())
@@ -278,19 +278,19 @@ def test_a_machine_stays_when_a_new_process_fails(monkeypatch: pytest.MonkeyPatc
 
 def test_a_worker_that_is_refused_for_long_keeps_no_old_tasks() -> None:
     """It tries again twice a second, for days if need be."""
-    from zyre.compute import worker
+    from zyre.compute import worker_process
 
     async def fail() -> None:
         raise OSError("refused")
 
     async def count() -> int:
-        work = worker._Work(Mock())
+        work = worker_process._Work(Mock())
         work._create = lambda order: Mock(start=fail)  # type: ignore[method-assign]
         for _ in range(3):
             assert await work._work({})
         return len(asyncio.all_tasks())
 
-    with patch.object(worker, "_LOOK", 0.001):
+    with patch.object(worker_process, "_LOOK", 0.001):
         assert asyncio.run(count()) == 1
 
 

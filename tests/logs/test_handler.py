@@ -16,8 +16,8 @@ from tests.support.nodes import in_threads, until
 from tests.support.patience import PATIENCE
 from zyre.logs import handler as handler_module
 from zyre.logs.handler import store_of
-from zyre.logs.last_words import add_last_words
 from zyre.logs.store import LineStore
+from zyre.logs.uncaught_exception import add_last_words
 
 
 @pytest.fixture

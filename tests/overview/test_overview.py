@@ -16,7 +16,7 @@ from zyre.identity import GuestId, PeerId
 from zyre.overview import Entry, Overview
 from zyre.overview.columns import groups_of
 from zyre.overview.entries import duration, short, size
-from zyre.overview.keyboard import KeyParser
+from zyre.overview.key_codes import KeyParser
 from zyre.overview.observer import Observer
 from zyre.roster import Peer
 from zyre.vitals import PeerLink, Vitals

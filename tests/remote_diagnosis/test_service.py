@@ -110,7 +110,7 @@ def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
     def open_udp(family):
         raise OSError(errno.EMFILE, "Too many open files")
 
-    monkeypatch.setattr("zyre.remote_diagnosis.station.open_udp", open_udp)
+    monkeypatch.setattr("zyre.remote_diagnosis.probe_sockets.open_udp", open_udp)
     with pytest.raises(NetworkError, match="Too many open files"):
         ann.diagnose("bob")
 

@@ -7,7 +7,7 @@ from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.web.encoder import Encoder
 from zyre.web.invitation import Invitation
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.page_session import Session
 
 GATEWAY, ME, BEN, EVE = (PeerId(digit * 32) for digit in "ABCD")

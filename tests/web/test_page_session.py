@@ -9,7 +9,7 @@ from zyre.calls.wire import Answer, Ask, Fault, Reason, decode, encode_answer, e
 from zyre.errors import DecodeError
 from zyre.events import Exit, Join, Leave, ReliableShout, ReliableWhisper, Updated
 from zyre.identity import PeerId
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 
 
 def texts(frames):

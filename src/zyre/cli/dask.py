@@ -9,8 +9,8 @@ import click
 from zyre.cli.options import NodeSettings, Size, for_option, node_options
 from zyre.cli.output import make_output, safe
 from zyre.cli.waiting import deadline_after
+from zyre.compute.announcements import GROUP, Versions, new_identity
 from zyre.compute.authority import Authority, secrets_given
-from zyre.compute.cluster import GROUP, Versions, new_identity
 from zyre.compute.machine import Machine, Settings, cores_for_work, divide
 from zyre.config import NodeConfig, Timing, chosen_scope
 from zyre.support.environment import from_environment

@@ -19,7 +19,7 @@ from zyre.cli.waiting import deadline_after
 from zyre.core.gossip.settings import Bind, Connect, read_steps
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import Reach, reach
-from zyre.engine.security.settings import MEMBERSHIP_VARIABLE, SECRET_FILE_VARIABLE, SECRET_VARIABLE
+from zyre.engine.security.arguments_and_environment import MEMBERSHIP_VARIABLE, SECRET_FILE_VARIABLE, SECRET_VARIABLE
 from zyre.engine.storage.zplfile import load_zpl
 from zyre.support.environment import from_environment
 

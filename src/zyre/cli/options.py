@@ -175,7 +175,7 @@ def _explain_port(port: int) -> None:
 
 def _warn_of_short_secrets() -> None:
     """Print a warning if a secret in the environment is easy to guess."""
-    from zyre.engine.security.settings import SecretFile, secret_of_environment
+    from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
 
     given = secret_of_environment()
     secrets = given.secrets if isinstance(given, SecretFile) else (given or "",)

@@ -12,8 +12,8 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any, Final
 
-from zyre.compute.cluster import MISSING
-from zyre.engine.security.settings import SecretFile, secret_of_environment
+from zyre.compute.announcements import MISSING
+from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
 from zyre.errors import InvalidConfig
 from zyre.security.secret import cluster_keys
 from zyre.support.environment import from_environment

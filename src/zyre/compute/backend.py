@@ -21,8 +21,8 @@ from distributed.comm.core import Comm, Connector, FatalCommClosedError
 from distributed.comm.registry import Backend, get_backend
 
 import zyre
-from zyre.compute.cluster import Place, Scheduler, Versions
-from zyre.compute.finding import Access, Finder
+from zyre.compute.announcements import Place, Scheduler, Versions
+from zyre.compute.find_scheduler import Access, Finder
 from zyre.compute.joblib_errors import raise_errors_in_joblib
 from zyre.compute.own_modules import send_own_modules
 

@@ -17,9 +17,7 @@ from typing import Any, Final
 
 import zyre
 from zyre.calls.values import Request
-from zyre.compute.authority import KEY_SIZE, Authority
-from zyre.compute.children import Child
-from zyre.compute.cluster import (
+from zyre.compute.announcements import (
     DASHBOARD_HEADER,
     GROUP,
     SCHEDULER_HEADER,
@@ -29,7 +27,9 @@ from zyre.compute.cluster import (
     choose,
     schedulers,
 )
-from zyre.compute.finding import KEY_SERVICE
+from zyre.compute.authority import KEY_SIZE, Authority
+from zyre.compute.child_processes import Child
+from zyre.compute.find_scheduler import KEY_SERVICE
 from zyre.compute.scratch import Scratch
 from zyre.config import peer_ports
 from zyre.endpoint import Endpoint

@@ -60,9 +60,9 @@ def main() -> None:
     control = Control()
     run: Callable[[Control], Any]
     if role == "scheduler":
-        from zyre.compute.scheduling import run
+        from zyre.compute.scheduler_process import run
     else:
-        from zyre.compute.worker import run
+        from zyre.compute.worker_process import run
     logging.getLogger("distributed").setLevel(os.environ.get(LOG_VARIABLE, "CRITICAL"))
     control.report("warm")
     code = 0

@@ -8,8 +8,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from zyre.compute.cluster import MISSING, Place
-from zyre.compute.finding import Access
+from zyre.compute.announcements import MISSING, Place
+from zyre.compute.find_scheduler import Access
 from zyre.errors import InvalidConfig, NetworkError
 
 if TYPE_CHECKING:

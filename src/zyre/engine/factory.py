@@ -17,7 +17,7 @@ from zyre.engine.direct.links import POSSIBLE
 from zyre.engine.discovery.join_addresses import parse_seeds
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
-from zyre.engine.security.settings import check_key
+from zyre.engine.security.arguments_and_environment import check_key
 from zyre.errors import InvalidConfig
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
 from zyre.support.textfiles import make_folder_of, user_path

@@ -34,12 +34,12 @@ from zyre.engine.direct.links import DirectLinks
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.join_addresses import Seed, Seeds
+from zyre.engine.exit_and_fork import register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.changes import NetworkChanges, shared_news
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.network.names import AddressChoice, look_up_beside
 from zyre.engine.optional_parts import new_driver, new_keeping
-from zyre.engine.program_exit import register, unregister
 from zyre.engine.receiving.backpressure import Backpressure, one_of_each
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.flight_recorder import new_flight_recorder

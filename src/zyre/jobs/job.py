@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from weakref import ref
 
 from zyre.errors import DecodeError, InvalidConfig, UsageError
-from zyre.jobs.nesting import begun
+from zyre.jobs.nested_jobs import begun
 from zyre.jobs.values import id_of
 from zyre.jobs.wire import Outcome, pack_content, unpack_content
 from zyre.payload import Codec, Payload, encode_content

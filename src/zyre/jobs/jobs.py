@@ -13,7 +13,7 @@ from zyre.core.host import ThreadKilled
 from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, UsageError, WouldBlock
 from zyre.jobs.all_jobs import Answers
 from zyre.jobs.job import Job, begin_job, reason_of
-from zyre.jobs.nesting import doing
+from zyre.jobs.nested_jobs import doing
 from zyre.jobs.service import GroupJobs
 from zyre.jobs.ticket import Ticket
 from zyre.jobs.values import STATES, JobInfo, info_of, parse_id

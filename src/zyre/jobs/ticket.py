@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from zyre.identity import PeerId
 from zyre.jobs.job import Job, begin_job
-from zyre.jobs.nesting import pieces
+from zyre.jobs.nested_jobs import pieces
 from zyre.jobs.store import State
 from zyre.jobs.values import JobCancelled, JobFailed, JobInfo, JobTimeout, Result, id_of
 from zyre.jobs.wire import unpack_content

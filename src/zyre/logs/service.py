@@ -14,12 +14,12 @@ from zyre.core.host import Life
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped
 from zyre.identity import PeerId
-from zyre.logs.last_words import add_last_words
 from zyre.logs.levels import LEVELS, level_number
 from zyre.logs.machine import LogsMachine
 from zyre.logs.merging import Entry
 from zyre.logs.sender import LogSource
 from zyre.logs.store import LineStore
+from zyre.logs.uncaught_exception import add_last_words
 from zyre.logs.viewer import LogView, Wish
 from zyre.logs.wire import ClockReading
 from zyre.services.feed import Feed

@@ -15,7 +15,7 @@ from zyre.config import DISCOVERY_PORT, PRIVATE, NodeConfig, require_room
 from zyre.core.host import Closed, Host, Life, identify, require_own_process, why_ended
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
-from zyre.engine.security.settings import protect_if_asked, target_of
+from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
 from zyre.engine.storage.identity import begin_life
 from zyre.errors import NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from rich.console import Console
 
-from zyre.overview.keyboard import KeyParser
+from zyre.overview.key_codes import KeyParser
 
 __all__ = ["Terminal"]
 

@@ -9,7 +9,7 @@ the two reports:
     messages.py      the encoding of these messages
     examination.py   which test datagrams an end sends, and what those that arrive mean
     capture.py       packets on their way through the packet filter, where the system allows to see them
-    station.py       the sockets of an examination
+    probe_sockets.py the sockets of an examination
     service.py       connects all of this with a node
 
 Every node with extensions takes part when another one asks. It loads the code for that with the first question.

@@ -1,7 +1,7 @@
 """The part of one node in the examination of the path between two nodes (the two ends): which test datagrams this end
 sends, and what the test datagrams of the other end show.
 
-Does no I/O. ``station.py`` sends the datagrams, and passes on what arrives.
+Does no I/O. ``probe_sockets.py`` sends the datagrams, and passes on what arrives.
 """
 
 from __future__ import annotations

@@ -30,9 +30,9 @@ from zyre.remote_diagnosis.inquiry import Inquiry
 from zyre.remote_diagnosis.judgement import judge, judge_alone
 from zyre.remote_diagnosis.machine import DiagnosisMachine
 from zyre.remote_diagnosis.messages import encode_json, read_json
+from zyre.remote_diagnosis.probe_sockets import Station
 from zyre.remote_diagnosis.report import EndReport, HostAddress
 from zyre.remote_diagnosis.sentences import HERE, finding_of
-from zyre.remote_diagnosis.station import Station
 from zyre.services.machine import Frames
 from zyre.services.sending import EXTENSION, send_to
 from zyre.wire.services import DIAGNOSIS, MARK

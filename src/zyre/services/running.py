@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 from zyre.core.host import Life
 from zyre.errors import NodeNotStarted, NodeStopped, UsageError
 from zyre.services.bell import Bell
-from zyre.services.exchange import CustomServices, Exchange
+from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.runner import Runner
 from zyre.services.service import Service
 from zyre.support.signals import ShieldedLock

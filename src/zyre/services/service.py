@@ -9,7 +9,7 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 
 if TYPE_CHECKING:
-    from zyre.services.exchange import Exchange
+    from zyre.services.custom_protocol import Exchange
 
 __all__ = ["Service"]
 

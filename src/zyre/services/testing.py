@@ -20,7 +20,7 @@ from typing import Any, Final, Generic, TypeAlias, TypeVar
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
-from zyre.services.exchange import CustomServices
+from zyre.services.custom_protocol import CustomServices
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.service import Service
 

@@ -8,7 +8,7 @@ See docs/web.md. Needs the extra ``web``.
 
 try:
     from zyre.web.invitation import Invitation
-    from zyre.web.limits import WebLimits
+    from zyre.web.limit_settings import WebLimits
     from zyre.web.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
     from zyre.errors import how_to_install

@@ -19,11 +19,11 @@ from starlette.types import Receive, Scope, Send
 from zyre.node.base import BaseNode
 from zyre.support.textfiles import user_path
 from zyre.valid_names import check_collection
+from zyre.web.cross_site import Guard
 from zyre.web.documents import Documents
 from zyre.web.gateway import Gateway
-from zyre.web.guard import Guard
 from zyre.web.invitation import Invitation
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.page_files import SharedFolder
 from zyre.web.page_socket import serve_page
 from zyre.web.qr import qr_svg

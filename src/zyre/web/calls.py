@@ -12,7 +12,7 @@ from zyre.guests import Guest
 from zyre.identity import PeerId
 from zyre.valid_names import check_service
 from zyre.web.frames import Record, encode_frame, text_field
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.outbox import Outbox
 
 __all__ = ["PageCalls"]

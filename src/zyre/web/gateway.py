@@ -17,7 +17,7 @@ from zyre.node.base import BaseNode
 from zyre.web.encoder import Encoder
 from zyre.web.frames import Frame
 from zyre.web.invitation import Invitation, steady_time
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.other_gateways import ServedSite
 from zyre.web.page_session import Session
 from zyre.web.sessions import Hello, NotAdmitted, Sessions

@@ -7,7 +7,7 @@ from collections.abc import Hashable
 from typing import Final
 
 from zyre.web.frames import Frame, encode_frame
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 
 __all__ = ["Outbox"]
 

@@ -34,7 +34,7 @@ from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import place
 from zyre.support.textfiles import user_path
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.media_types import media_type
 from zyre.web.private_files import has_private_name
 

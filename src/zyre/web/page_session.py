@@ -26,7 +26,7 @@ from zyre.web.calls import PageCalls
 from zyre.web.encoder import Encoder
 from zyre.web.frames import Frame, Record, decode_frame, encode_frame, is_internal, text_field
 from zyre.web.invitation import Invitation
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.outbox import Outbox
 
 __all__ = ["Session"]

@@ -28,7 +28,7 @@ from zyre.web.app import WebApp
 from zyre.web.certificate import check_certificate
 from zyre.web.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
 from zyre.web.invitation import EVERY_GROUP, Invitation, steady_time
-from zyre.web.limits import WebLimits
+from zyre.web.limit_settings import WebLimits
 from zyre.web.other_gateways import Directory, ServedSite
 from zyre.web.qr import qr_svg, qr_text
 

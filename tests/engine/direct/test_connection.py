@@ -8,7 +8,7 @@ import pytest
 import zyre
 from tests.support.nodes import expect, meeting, until
 from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.meeting import _set_options
+from zyre.engine.direct.opening import _set_options
 from zyre.wire.direct_stream import HEADER, TWO_SIZES
 
 IDENTITY = b"\x01" + bytes(16)

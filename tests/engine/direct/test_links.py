@@ -16,7 +16,7 @@ from tests.support.patience import PATIENCE
 from zyre.config import peer_ports
 from zyre.core.membership.direct_links import Phase
 from zyre.engine.direct import links
-from zyre.engine.direct import meeting as meetings
+from zyre.engine.direct import opening as meetings
 from zyre.engine.sending import sending
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.wire.direct_stream import GREETING, SECRET_SIZE

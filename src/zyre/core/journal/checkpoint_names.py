@@ -35,7 +35,7 @@ core.elections core.elections.election_messages
 core.gate core.admission.access
 core.grapevine core.discovery.gossip
 core.groups core.peers.groups
-core.hearsay core.membership.peer_updates
+core.hearsay core.membership.received_groups_and_headers
 core.inflow core.messaging.reliable_stream
 core.intakes core.messaging.durable_receiver
 core.introductions core.discovery.introductions
@@ -49,6 +49,7 @@ core.machine core.io_layer
 core.membership core.membership.membership
 core.news core.membership.group_and_header_sync
 core.membership.state_sync core.membership.group_and_header_sync
+core.membership.peer_updates core.membership.received_groups_and_headers
 core.outcome core.messaging.outcome
 core.outflow core.messaging.reliable_stream
 core.outgoing core.messaging.outgoing
@@ -107,7 +108,7 @@ core.elections.Repetition core.elections.election_messages.ResultResend
 core.gate.Gate core.admission.access.AccessControl
 core.grapevine.Grapevine core.discovery.gossip.GossipDiscovery
 core.grapevine.Rumour core.discovery.gossip.ReportedPeer
-core.hearsay.Hearsay core.membership.peer_updates.PeerUpdates
+core.hearsay.Hearsay core.membership.received_groups_and_headers.PeerUpdates
 core.host.GroupLane core.host.GroupSendBatch
 core.host.Lane core.host.SendBatch
 core.inflow.Inflow core.messaging.reliable_stream.IncomingStream
@@ -168,7 +169,7 @@ core.membership.membership.Membership _portrait=_own_hello gate=access_control
 core.membership.membership.Membership _tell_of_exit=_exit_listeners
 core.membership.membership.Membership _tells_lives=_uses_incarnations _tell_of_entry=_entry_listeners
 core.membership.membership.Membership vigil=failure_detector hearsay=peer_updates
-core.membership.peer_updates.PeerUpdates _gate=_access_control
+core.membership.received_groups_and_headers.PeerUpdates _gate=_access_control
 core.membership.group_and_header_sync.StateSync _portrait=_own_hello _hearsay=_peer_updates
 core.messaging.bundles.Bundles _gate=_access_control
 core.messaging.chunks.ChunkedTransfers _arriving=_incoming _carriages=_queues

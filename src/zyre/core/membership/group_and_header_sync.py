@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
 from typing import Final
 
-from zyre.core.membership.peer_updates import PeerUpdates
+from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState, Violation

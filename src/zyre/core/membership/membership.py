@@ -14,7 +14,7 @@ from zyre.core.admission.hello import HelloFields, ReceivedHello
 from zyre.core.beacon import FoundPeer, beacon_of
 from zyre.core.effects import NameResolved, Probe
 from zyre.core.membership.dialling import Dial, Dialling
-from zyre.core.membership.peer_updates import PeerUpdates
+from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.own_addresses import Locality, is_link_local
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import SOON, PeerRecord, common_extensions

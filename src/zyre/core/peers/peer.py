@@ -107,16 +107,16 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
 
     Several modules write some of the attributes. One of them is the owner, which decides about the value:
 
-        membership/membership             state name permitted elsewhere_since greet_again_at relinked_until
-        membership/peer_updates           headers
-        membership/group_and_header_sync  confirmed
-        messaging/send_queue              sent on_hold shedding
-        messaging/chunks                  shedding_large
-        peers/groups                      groups status
-        peers/sequence                    received peer_sequence previous_link_received
-        presence/timeouts                 phase quiet_at presumed_at
-        presence/failure_detector         proven proven_at watched
-        presence/crash_check              verified_at
+        membership/membership                   state name permitted elsewhere_since greet_again_at relinked_until
+        membership/received_groups_and_headers  headers
+        membership/group_and_header_sync        confirmed
+        messaging/send_queue                    sent on_hold shedding
+        messaging/chunks                        shedding_large
+        peers/groups                            groups status
+        peers/sequence                          received peer_sequence previous_link_received
+        presence/timeouts                       phase quiet_at presumed_at
+        presence/failure_detector               proven proven_at watched
+        presence/crash_check                    verified_at
 
     Each module that changes what ``to_public`` returns also resets ``snapshot``.
     """

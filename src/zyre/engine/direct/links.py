@@ -22,7 +22,7 @@ from zyre.core.peers.outqueue import share_of_link
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import Engine
 from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.meeting import Meeting
+from zyre.engine.direct.opening import Meeting
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError

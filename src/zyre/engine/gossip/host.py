@@ -24,9 +24,9 @@ from zyre.core.host import Life, Waker
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
+from zyre.engine.exit_and_fork import register, unregister
 from zyre.engine.gossip.access import HubSecurity
 from zyre.engine.gossip.sockets import GossipSockets
-from zyre.engine.program_exit import register, unregister
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.storage.filewatch import FileWatch
 from zyre.errors import GossipClosed, NetworkError

@@ -6,10 +6,10 @@ import os
 from collections.abc import Iterable
 
 from zyre.core.profile import NodeProfile
+from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.certificate_files import load_certificate
 from zyre.engine.security.curve_protection import CertificateProtection, Protection
 from zyre.engine.security.secret import SecretProtection
-from zyre.engine.security.settings import SecretFile
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.access_rules import Access
 from zyre.security.certificate import Certificate

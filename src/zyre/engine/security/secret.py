@@ -26,9 +26,9 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.discovery.beacon_sockets import BeaconSockets, Datagram
+from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.certificate_files import new_pair, pair_from
 from zyre.engine.security.curve_protection import LOOK_AGAIN, AccessDecision, Protection
-from zyre.engine.security.settings import SecretFile
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 import zyre
+from zyre.compute.announcements import GROUP, Place, Scheduler, choose, schedulers
 from zyre.compute.authority import KEY_SIZE, Authority, secrets_given
-from zyre.compute.cluster import GROUP, Place, Scheduler, choose, schedulers
 from zyre.config import DISCOVERY_PORT
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]

@@ -12,8 +12,8 @@ import pytest
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.remote_diagnosis.examination import Examination, Shot
+from zyre.remote_diagnosis.probe_sockets import Station, _send
 from zyre.remote_diagnosis.report import EndReport, HostAddress
-from zyre.remote_diagnosis.station import Station, _send
 
 
 def new_station(port=0):
@@ -90,9 +90,9 @@ def test_a_large_datagram_fills_a_packet_of_the_interface():
 @pytest.mark.parametrize(("step", "rounds", "end"), [(0.5, [2, 4, 6, 7.5], 10), (2.0, [2, 4, 6, 8], 12)])
 def test_an_examination_waits_for_datagrams_also_after_a_late_round(monkeypatch, step, rounds, end):
     now, times = [0.0], []
-    monkeypatch.setattr("zyre.remote_diagnosis.station.time", Mock(monotonic=lambda: now[-1]))
+    monkeypatch.setattr("zyre.remote_diagnosis.probe_sockets.time", Mock(monotonic=lambda: now[-1]))
     selector = nullcontext(Mock(select=lambda seconds: now.append(now[-1] + step) or []))
-    monkeypatch.setattr("zyre.remote_diagnosis.station.selectors", Mock(DefaultSelector=lambda: selector))
+    monkeypatch.setattr("zyre.remote_diagnosis.probe_sockets.selectors", Mock(DefaultSelector=lambda: selector))
     station, examination = new_station(), Examination(b"12345678", 0, EndReport(), EndReport())
     examination.shots = lambda: times.append(now[-1]) or ()
     station._is_running = True
