@@ -10,7 +10,7 @@ import pytest
 import zyre
 from tests.bridge.mqtt.broker import Broker
 from tests.bridge.nats.server import NatsServer
-from tests.bridge.support import new_node, shouts
+from tests.bridge.support import new_node, shouts, wait_for_one_active
 from tests.cli.command import Command, run_until
 from tests.peers.harness import unused_port
 from tests.support.certificates import make_certificate
@@ -23,9 +23,9 @@ BROKERS = pytest.mark.parametrize(("start", "bridge"), [(Broker, MqttBridge), (N
 
 
 @contextmanager
-def two_clusters(broker, bridge, **options):
+def two_clusters(broker, bridge, west=None, **options):
     """A lamp and a camera in clusters that meet only at the broker, and the node with the camera's bridge."""
-    east, west = unused_port(), unused_port()
+    east, west = unused_port(), west or unused_port()
     with ExitStack() as stack:
         stack.callback(broker.stop)
         lamp = stack.enter_context(zyre.Node("lamp", port=east, interface="lo", groups=["lab-1"]))
@@ -135,6 +135,67 @@ def test_last_messages_before_a_bridge_stops_arrive(start, bridge, tmp_path, mon
         standby.stop()
         assert [expect(lamp, zyre.Shout).text for _ in sent] == sent
         assert (standby.statistics().sent, standby.statistics().dropped) == (300, 0)
+
+
+def via(node, peer):
+    """The bridge that represents a peer, or None: at the change to another bridge, the peer is away for a moment."""
+    known = node.peers.get(peer.uuid)
+    return known and known.via
+
+
+@pytest.mark.slow
+@BROKERS
+def test_the_other_bridge_replaces_a_killed_one(start, bridge, tmp_path, port):
+    broker = start(tmp_path)
+    with two_clusters(broker, bridge, port) as (lamp, camera, gateway, standby):
+        command = Command("bridge", broker.url, "--group", "lab-1", "--port", port, "--interface", "lo")
+        with command:
+            until(lambda: via(camera, lamp) not in (None, gateway.uuid), "the new bridge is active")
+            lamp.shout("lab-1", "one")
+            assert expect(camera, zyre.Shout).text == "one"
+            command.process.kill()
+            until(lambda: standby.active, "the other bridge is active")
+        until(lambda: via(camera, lamp) == gateway.uuid and via(lamp, camera), "the peers see each other again")
+        lamp.shout("lab-1", "two")
+        camera.shout("lab-1", "three")
+        shout = expect(camera, zyre.Shout)
+        assert (shout.peer, shout.text) == (lamp.uuid, "two")
+        shout = expect(lamp, zyre.Shout)
+        assert (shout.peer, shout.text) == (camera.uuid, "three")
+        assert not any(isinstance(event, zyre.Shout) for event in drain(camera) + drain(lamp))
+
+
+@pytest.mark.slow
+@BROKERS
+def test_one_broker_with_two_names_causes_no_copies(start, bridge, tmp_path):
+    """Regression test: two bridges of one cluster were both active if only one named the broker by its address."""
+    with ExitStack() as stack:
+        broker = start(tmp_path)
+        stack.callback(broker.stop)
+        one, other = new_node(stack, "one"), new_node(stack, "other")
+        lamp = new_node(stack, "lamp", one, other, groups=["lab-1"])
+        other.connect(one.endpoint)
+        far = new_node(stack, "far", groups=["lab-1"])
+        bridges = [
+            stack.enter_context(bridge(node, url, ["lab-1"]))
+            for node, url in (
+                (far, broker.url),
+                (one, broker.url),
+                (other, broker.url.replace("127.0.0.1", "localhost")),
+            )
+        ]
+        until(lambda: lamp.uuid in far.peers, "the peers see each other")
+        wait_for_one_active(lamp, "lab-1", *bridges[1:])
+        until(lambda: len(lamp.peers_in("lab-1")) == 2, "the lamp sees the broker once, and the far node")
+        drain(lamp)
+        far.shout("lab-1", "toggle")
+        far.shout("lab-1", "last")
+        assert [expect(lamp, zyre.Shout).text for _ in range(2)] == ["toggle", "last"]
+        lamp.shout("lab-1", "on")
+        lamp.shout("lab-1", "last")
+        assert [expect(far, zyre.Shout).text for _ in range(2)] == ["on", "last"]
+        next(each for each in bridges[1:] if each.active).stop()
+        until(lambda: any(each.active for each in bridges[1:]), "the other bridge takes over")
 
 
 @pytest.mark.slow

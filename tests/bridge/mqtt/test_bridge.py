@@ -1,5 +1,6 @@
 """Bridges between clusters and a real MQTT broker."""
 
+import json
 import socket
 import threading
 from unittest.mock import Mock
@@ -288,6 +289,40 @@ def test_what_a_full_broker_loses_is_counted(broker, stack):
         return counts.received + counts.missed > 3000
 
     until(all_are_counted, "each message has arrived or counts as missed")
+
+
+@pytest.mark.slow
+def test_what_a_dead_bridge_left_on_the_broker_is_deleted(broker, stack):
+    """Regression test: the broker kept one message for each run of a bridge."""
+    device = new_device(stack, broker, "unused")
+    dead = "A" * 32
+    record = {"name": "lost", "groups": ["SENSORS"], "headers": {}, "bridge": dead, "state": "online"}
+    device.publish(f"zyre/peer/{'B' * 32}", json.dumps(record), retain=True)
+    device.publish(f"zyre/bridge/{dead}", "offline", retain=True)
+    gateway = new_node(stack, "gateway")
+    new_bridge(stack, gateway, broker)
+
+    def kept():
+        later = new_device(stack, broker, "zyre/#", "last")
+        later.publish("last", "")
+        until(lambda: later.payloads("last"), "all that the broker has kept")
+        return later.messages[:-1]
+
+    until(lambda: kept() == [(f"zyre/bridge/{gateway.uuid}", b"online")], "only the living bridge")
+
+
+@pytest.mark.slow
+def test_a_broker_that_has_kept_nothing_gets_the_descriptions_again(broker, stack):
+    """Mosquitto stores no retained messages on disk by default."""
+    _, thermo, bridge = new_house(stack, new_bridge, broker, "thermo", "SENSORS")
+    topic = f"zyre/peer/{thermo.uuid}"
+    before = new_device(stack, broker, topic)
+    until(lambda: before.payloads(topic), "the description")
+    broker.stop()
+    until(lambda: bridge.problem, "the bridge notices it")
+    broker.start()
+    after = new_device(stack, broker, topic)
+    until(lambda: after.payloads(topic), "the description after the restart")
 
 
 def test_foreign_payloads_do_no_harm():
