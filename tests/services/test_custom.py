@@ -133,6 +133,13 @@ def test_a_service_runs_on_nodes(lan, nodes, caplog):
         there.wait(lambda notes: False)
 
 
+def test_a_large_message_arrives_on_simulated_nodes(lan, nodes):
+    """The simulator took it for a message that the program had never got, and failed the test."""
+    _, there = (start(node, Notes("x" * 2_000_000), "TALK") for node in nodes)
+    lan.run_for(3)
+    assert there.wait(lambda notes: notes.received, timeout=0)
+
+
 def test_a_wait_ends_with_the_message_that_fulfils_it(lan, nodes):
     here, there = (start(node, Notes(), "TALK") for node in nodes)
     task = lan.spawn(lambda node: there.wait(lambda notes: notes.received), nodes[1])

@@ -142,7 +142,8 @@ class LargeMessages(Checker):
     def on_pause(self, world: World) -> None:
         delivered: Counter[PeerId] = Counter()
         for node in world.nodes:
-            delivered[node.uuid] += node.machine.transfers.delivered
+            if not node.machine.dispatch.has_services:  # their large messages are counted, too, but cause no events
+                delivered[node.uuid] += node.machine.transfers.delivered
         for peer, count in delivered.items():
             if count > self._told[peer]:
                 self.fail(
