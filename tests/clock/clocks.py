@@ -1,7 +1,5 @@
 """Nodes with the clock's protocol in virtual time, where the true time is known."""
 
-from __future__ import annotations
-
 from zyre.clock.machine import ClockMachine
 from zyre.services.testing import Network
 

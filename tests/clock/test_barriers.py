@@ -1,7 +1,5 @@
 """Barriers in virtual time: all nodes get one start, or none does."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.clock.clocks import Clocks

@@ -1,7 +1,5 @@
 """``zyre clock``."""
 
-from __future__ import annotations
-
 import json
 import math
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The clock's protocol in virtual time, where the true time is known."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """One node's choice of the clock to follow, with peers that say what a test prescribes."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

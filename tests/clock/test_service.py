@@ -1,7 +1,5 @@
 """``node.clock`` on simulated and real nodes."""
 
-from __future__ import annotations
-
 import pytest
 
 import zyre

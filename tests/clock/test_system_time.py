@@ -1,7 +1,5 @@
 """Nodes that follow the clocks of their operating systems."""
 
-from __future__ import annotations
-
 import math
 import sys
 import time

@@ -1,13 +1,10 @@
 """Messages for a moment, and barriers, on simulated and real nodes."""
 
-from __future__ import annotations
-
 import select
 
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support import loops
 from tests.support.loops import LOOPS
 from tests.support.nodes import drain, expect, in_threads, meeting
@@ -237,8 +234,7 @@ def test_real_nodes_start_together_and_get_a_message_together():
 
 
 @pytest.mark.slow
-def test_a_message_leaves_even_if_its_sender_stops_at_its_moment():
-    port = unused_port()
+def test_a_message_leaves_even_if_its_sender_stops_at_its_moment(port):
     with meeting("screen", port=port, groups=["WALL"]) as screen:
         for number in range(3):
             with zyre.Node("remote", port=port, interface="lo", groups=["WALL"]) as remote:

@@ -1,7 +1,5 @@
 """Documents on simulated and real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The protocol of documents, in networks that lose messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.documents.machine import DocumentMachine

@@ -1,7 +1,5 @@
 """Documents with a store: they survive restarts, crashes and old backups."""
 
-from __future__ import annotations
-
 import gc
 import shutil
 import struct
@@ -14,7 +12,7 @@ import pytest
 
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
-from tests.support.nodes import meeting, until, unused_port
+from tests.support.nodes import meeting, until
 from zyre.services import content_file, record_file
 
 pytest.importorskip("pycrdt", reason="the extra documents is not installed")
@@ -75,8 +73,7 @@ def test_a_document_has_one_file_until_it_is_closed(path):
         assert str(node.document("notes", "ignored", store=path)["text"]) == "saved"
 
 
-def test_an_old_backup_undoes_nothing(path, tmp_path):
-    port = unused_port()
+def test_an_old_backup_undoes_nothing(path, tmp_path, port):
     with meeting("alice", "bob", port=port) as (alice, bob):
         one, two = alice.document("notes", "a", store=path)["text"], bob.document("notes", "a")["text"]
         one += "b"

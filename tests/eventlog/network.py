@@ -5,8 +5,6 @@ twice or too early here, as on a real network: a connection keeps the order, and
 messages that its receiver has not read are sent again.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Agreed order in virtual time: random histories, all short histories, and cases that went wrong elsewhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.eventlog import exhaustive, exhaustive_founding

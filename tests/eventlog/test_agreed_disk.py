@@ -1,7 +1,5 @@
 """The files of a member with a vote."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.record_users import MEMBER, WORDS, Agreed, data_file, opened

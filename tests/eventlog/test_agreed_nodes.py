@@ -1,7 +1,5 @@
 """Logs with agreed order on real nodes, and in processes that are killed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -143,9 +141,8 @@ with zyre.Node(name, store=store, interface="lo", port=int(port)) as node:
 
 
 @pytest.mark.slow
-def test_confirmed_records_survive_killed_processes(tmp_path):
+def test_confirmed_records_survive_killed_processes(tmp_path, port):
     """Each process is killed in turn, most often while it writes. No record is lost, doubled or moved."""
-    port = unused_port()
     confirmed = []
 
     def run(name):

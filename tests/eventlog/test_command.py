@@ -1,7 +1,5 @@
 """``zyre log`` in processes of its own, beside nodes of the test."""
 
-from __future__ import annotations
-
 import json
 import time
 

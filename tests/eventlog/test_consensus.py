@@ -1,7 +1,5 @@
 """The rules of Raft, message by message. Entries are given by their terms."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.eventlog.exhaustive import VOTERS

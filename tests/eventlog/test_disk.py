@@ -1,7 +1,5 @@
 """Event logs of nodes with a store: records and places of readers survive restarts and crashes."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shutil
@@ -13,7 +11,6 @@ from contextlib import contextmanager
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.support.record_users import WORDS, Log, data_file, opened
@@ -278,9 +275,8 @@ def test_a_record_counts_as_stored_only_after_the_disk_has_it(scores, monkeypatc
         assert receipt.wait_stored(PATIENCE)
 
 
-def test_a_writer_restored_from_a_backup_begins_a_new_life(scores, tmp_path):
+def test_a_writer_restored_from_a_backup_begins_a_new_life(scores, tmp_path, port):
     """Its old number must not stand for two records, or its log would be split for ever."""
-    port = unused_port()
     with scores("bob", port) as copy:
         kept = copy.read()
         with scores("alice", port) as log:
@@ -300,9 +296,8 @@ def test_a_writer_restored_from_a_backup_begins_a_new_life(scores, tmp_path):
         assert {record.number for record in records} == {1}
 
 
-def test_members_give_back_what_a_damaged_file_has_lost(scores, tmp_path):
+def test_members_give_back_what_a_damaged_file_has_lost(scores, tmp_path, port):
     """The member never got the lost record again, although all others had it."""
-    port = unused_port()
     expected = [str(number) for number in range(20)]
     with scores("bob", port) as kept:
         with scores("alice", port) as log:

@@ -1,7 +1,5 @@
 """Random histories of event logs: members that come, go and lose their connections while records are written."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The event log on simulated and real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime
 from itertools import islice

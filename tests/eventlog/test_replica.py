@@ -1,7 +1,5 @@
 """The messages of one member of an event log, and their times."""
 
-from __future__ import annotations
-
 from tests.eventlog.network import GROUP
 from zyre.eventlog import wire
 from zyre.eventlog.replica import Replica, cut

@@ -1,7 +1,5 @@
 """Messages between event logs, and what a member does with malformed ones."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The crew: each program answers for itself, and asks the others."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

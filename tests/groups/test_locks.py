@@ -6,7 +6,6 @@ from contextlib import contextmanager
 import pytest
 
 import zyre
-from tests.peers.harness import unused_port
 from tests.support.nodes import expect, in_threads, meeting, until
 from tests.support.patience import PATIENCE
 
@@ -188,8 +187,7 @@ def test_a_lock_that_is_taken_is_waited_for_so_long_and_no_longer():
             waiting.acquire()
 
 
-async def test_in_tasks():
-    port = unused_port()
+async def test_in_tasks(port):
     async with zyre.AsyncNode("alice", port=port, interface="lo", groups=["G"]) as alice:
         alice._host.machine.leases._started_at -= LEASE  # see ``voters``
         group = alice.group("G")

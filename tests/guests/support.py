@@ -1,7 +1,5 @@
 """Helpers for tests of guests."""
 
-from __future__ import annotations
-
 
 def events_of(node):
     """All events that the node's program has not read yet."""

@@ -1,7 +1,5 @@
 """The journals of a gateway and of another node replay to the same events, guests included."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Guests as other nodes see them, in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.guests.support import about, describe, events_of

@@ -1,7 +1,5 @@
 """Guests as the program of their gateway and its guests see them, in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.guests.support import events_of

@@ -1,8 +1,6 @@
 """Random histories: gateways that die, restart and are cut off, and pages that reconnect anywhere. At the end all nodes
 know the same guests, and the checkers of the simulator find no event out of order."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

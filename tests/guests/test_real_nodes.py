@@ -1,7 +1,5 @@
 """Guests on real nodes, which meet on the loopback interface."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """``zyre jobs``, beside a program that puts jobs and one that does them."""
 
-from __future__ import annotations
-
 import json
 import threading
 

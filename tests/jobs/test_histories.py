@@ -1,7 +1,5 @@
 """Random histories with killed issuers and workers, lost messages and partitions; see ``tests.jobs.world``."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jobs.world import KINDS, World, play

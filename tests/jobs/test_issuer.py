@@ -1,7 +1,5 @@
 """The state machine of an issuer, without a node."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.errors import StoreError

@@ -1,7 +1,5 @@
 """Ten thousand jobs between real processes, while the issuer and the workers are killed at random."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

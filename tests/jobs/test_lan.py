@@ -1,7 +1,5 @@
 """Programs with jobs on a simulated network that splits."""
 
-from __future__ import annotations
-
 import pytest
 
 import zyre

@@ -1,7 +1,5 @@
 """Jobs between real nodes: what programs see."""
 
-from __future__ import annotations
-
 import gc
 import io
 import logging

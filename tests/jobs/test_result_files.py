@@ -1,7 +1,5 @@
 """Files for the results of jobs, as ``zyre jobs put --results`` writes them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import click

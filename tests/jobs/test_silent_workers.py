@@ -1,7 +1,5 @@
 """Workers that say nothing, because a function in C keeps Python's global lock."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Messages of peers, damaged in all ways: they are counted, and change nothing else."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

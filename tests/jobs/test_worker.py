@@ -1,7 +1,5 @@
 """The state machine of a worker, without a node."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.identity import PeerId

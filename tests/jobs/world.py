@@ -5,8 +5,6 @@ One seed gives one history. It ends with a quiet time, after which ``check`` loo
 job may be done twice only if a worker died after it had done the job, and before the issuer knew.
 """
 
-from __future__ import annotations
-
 import sys
 import traceback
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Nodes with log lines and viewers, in virtual time: their clocks differ, and messages are delayed and lost."""
 
-from __future__ import annotations
-
 from zyre.logs.machine import LogsMachine
 from zyre.logs.merging import Line, Missing
 from zyre.logs.sender import LogSource

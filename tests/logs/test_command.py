@@ -1,7 +1,5 @@
 """``zyre logs``, beside programs with a handler."""
 
-from __future__ import annotations
-
 import json
 import logging
 import re

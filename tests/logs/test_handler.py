@@ -1,7 +1,5 @@
 """The handler, without a viewer: it keeps lines in bounded memory, and never disturbs the program."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import logging.config

@@ -1,7 +1,5 @@
 """Levels of loggers that viewers lower: only viewers get the additional lines, and the program keeps its own levels."""
 
-from __future__ import annotations
-
 import logging
 import logging.config
 

@@ -1,7 +1,5 @@
 """The protocol of log lines in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.logs.network import Room, check, lines, missing

@@ -1,7 +1,5 @@
 """Views of real and simulated nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import logging
@@ -117,8 +115,7 @@ def test_only_members_of_a_secured_cluster_see_lines():
         log.removeHandler(handler)
 
 
-def test_private_nodes_show_that_they_are_private():
-    port = unused_port()
+def test_private_nodes_show_that_they_are_private(port):
     log = logging.getLogger("vault")
     with (
         zyre.Node("viewer", port=port, interface="lo") as viewer,
@@ -143,8 +140,7 @@ def test_wrong_arguments_are_refused(pair):
         zyre.logs.watch(zyre.Node("new", port=0, interface="lo"))
 
 
-def test_a_handler_can_be_older_than_the_start_and_outlive_the_node():
-    port = unused_port()
+def test_a_handler_can_be_older_than_the_start_and_outlive_the_node(port):
     log = logging.getLogger("early")
     node = zyre.Node("early", port=port, interface="lo")
     log.addHandler(handler := zyre.logs.Handler(node))

@@ -1,7 +1,5 @@
 """The sender, the view and the merger, each alone: their limits and timers."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.logs.test_wire import LINE, REQUEST

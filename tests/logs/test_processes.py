@@ -1,7 +1,5 @@
 """Viewers and programs in processes of their own, which are stopped and killed."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os
@@ -70,9 +68,8 @@ ENDS = {
 
 @pytest.mark.parametrize("has_block", [True, False])
 @pytest.mark.parametrize("end", ENDS)
-def test_the_last_words_of_a_program_arrive(end, has_block):
+def test_the_last_words_of_a_program_arrive(end, has_block, port):
     """People watch for the line that says why a program ends, and it was never sent."""
-    port = unused_port()
     last, *expected = ENDS[end]
     if end == "sys.exit" and not has_block:
         del expected[1]  # at the end of the interpreter, Python does not tell it any more

@@ -1,7 +1,5 @@
 """Messages about log lines, also from nodes that send nonsense."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -69,9 +69,8 @@ def has_all(text, names):
 
 
 @pytest.mark.slow
-def test_one_port_answers_for_all_processes_and_outlives_each(http):
+def test_one_port_answers_for_all_processes_and_outlives_each(http, port):
     """client_python#667: the second process of a computer said "address already in use"."""
-    port = unused_port()
     with program("first", port, http) as first, program("second", port, http), program("third", port, http):
         with zyre.Node("here", port=port, interface="lo") as node, zyre.metrics.serve(node, port=http) as metrics:
             names = ["first", "second", "third", "here"]
@@ -86,8 +85,7 @@ def test_one_port_answers_for_all_processes_and_outlives_each(http):
 
 
 @pytest.mark.slow
-def test_a_forked_process_does_not_keep_the_port(http):
-    port = unused_port()
+def test_a_forked_process_does_not_keep_the_port(http, port):
     with program("parent", port, http, FORKING) as parent, program("next", port, http):
         until(lambda: 'node="next"' in get(http), "both answer")
         parent.kill()
@@ -230,8 +228,7 @@ def test_clients_that_speak_nonsense_or_nothing_keep_nobody_out(http):
 
 
 @pytest.mark.slow
-def test_the_command(http):
-    port = unused_port()
+def test_the_command(http, port):
     with (
         zyre.Node("$(reboot)\x1b[31m", port=port, interface="lo", groups=["CAMERAS"]),
         Command("metrics", "--json", "--http", http, "--port", port, "--interface", "lo") as command,

@@ -7,7 +7,7 @@ import pytest
 
 import zyre
 from tests.cli.command import run
-from tests.support.nodes import expect, meeting, unused_port
+from tests.support.nodes import expect, meeting
 from zyre.recording import collect, simulate
 from zyre.recording.records import header, iso_time
 from zyre.recording.simulating import scenario_of
@@ -33,8 +33,7 @@ with zyre.Node("divider", port=int(sys.argv[1]), interface="lo", groups=["TASKS"
 
 
 @pytest.mark.slow
-def test_a_real_crash_is_seen_again(path):
-    port = unused_port()
+def test_a_real_crash_is_seen_again(path, port):
     with meeting("boss", "witness", port=port, groups=["RESULTS", "TASKS"]) as (boss, witness):
         process = subprocess.Popen([sys.executable, "-c", PROCESS, str(port)], stderr=subprocess.DEVNULL)
         expect(boss, zyre.Join, name="divider", group="TASKS")

@@ -1,7 +1,5 @@
 """Two nodes agree soon after their connection has broken, whatever was lost with it."""
 
-from __future__ import annotations
-
 from importlib.util import find_spec
 
 import pytest

@@ -1,7 +1,5 @@
 """Files of entries with checksums: damage harms no other entry."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

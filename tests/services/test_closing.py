@@ -1,7 +1,5 @@
 """A program closes shared states, event logs and documents while its node goes on."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Services that programs define: on the virtual network, and on simulated nodes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

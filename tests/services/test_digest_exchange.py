@@ -1,7 +1,5 @@
 """Members compare digests: which of them are asked, and when a program may end."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.identity import PeerId

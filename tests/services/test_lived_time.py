@@ -1,7 +1,5 @@
 """Lived time: only time that has certainly passed counts."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.services.lived_time import LivedTime

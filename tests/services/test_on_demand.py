@@ -1,7 +1,5 @@
 """Services that start with the first message for them."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """Files with records: a fault costs the same in all services that have such files."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

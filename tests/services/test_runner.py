@@ -1,7 +1,5 @@
 """The runner of a service on simulated and real nodes."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Services that keep records in files, in programs that are killed or forked."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

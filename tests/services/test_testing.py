@@ -1,7 +1,5 @@
 """The virtual network for tests of services."""
 
-from __future__ import annotations
-
 import pytest
 
 from zyre.core.timers import NEVER

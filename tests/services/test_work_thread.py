@@ -1,7 +1,5 @@
 """Threads of services that rarely have something to do."""
 
-from __future__ import annotations
-
 import zyre
 from tests.services.test_runner import Greeter
 from tests.support.nodes import until

@@ -1,7 +1,5 @@
 """Writers of a shared state on a virtual network, some of them with wrong clocks."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from zyre.services.testing import Network

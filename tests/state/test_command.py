@@ -1,7 +1,5 @@
 """``zyre state``, beside a program that shares a state."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Shared state with a store: it survives restarts, crashes, full disks and old backups."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,7 +8,7 @@ import pytest
 
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
-from tests.support.nodes import meeting, until, unused_port
+from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from zyre.services import content_file, record_file
 from zyre.state.file_format import encode_change, read_damaged
@@ -72,8 +70,7 @@ def test_a_full_disk_is_reported(path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_an_old_backup_undoes_nothing(path, tmp_path):
-    port = unused_port()
+def test_an_old_backup_undoes_nothing(path, tmp_path, port):
     with meeting("stage", "hall", port=port) as (stage, hall):
         show, other = stage.state("SHOW", store=path), hall.state("SHOW")
         show.update(scene=1, old="x", gone=1)

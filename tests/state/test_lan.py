@@ -1,7 +1,5 @@
 """Shared state on simulated nodes: the same programs as on real ones, with partitions in virtual time."""
 
-from __future__ import annotations
-
 import collections
 
 import pytest

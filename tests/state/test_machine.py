@@ -1,7 +1,5 @@
 """The protocol of shared state, in networks in virtual time."""
 
-from __future__ import annotations
-
 from unittest.mock import patch
 
 import pytest

@@ -1,7 +1,5 @@
 """Shared state on real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The benchmark's goal holds: when two sides meet, each sends its last values, not its history."""
 
-from __future__ import annotations
-
 import pytest
 from bench.state import GOAL, bytes_of_documents, bytes_of_states
 

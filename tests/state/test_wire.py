@@ -1,7 +1,5 @@
 """Messages of shared state: what is encoded is decoded, and nothing else is."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.state.network import GROUP, StateNetwork

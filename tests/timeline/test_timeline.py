@@ -1,7 +1,5 @@
 """Shared playback: one position on all nodes, and players that stay together."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest
