@@ -1,7 +1,5 @@
 """Two nodes that know each other, and transfers between them."""
 
-from __future__ import annotations
-
 import time
 from types import SimpleNamespace
 

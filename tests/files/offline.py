@@ -1,7 +1,5 @@
 """Nodes without sockets, for transfers in virtual time and in a fixed order."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 from uuid import uuid4
 

@@ -1,7 +1,5 @@
 """Data connections between real nodes: used, cut, refused, and disturbed by strangers."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Only equal content counts as received, and an obstacle that can pass ends no transfer."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -1,7 +1,5 @@
 """A film that is being received can be watched from any point."""
 
-from __future__ import annotations
-
 import os
 import threading
 import urllib.request

@@ -1,7 +1,5 @@
 """Files are served with byte ranges while they arrive."""
 
-from __future__ import annotations
-
 import http.client
 import socket
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What users of other tools reported, on real nodes: full disks, many small files, hostile names, and more."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

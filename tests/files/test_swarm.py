@@ -1,7 +1,5 @@
 """Receivers that serve each other: the sender's plan, and real nodes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """Transfers between real nodes, also when one of them is killed."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys
@@ -136,6 +134,22 @@ def test_an_offer_is_refused_if_the_function_that_decides_fails_or_says_no(a, b,
     """After SystemExit, as from argparse, the sender never got an answer."""
     b.files.receive(tmp_path / "in", accept=accept)
     assert send(a, "b", note).progress.state == "refused"
+
+
+@pytest.mark.slow
+def test_a_loop_over_an_inbox_ends_with_the_node(folder, tmp_path):
+    with meeting("a", "b") as (a, b):
+        inbox = b.files.receive(tmp_path / "in", accept="always")
+        names = []
+        thread = threading.Thread(target=lambda: names.extend(one.offer.name for one in inbox), daemon=True)
+        thread.start()
+        assert a.files.send("b", folder).wait(PATIENCE)
+        unanswered = a.files.send("b", folder)
+    thread.join(PATIENCE)
+    assert not thread.is_alive()
+    assert names[0] == "a"
+    assert unanswered.wait(PATIENCE), "the sender's node was stopped, too"
+    assert inbox.next() is None
 
 
 def test_ended_transfers_do_not_fill_the_memory(a, inbox, note):

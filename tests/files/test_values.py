@@ -1,7 +1,5 @@
 """Messages, names and partial files, without a network."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import json

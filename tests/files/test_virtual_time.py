@@ -1,7 +1,5 @@
 """Offers, retries and relays between offline nodes, in virtual time."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import replace

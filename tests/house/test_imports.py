@@ -164,8 +164,8 @@ def too_early(loaded):
 
 
 def test_a_module_loaded_too_early_is_reported():
-    assert too_early("zyre.node zyre.core.gossip.newest_tuples zyre.gossiping zyre.gossip") == [
-        "zyre.core.gossip.newest_tuples",
+    assert too_early("zyre.node zyre.core.gossip.tuple_table zyre.gossiping zyre.gossip") == [
+        "zyre.core.gossip.tuple_table",
         "zyre.gossip",
     ]
 

@@ -1,6 +1,6 @@
 from tests.core.rig import OWN, Rig, peer_id
 from zyre.config import Timing
-from zyre.core.elections.lease import count_of, token_of
+from zyre.core.elections.lease_state import count_of, token_of
 from zyre.events import Leader
 from zyre.wire import terms, zre
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension

@@ -1,6 +1,6 @@
 """Leases: locks and group leaderships that a majority of the group's members grants to one node for a limited time.
 
-All members with the protocol extension ``leases`` vote; lease.py has the rules. Other peers get no messages about
+All members with the protocol extension ``leases`` vote; lease_state.py has the rules. Other peers get no messages about
 leases and do not count.
 
 A term is a number that increases with each new holder. Terms start at the time of day in milliseconds, so that they
@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from zyre.core.elections.lease import MOST_TERM, Claim, VoterState, token_of
+from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
 from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 
 from zyre.config import GossipConfig
 from zyre.core.gossip.neighbours import Neighbour, Place
-from zyre.core.gossip.newest_tuples import Record, TupleTable
+from zyre.core.gossip.tuple_table import Record, TupleTable
 from zyre.core.timers import NEVER
 
 __all__ = ["Adoption"]

@@ -15,11 +15,11 @@ from zyre.core.gossip.czmq_tuples import Adoption
 from zyre.core.gossip.effects import ClientLost, Delivery, GossipEffect, GossipReport, OpenRemote
 from zyre.core.gossip.hubs import HubLink, Hubs
 from zyre.core.gossip.neighbours import Neighbour
-from zyre.core.gossip.newest_tuples import TupleTable
 from zyre.core.gossip.outbox import Outbox
 from zyre.core.gossip.own_protocol import OwnProtocol
 from zyre.core.gossip.publications import Publications
 from zyre.core.gossip.transitions import CLIENT_RULES, HUB_RULES, Action, Phase
+from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER, Deadlines
 from zyre.errors import DecodeError
 from zyre.wire import gossip, zgossip

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from zyre.core.gossip.effects import GossipEffect, Reply, Say
 from zyre.core.gossip.neighbours import Neighbour
-from zyre.core.gossip.newest_tuples import Record, TupleTable
 from zyre.core.gossip.resync import in_frames
 from zyre.core.gossip.transitions import Phase
+from zyre.core.gossip.tuple_table import Record, TupleTable
 from zyre.wire import gossip, zgossip
 
 __all__ = ["Outbox"]

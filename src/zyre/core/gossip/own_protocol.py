@@ -7,10 +7,10 @@ from zyre.config import GossipConfig
 from zyre.core.gossip import resync
 from zyre.core.gossip.czmq_tuples import Adoption
 from zyre.core.gossip.neighbours import Neighbour
-from zyre.core.gossip.newest_tuples import Record, TupleTable
 from zyre.core.gossip.outbox import Outbox
 from zyre.core.gossip.publications import Publications
 from zyre.core.gossip.transitions import Phase
+from zyre.core.gossip.tuple_table import Record, TupleTable
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.wire import gossip

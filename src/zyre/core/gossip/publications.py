@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zyre.core.gossip.newest_tuples import Record, TupleTable
+from zyre.core.gossip.tuple_table import Record, TupleTable
 
 __all__ = ["Publications"]
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeVar
 
-from zyre.core.gossip.newest_tuples import TupleTable, bucket_of
+from zyre.core.gossip.tuple_table import TupleTable, bucket_of
 from zyre.wire.gossip import Entry, Listing, Tuple
 
 __all__ = ["Difference", "compare", "in_frames", "listings"]

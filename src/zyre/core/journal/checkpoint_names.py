@@ -39,7 +39,7 @@ core.hearsay core.membership.received_groups_and_headers
 core.inflow core.messaging.reliable_stream
 core.intakes core.messaging.durable_receiver
 core.introductions core.discovery.introductions
-core.lease core.elections.lease
+core.lease core.elections.lease_state
 core.leases core.elections.lease_messages
 core.ledger core.peers.counters
 core.letters core.messaging.durable_stream
@@ -74,6 +74,7 @@ core.witnesses core.presence.indirect_probe
 core.addresses core.own_addresses
 core.elections.elections core.elections.election_messages
 core.elections.leases core.elections.lease_messages
+core.elections.lease core.elections.lease_state
 core.membership.links core.membership.link_state
 core.messaging.delivery core.messaging.send_queue
 core.presence.verification core.presence.crash_check
@@ -113,7 +114,7 @@ core.host.GroupLane core.host.GroupSendBatch
 core.host.Lane core.host.SendBatch
 core.inflow.Inflow core.messaging.reliable_stream.IncomingStream
 core.intakes.Intakes core.messaging.durable_receiver.DurableReceiver
-core.lease.Seat core.elections.lease.VoterState
+core.lease.Seat core.elections.lease_state.VoterState
 core.letters.Intake core.messaging.durable_stream.DurableInbox
 core.letters.Letter core.messaging.durable_stream.DurableMessage
 core.letters.Outbox core.messaging.durable_stream.DurableOutbox

@@ -18,7 +18,7 @@ from typing import Final
 
 from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery, DeliveryReason
-from zyre.core.gossip.publishers import Publishers
+from zyre.core.gossip.publisher_heartbeats import Publishers
 from zyre.core.timers import NEVER, Deadlines
 from zyre.wire.gossip import BUCKETS, Beat, Entry, Stamp, State, Tuple
 

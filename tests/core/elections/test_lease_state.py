@@ -1,5 +1,5 @@
 from tests.core.rig import peer_id
-from zyre.core.elections.lease import MOST_TERM, Claim, VoterState, token_of
+from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
 
 A, B = peer_id(1), peer_id(2)
 

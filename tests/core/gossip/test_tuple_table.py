@@ -4,7 +4,7 @@ import pytest
 
 from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery
-from zyre.core.gossip.newest_tuples import TupleTable
+from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER
 from zyre.wire.gossip import BUCKETS, Beat, Stamp, State, Tuple
 
