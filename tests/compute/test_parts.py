@@ -31,7 +31,7 @@ from zyre.compute.announcements import (
 )
 from zyre.compute.authority import Authority
 from zyre.compute.machine import Machine, Settings, divide
-from zyre.compute.packages import describe, look_for
+from zyre.compute.missing_packages import describe, look_for
 from zyre.compute.scratch import Scratch
 from zyre.errors import InvalidConfig, InvalidName
 from zyre.identity import PeerId

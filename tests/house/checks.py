@@ -39,7 +39,7 @@ HIGHEST_IMPORT = {"sockets": 0}
 PURE_LAYERS = {1, 2}
 #: State machines of higher layers that are pure, too.
 PURE_MODULES = {
-    *("calls.wire", "calls.pending", "calls.request_queue"),
+    *("calls.wire", "calls.pending", "calls.incoming_requests"),
     *("clock.offset", "clock.machine", "clock.steering", "clock.wire", "clock.schedule", "clock.barriers"),
     *("bridge.wire", "bridge.outbox", "bridge.route", "bridge.site"),
     *("documents.machine", "share.replica", "share.changed_files", "share.versions"),

@@ -16,7 +16,7 @@ from zyre.bridge.keys import BridgeKeys
 from zyre.bridge.site import Site
 from zyre.bridge.tls import TlsStream
 from zyre.bridge.wire import LONGEST, is_part, pack
-from zyre.engine.network.names import is_address, resolve_beside
+from zyre.engine.network.dns_lookup import is_address, resolve_beside
 from zyre.errors import AddressInUse, DecodeError, ZyreError
 
 __all__ = [

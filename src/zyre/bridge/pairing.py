@@ -14,7 +14,7 @@ from typing import Final
 from zyre.bridge.keys import BridgeKeys
 from zyre.engine.security.enrolment import ELEMENT_SIZE, EnrolmentFailed, Exchange, receive, send
 from zyre.errors import DecodeError, StoreError
-from zyre.security.words import make_code, read_code
+from zyre.security.invitation_codes import make_code, read_code
 
 __all__ = ["CodeInvitation", "pair"]
 

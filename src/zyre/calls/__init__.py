@@ -2,15 +2,15 @@
 
 Each module uses only the modules above it:
 
-    wire             the first frame of a request or reply
-    tracing          spans of OpenTelemetry
-    values           the objects that applications see: Request, Reply
-    pending          requests of this node that wait for replies
-    request_queue    the services of this node, and the requests for them
-    dispatcher       handles the messages of requests and replies, and runs services in threads
-    requests         sending requests, and waiting for their replies
-    async_requests   the replies of a group in asyncio and trio
-    one_member       requests to any one member of a group
-    async_services   running services in asyncio and trio
-    interface        the methods that Node and AsyncNode inherit from this package
+    wire               the first frame of a request or reply
+    tracing            spans of OpenTelemetry
+    values             the objects that applications see: Request, Reply
+    pending            requests of this node that wait for replies
+    incoming_requests  the services of this node, and the requests for them
+    dispatcher         handles the messages of requests and replies, and runs services in threads
+    requests           sending requests, and waiting for their replies
+    async_requests     the replies of a group in asyncio and trio
+    one_member         requests to any one member of a group
+    async_services     running services in asyncio and trio
+    interface          the methods that Node and AsyncNode inherit from this package
 """

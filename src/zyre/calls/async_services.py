@@ -14,7 +14,7 @@ from zyre.node.waiting import new_async_parker, send_when_free
 
 if TYPE_CHECKING:
     from zyre.calls.dispatcher import Calls
-    from zyre.calls.request_queue import Job
+    from zyre.calls.incoming_requests import Job
 
 from zyre.support.event_loop import running_trio
 from zyre.support.signals import ends_program

@@ -17,8 +17,8 @@ from contextlib import suppress
 from numbers import Real
 from typing import Any, Final, Protocol
 
+from zyre.calls.incoming_requests import Job, Service, Serving
 from zyre.calls.pending import Asking, Inquiry
-from zyre.calls.request_queue import Job, Service, Serving
 from zyre.calls.silent_peers import SilentPeers
 from zyre.calls.tracing import begin_request, serving
 from zyre.calls.values import Request

@@ -18,7 +18,7 @@ from distributed.diagnostics.plugin import SchedulerPlugin
 from distributed.protocol.pickle import dumps
 from distributed.protocol.serialize import Serialized, deserialize, register_serialization_family, to_serialize
 
-from zyre.compute.packages import ASK_WORKER, describe
+from zyre.compute.missing_packages import ASK_WORKER, describe
 from zyre.compute.process import Control
 
 with suppress(ImportError):  # the dashboard needs bokeh. Loading it takes seconds, so load it now

@@ -24,7 +24,7 @@ from distributed.protocol.serialize import to_serialize
 from distributed.utils import get_ip
 from distributed.worker_state_machine import ExecuteFailureEvent, StateMachineEvent
 
-from zyre.compute.packages import ASK_WORKER, describe, look_for
+from zyre.compute.missing_packages import ASK_WORKER, describe, look_for
 from zyre.compute.process import Control
 
 __all__ = ["run"]

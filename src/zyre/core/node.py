@@ -21,7 +21,7 @@ from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, Report
 from zyre.core.elections.election_messages import Elections
-from zyre.core.elections.lease_messages import Leases
+from zyre.core.elections.lease_voting import Leases
 from zyre.core.guests.relay import new_guest_relay
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.direct_links import DirectLinks

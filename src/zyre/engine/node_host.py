@@ -37,8 +37,8 @@ from zyre.engine.discovery.join_addresses import Seed, Seeds
 from zyre.engine.exit_and_fork import register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.changes import NetworkChanges, shared_news
+from zyre.engine.network.dns_lookup import AddressChoice, look_up_beside
 from zyre.engine.network.interfaces import Selection
-from zyre.engine.network.names import AddressChoice, look_up_beside
 from zyre.engine.optional_parts import new_driver, new_keeping
 from zyre.engine.receiving.backpressure import Backpressure, one_of_each
 from zyre.engine.receiving.event_queue import EventQueue

@@ -18,7 +18,7 @@ from zyre.eventlog.agreed.log import AgreedLog
 from zyre.eventlog.agreed.replica import AgreedReplica
 from zyre.eventlog.agreed.wire import MOST_VOTERS
 from zyre.eventlog.disk import Disk
-from zyre.eventlog.limits import Limits, store_limits
+from zyre.eventlog.limits_file import Limits, store_limits
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.machine import LogMachine
 from zyre.eventlog.reader_positions import file_name

@@ -6,7 +6,7 @@ import logging
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.core.elections.lease_messages import FEATURE, LEADER
+from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, RecvTimeout
 from zyre.groups.changes import AsyncChanges, Changes

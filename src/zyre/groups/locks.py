@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final, Generic, TypeVar
 
-from zyre.core.elections.lease_messages import FEATURE, LEADER, LockFreed, LockTaken
+from zyre.core.elections.lease_voting import FEATURE, LEADER, LockFreed, LockTaken
 from zyre.core.host import Host, require_own_process, why_ended
 from zyre.core.node import NodeMachine
 from zyre.errors import LockTimeout, NodeStopped, RecvTimeout, WouldBlock

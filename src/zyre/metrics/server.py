@@ -9,7 +9,7 @@ import socket
 from collections.abc import Callable
 from typing import Final
 
-from zyre.engine.network.names import is_address
+from zyre.engine.network.dns_lookup import is_address
 from zyre.errors import DecodeError
 from zyre.metrics.families import Report, Row, Sample
 from zyre.metrics.text import CONTENT_TYPE, encode

@@ -219,7 +219,7 @@ class Services:
         first. The first call for a group sets these limits. The log stays open until the node stops, or until
         ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
         """
-        from zyre.eventlog.limits import Limits
+        from zyre.eventlog.limits_file import Limits
         from zyre.eventlog.service import EventLogs
 
         return self._service("eventlog", EventLogs).open(group, Limits(keep, keep_bytes, keep_seconds), order, size)

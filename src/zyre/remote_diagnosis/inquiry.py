@@ -26,7 +26,7 @@ from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
 from zyre.engine.context import new_socket
 from zyre.engine.doctor.doctor import reach
-from zyre.engine.network.names import look_up
+from zyre.engine.network.dns_lookup import look_up
 from zyre.errors import DecodeError, InvalidEndpoint, NetworkError
 from zyre.identity import PeerId
 from zyre.remote_diagnosis.examination import Examination

@@ -24,8 +24,8 @@ from zyre.core.own_addresses import Interface
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.multicast import IPV4_GROUP, IPV6_GROUP
 from zyre.engine.discovery.udp import open_udp
+from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import list_interfaces
-from zyre.engine.network.names import socket_address
 from zyre.errors import DecodeError, NetworkError
 from zyre.remote_diagnosis.capture import Capture, OwnerSearch, own_hardware, retransmission_failures
 from zyre.remote_diagnosis.examination import ROUNDS, Examination, Shot

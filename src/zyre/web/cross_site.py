@@ -16,7 +16,7 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from zyre.engine.network.names import without_mapping
+from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import InvalidConfig
 
 __all__ = ["Guard"]

@@ -264,7 +264,7 @@ def test_a_new_part_starts_with_its_initial_state(monkeypatch):
     (state,) = states(earlier, "zyre.core.node.NodeMachine")
     del state["leases"], state["_timing"]
     for node in earlier[:-1]:
-        if node[0] == "object" and node[1] == "zyre.core.elections.lease_messages.Leases":
+        if node[0] == "object" and node[1] == "zyre.core.elections.lease_voting.Leases":
             node[1:] = ["zyre.core.gone.Gone", {}]
     (parts,) = (state["_parts"] for state in states(earlier, "zyre.core.node.NodeMachine"))
     parts.pop()

@@ -12,7 +12,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.discovery import join_addresses
 from zyre.engine.discovery.join_addresses import JOIN_VARIABLE, SeedHost, SeedName, Seeds, SeedServices, parse_seeds
-from zyre.engine.network import names
+from zyre.engine.network import dns_lookup
 
 WORDS = {
     "10.0.0.7": SeedHost("10.0.0.7"),
@@ -212,13 +212,13 @@ def test_srv_records_are_sorted_by_priority(monkeypatch):
     texts = ["20 0 5 late.lan.", "10 5 6 seldom.lan.", "10 60 7 often.lan."]
     records = [rdata.from_text(rdataclass.IN, rdatatype.SRV, text) for text in texts]
     monkeypatch.setattr(resolver.Resolver, "resolve", lambda self, name, kind: records)
-    assert [str(endpoint) for endpoint in names.look_up_services("_zyre._tcp.lan")] == [
+    assert [str(endpoint) for endpoint in dns_lookup.look_up_services("_zyre._tcp.lan")] == [
         "tcp://often.lan:7",
         "tcp://seldom.lan:6",
         "tcp://late.lan:5",
     ]
     monkeypatch.undo()
-    assert names.look_up_services("no-such-name.invalid") == ()
+    assert dns_lookup.look_up_services("no-such-name.invalid") == ()
 
 
 @pytest.mark.lan

@@ -10,7 +10,7 @@ from zyre.config import GossipConfig
 from zyre.core.gossip.machine import GossipMachine
 from zyre.core.host import Closed
 from zyre.engine.gossip.host import GossipHost
-from zyre.engine.network import names
+from zyre.engine.network import dns_lookup
 
 
 def test_a_defect_ends_the_service_and_tells_its_reader(monkeypatch):
@@ -68,7 +68,7 @@ def test_a_hub_is_found_at_any_address_of_its_host_name_while_another_name_block
             return ()
         return ("127.0.0.2", "127.0.0.1")  # a computer with several networks, not all of which can be reached
 
-    monkeypatch.setattr(names, "look_up", look_up)
+    monkeypatch.setattr(dns_lookup, "look_up", look_up)
     with Gossip("hub") as hub, Gossip("a") as a:
         a.connect("tcp://silent.example:5670")
         a.connect(f"tcp://hub.example:{hub.bind('tcp://127.0.0.1:*').rpartition(':')[2]}")

@@ -105,7 +105,7 @@ def test_the_engine_reports_results_and_closes_all_sockets(engine, listener):
 
 
 def test_all_addresses_of_a_host_name_are_tried(engine, listener, monkeypatch):
-    monkeypatch.setattr("zyre.engine.network.names.look_up", lambda host: ("::1", "127.0.0.2", "127.0.0.1"))
+    monkeypatch.setattr("zyre.engine.network.dns_lookup.look_up", lambda host: ("::1", "127.0.0.2", "127.0.0.1"))
     told = []
     prober = Prober(told.append, engine)
     name = f"tcp://host.example:{listener.getsockname()[1]}"
@@ -123,7 +123,7 @@ def test_all_addresses_of_a_host_name_are_tried(engine, listener, monkeypatch):
 
 def test_an_unknown_host_name_causes_no_report(engine, monkeypatch):
     asked = []
-    monkeypatch.setattr("zyre.engine.network.names.look_up", lambda host: asked.append(host) or ())
+    monkeypatch.setattr("zyre.engine.network.dns_lookup.look_up", lambda host: asked.append(host) or ())
     told = []
     prober = Prober(told.append, engine)
     prober.begin(1, "tcp://host.example:5")

@@ -40,7 +40,7 @@ core.inflow core.messaging.reliable_stream
 core.intakes core.messaging.durable_receiver
 core.introductions core.discovery.introductions
 core.lease core.elections.lease_state
-core.leases core.elections.lease_messages
+core.leases core.elections.lease_voting
 core.ledger core.peers.counters
 core.letters core.messaging.durable_stream
 core.links core.membership.link_state
@@ -73,7 +73,8 @@ core.watching core.subscriptions
 core.witnesses core.presence.indirect_probe
 core.addresses core.own_addresses
 core.elections.elections core.elections.election_messages
-core.elections.leases core.elections.lease_messages
+core.elections.leases core.elections.lease_voting
+core.elections.lease_messages core.elections.lease_voting
 core.elections.lease core.elections.lease_state
 core.membership.links core.membership.link_state
 core.messaging.delivery core.messaging.send_queue
@@ -155,7 +156,7 @@ core.discovery.network_change.NetworkChange _portrait=_own_hello
 core.dispatch.Dispatch _gate=_access_control
 core.driver.Driver watching=subscriptions
 core.elections.election_messages.Elections _absentees=_recently_departed _patience=_timeout
-core.elections.lease_messages.Leases asides=_asides _seats=_voter_states _waves=_terms
+core.elections.lease_voting.Leases asides=_asides _seats=_voter_states _waves=_terms
 core.elections.terms._Ask reign=leader_term
 core.elections.terms.LeaderTerm told=reported said=announced
 core.elections.terms.Terms _reigns=_leader_terms _wanted=_enabled _patience=_timeout

@@ -18,7 +18,7 @@ from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.discovery.multicast import FIRST_BEACONS, Multicast, is_multicast_due
 from zyre.engine.discovery.udp import UdpSockets
-from zyre.engine.network.names import socket_address
+from zyre.engine.network.dns_lookup import socket_address
 from zyre.errors import NetworkError
 from zyre.wire.beacon import MAX_SIZE
 from zyre.wire.envelope import ENVELOPE_SIZE

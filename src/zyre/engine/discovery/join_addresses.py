@@ -26,7 +26,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
-from zyre.engine.network.names import look_up, look_up_services
+from zyre.engine.network.dns_lookup import look_up, look_up_services
 from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped, how_to_install
 from zyre.support.environment import from_environment
 from zyre.valid_names import check_collection

@@ -18,8 +18,8 @@ from typing import Final, cast
 
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
+from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
-from zyre.engine.network.names import socket_address
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
 from zyre.wire.beacon import decode_beacon

@@ -14,7 +14,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.discovery.join_addresses import Seed, SeedHost, SeedName, SeedServices
 from zyre.engine.doctor.doctor import Heard, Reach, reach
 from zyre.engine.doctor.findings import PeerFacts
-from zyre.engine.network.names import is_address, look_up, look_up_services
+from zyre.engine.network.dns_lookup import is_address, look_up, look_up_services
 
 __all__ = ["SeedFacts", "SeedLookUp", "judge_seeds"]
 

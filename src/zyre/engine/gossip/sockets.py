@@ -25,8 +25,8 @@ from zyre.engine.background_thread import Engine
 from zyre.engine.context import free_pending, new_socket
 from zyre.engine.gossip.access import HubSecurity, guard_remote
 from zyre.engine.listening import bind_again, cannot_bind, is_in_use
+from zyre.engine.network.dns_lookup import AddressChoice, is_address, resolve_beside
 from zyre.engine.network.interfaces import list_interfaces
-from zyre.engine.network.names import AddressChoice, is_address, resolve_beside
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind

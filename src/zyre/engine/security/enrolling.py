@@ -26,9 +26,9 @@ from zyre.engine.security.signing import VerifyingKey
 from zyre.errors import AddressInUse, DecodeError, InvalidKey, NetworkError, UsageError
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME, SIGNING_KEY, credential_of
+from zyre.security.invitation_codes import read_code
 from zyre.security.keys import decode_key
 from zyre.security.revocation import NONE_REVOKED, Revocations
-from zyre.security.words import read_code
 
 __all__ = ["enroll", "find_invitation"]
 

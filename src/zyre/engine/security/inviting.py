@@ -21,8 +21,8 @@ from zyre.engine.security.enrolment import ELEMENT_SIZE, EnrolmentFailed, Exchan
 from zyre.errors import DecodeError, InvalidConfig, InvalidKey, NetworkError
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME, SIGNING_KEY
+from zyre.security.invitation_codes import make_code
 from zyre.security.keys import encode_key
-from zyre.security.words import make_code
 
 __all__ = ["TRIES", "Invitation"]
 

@@ -22,7 +22,7 @@ import zmq
 
 from zyre.engine.background_thread import Engine, shared_engine
 from zyre.engine.context import new_socket
-from zyre.engine.network.names import without_mapping
+from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import DecodeError
 from zyre.wire.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
 

@@ -25,7 +25,7 @@ from zyre.core.effects import LinkAnswered, LinkRefused, Report
 from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import Engine
-from zyre.engine.network.names import look_up_beside, socket_address
+from zyre.engine.network.dns_lookup import look_up_beside, socket_address
 from zyre.engine.transport.retry_limit import shared_retry_limit
 
 __all__ = ["Prober", "Probes", "socket_for"]

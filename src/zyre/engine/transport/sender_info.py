@@ -9,7 +9,7 @@ import zmq
 from zyre.core.admission.hello import IDENTITY_SIZE
 from zyre.core.effects import HelloFrom
 from zyre.core.own_addresses import is_address
-from zyre.engine.network.names import without_mapping
+from zyre.engine.network.dns_lookup import without_mapping
 from zyre.wire import zre
 from zyre.wire.revocations import BULLETIN
 

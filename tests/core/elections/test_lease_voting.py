@@ -1,7 +1,7 @@
 from tests.core.rig import OWN, Rig, names
 from zyre.config import Timing
-from zyre.core.elections.lease_messages import LockFreed, LockTaken
 from zyre.core.elections.lease_state import token_of
+from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.events import Leader
 from zyre.wire import leases
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension

@@ -1,7 +1,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zyre.calls.request_queue import Job, Service, Serving
+from zyre.calls.incoming_requests import Job, Service, Serving
 from zyre.calls.values import Request
 from zyre.calls.wire import Ask, Fault, Reason
 from zyre.config import Limits

@@ -3,7 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.errors import InvalidConfig
-from zyre.security.words import MOST_NUMBER, WORDS, make_code, read_code
+from zyre.security.invitation_codes import MOST_NUMBER, WORDS, make_code, read_code
 
 
 def test_there_are_256_words():

@@ -8,8 +8,8 @@ import pytest
 import zyre
 from tests.support.nodes import expect, until, unused_port
 from tests.support.patience import PATIENCE, patience
-from zyre.engine.network import names
-from zyre.engine.network.names import (
+from zyre.engine.network import dns_lookup
+from zyre.engine.network.dns_lookup import (
     AddressChoice,
     is_address,
     look_up,
@@ -32,7 +32,7 @@ def test_an_unknown_name_has_no_addresses(host):
 
 def test_ipv4_addresses_come_first_and_are_written_as_such(monkeypatch):
     found = [(None, None, None, "", (address, 0)) for address in ("fd00::1", "10.0.0.7", "10.0.0.7")]
-    monkeypatch.setattr(names.socket, "getaddrinfo", lambda *arguments, **options: found)
+    monkeypatch.setattr(dns_lookup.socket, "getaddrinfo", lambda *arguments, **options: found)
     assert look_up("host.example") == ("10.0.0.7", "fd00::1")
     assert [without_mapping(address) for address in ("::ffff:10.0.0.7", "::1")] == ["10.0.0.7", "::1"]
 
@@ -41,7 +41,7 @@ def test_link_local_addresses_keep_their_interface(monkeypatch):
     """Regression test: the address of a name such as ``robot.local`` could not be reached in a network without IPv4."""
     number = socket.if_nametoindex("lo")
     found = [(None, None, None, "", ("fe80::1", 0, 0, number))]
-    monkeypatch.setattr(names.socket, "getaddrinfo", lambda *arguments, **options: found)
+    monkeypatch.setattr(dns_lookup.socket, "getaddrinfo", lambda *arguments, **options: found)
     assert look_up("robot.local") == ("fe80::1%lo",)
     assert socket_address("fe80::1%lo", 5670) == ("fe80::1", 5670, 0, number)
     assert socket_address("fe80::1%gone", 5670) == ("fe80::1", 5670)
@@ -58,7 +58,7 @@ def test_names_that_block_take_few_threads_and_are_looked_up_once(monkeypatch):
         go_on.wait(PATIENCE)
         return ()
 
-    monkeypatch.setattr(names, "look_up", wait)
+    monkeypatch.setattr(dns_lookup, "look_up", wait)
     for number in range(40):
         resolve_beside(f"host{number % 20}.example", lambda host, addresses: told.put(host))
     assert sum(thread.name == "zyre-resolve" for thread in threading.enumerate()) <= 8
@@ -93,7 +93,7 @@ def test_a_name_is_looked_up_without_waiting_and_an_address_is_not():
 
 def test_after_a_failure_the_next_address_of_a_name_is_tried(monkeypatch):
     now = 100.0
-    monkeypatch.setattr(names.time, "monotonic", lambda: now)
+    monkeypatch.setattr(dns_lookup.time, "monotonic", lambda: now)
     choice, addresses = AddressChoice(2.5), ("10.0.0.7", "192.168.1.7")
     assert choice.next("tcp://pc.example:5001", addresses) == "10.0.0.7"
     now += 0.1
@@ -109,7 +109,7 @@ def test_after_a_failure_the_next_address_of_a_name_is_tried(monkeypatch):
 
 
 def test_a_node_tries_all_addresses_of_a_host_name(monkeypatch):
-    monkeypatch.setattr(names, "look_up", lambda host: ("127.0.0.2", "127.0.0.1"))
+    monkeypatch.setattr(dns_lookup, "look_up", lambda host: ("127.0.0.2", "127.0.0.1"))
     config = zyre.NodeConfig(timing=zyre.Timing(handshake=0.2, redial=0.1))
     with (
         zyre.Node("there", port=0, interface="lo") as there,
@@ -129,7 +129,7 @@ def test_names_that_are_known_later_lead_to_one_connection_each(monkeypatch):
         asked.append(host)
         return addresses.get(host, ())
 
-    monkeypatch.setattr(names, "look_up", look_up)
+    monkeypatch.setattr(dns_lookup, "look_up", look_up)
     port, places = unused_port(), {"one.lan": "127.0.0.2", "two.lan": "127.0.0.3"}
     with ExitStack() as running:
         for name, address in places.items():
