@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
 
 import click
 
 import zyre
-from zyre.cli.options import UserPath, json_option, setting_of
+from zyre.cli.options import UserPath, combined, json_option, setting_of
 from zyre.cli.output import make_output
 from zyre.engine.security.authority import AUTHORITY, DAYS, NODE, REVOKED, Authority, join_cluster, new_request
 from zyre.errors import how_to_install
@@ -33,40 +31,34 @@ __all__ = [
     "sign",
 ]
 
-Function = TypeVar("Function", bound=Callable[..., Any])
-
 _HOME = "~/.zyre"
 
+#: The directory with the keys that make this machine a member of a cluster.
+membership_option = click.option(
+    "--membership",
+    "directory",
+    type=UserPath(file_okay=False),
+    metavar="DIRECTORY",
+    default=lambda: from_environment("ZYRE_MEMBERSHIP") or os.path.expanduser(_HOME),
+    help="Directory of the membership of this machine.  [default: ZYRE_MEMBERSHIP, else ~/.zyre]",
+)
 
-def membership_option(function: Function) -> Function:
-    """Add ``--membership`` to a command: the directory with the keys that make this machine a member of a cluster."""
-    return click.option(
-        "--membership",
-        "directory",
-        type=UserPath(file_okay=False),
-        metavar="DIRECTORY",
-        default=lambda: from_environment("ZYRE_MEMBERSHIP") or os.path.expanduser(_HOME),
-        help="Directory of the membership of this machine.  [default: ZYRE_MEMBERSHIP, else ~/.zyre]",
-    )(function)
+days_option = click.option(
+    "--days", type=click.FloatRange(0, 36500, min_open=True), default=DAYS, show_default=True, metavar="N",
+    help="Lifetime of the certificate in days.",
+)  # fmt: skip
 
-
-def days_option(function: Function) -> Function:
-    """Add ``--days`` to a command that signs a certificate."""
-    return click.option(
-        "--days", type=click.FloatRange(0, 36500, min_open=True), default=DAYS, show_default=True, metavar="N",
-        help="Lifetime of the certificate in days.",
-    )(function)  # fmt: skip
-
-
-def permission_options(function: Function) -> Function:
-    """Add options to a command for the permissions and the lifetime of a certificate."""
-    function = click.option(
+#: The options for the permissions and the lifetime of a certificate.
+permission_options = combined(
+    click.option("--renew", is_flag=True, help="Replace the key of an existing member."),
+    days_option,
+    click.option(
         "--groups",
         metavar="NAMES",
         help="Groups that the member may join, separated by commas; patterns are allowed: 'lab-*, public'.  [default: "
         "all; for a renewed member, the same as before]",
-    )(function)
-    return click.option("--renew", is_flag=True, help="Replace the key of an existing member.")(days_option(function))
+    ),
+)
 
 
 def permissions(groups: str | None) -> dict[str, str]:

@@ -20,7 +20,7 @@ from zyre.cli.sending import forget_events
 from zyre.cli.waiting import deadline_after
 from zyre.core.own_addresses import is_address
 from zyre.errors import InvalidConfig
-from zyre.security.words import read_code
+from zyre.security.invitation_codes import read_code
 from zyre.support.environment import from_environment
 
 __all__ = ["bridge", "default_keys", "read_place"]
@@ -118,7 +118,8 @@ def bridge(
             code=code, rate=rate, joins=True,
         ) as made,
     ):  # fmt: skip
-        options = [*_as_options("group", groups), *_as_options("out", incoming), *_as_options("in", outgoing)]
+        for_other_side = {"--group": groups, "--out": incoming, "--in": outgoing}
+        options = [f"{option} {pattern!r}" for option, patterns in for_other_side.items() for pattern in patterns]
         _introduce(made, place, " ".join(options), output)
         try:
             _follow(node, made, output, deadline_after(seconds))
@@ -129,12 +130,6 @@ def bridge(
                 output.result("summary", summary, **crossed._asdict())
         if made.problem and place is not None:
             raise SystemFailure(made.problem)
-
-
-def _as_options(name: str, patterns: tuple[str, ...]) -> list[str]:
-    """The option ``name`` with each of the patterns, for the command that the user must run on the other side of the
-    bridge."""
-    return [f"--{name} {pattern!r}" for pattern in patterns]
 
 
 def read_place(text: str) -> tuple[str, int]:

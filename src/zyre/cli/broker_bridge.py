@@ -12,8 +12,11 @@ from zyre.cli.exit_codes import SystemFailure
 from zyre.cli.output import Output
 from zyre.cli.waiting import deadline_after, skip_events
 
-__all__ = ["ca_option", "run_bridge"]
+__all__ = ["ca_option", "groups_option", "run_bridge"]
 
+groups_option = click.option(
+    "--group", "groups", multiple=True, required=True, metavar="PATTERN", help="Groups to connect, such as 'lab-*'."
+)
 ca_option = click.option(
     "--ca",
     type=click.Path(exists=True, dir_okay=False),
@@ -37,7 +40,7 @@ def run_bridge(node: zyre.Node, link: BrokerBridge, output: Output, seconds: flo
 
 
 def _follow(node: zyre.Node, link: BrokerBridge, output: Output, deadline: float | None) -> None:
-    shown = said = CONNECTING  # not ``link.problem``: if the first attempt has already failed, report it
+    shown = CONNECTING  # not ``link.problem``: if the first attempt has already failed, report it
     while deadline is None or time.monotonic() < deadline:
         if link.problem != shown:
             said, shown = shown, link.problem

@@ -9,7 +9,6 @@ from zyre.cli.options import json_option
 from zyre.cli.output import JsonOutput, safe
 from zyre.conformance import PROBES, Kit, Outcome, Result
 from zyre.identity import PeerId
-from zyre.support.event_json import timestamp
 
 __all__ = ["conform"]
 
@@ -83,18 +82,16 @@ def _print_json(kit: Kit) -> list[Result]:
     for result in kit.run():
         results.append(result)
         probe = result.probe
-        output.write(
-            {
-                "type": "probe",
-                "time": timestamp(),
-                "probe": probe.name,
-                "section": probe.section,
-                "severity": probe.severity.value,
-                "sent": probe.sent,
-                "expected": probe.expected,
-                "outcome": str(result.outcome),
-                "detail": result.detail,
-            }
+        output.result(
+            "probe",
+            "",
+            probe=probe.name,
+            section=probe.section,
+            severity=probe.severity.value,
+            sent=probe.sent,
+            expected=probe.expected,
+            outcome=str(result.outcome),
+            detail=result.detail,
         )
     return results
 

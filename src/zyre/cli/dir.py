@@ -108,26 +108,17 @@ class Keeper:
                 self._files.discard(event.peer)
         else:
             since = self._since.setdefault(peer.uuid, timestamp(datetime.now(UTC)))
-            record = peer_record(peer)
-            record["since"] = since
-            self._files.put(peer.uuid, record)
+            self._files.put(peer.uuid, {**peer_record(peer), "since": since})
         if isinstance(event, (zyre.Enter, zyre.Exit)):
             self._output.event(event)
 
     def _settle(self) -> None:
         """Write all changes to the disk. Report the first error, and later that the disk works again."""
-        error = self._files.settle()
+        error, path = self._files.settle(), str(self._files.path)
         if error is None and self._in_trouble:
             self._in_trouble = False
-            self._output.result("recovered", f"{self._files.path} is up to date again", path=str(self._files.path))
+            self._output.result("recovered", f"{path} is up to date again", path=path)
         elif error is not None and not self._in_trouble:
             self._in_trouble = True
-            self._complain(error)
-
-    def _complain(self, error: OSError) -> None:
-        self._output.result(
-            "trouble",
-            f"cannot write to {self._files.path}: {error.strerror}; retrying every {_RETRY:g} s",
-            path=str(self._files.path),
-            error=error.strerror,
-        )
+            sentence = f"cannot write to {path}: {error.strerror}; retrying every {_RETRY:g} s"
+            self._output.result("trouble", sentence, path=path, error=error.strerror)

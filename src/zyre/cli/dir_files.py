@@ -11,6 +11,7 @@ import os
 import re
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Self
 
@@ -102,10 +103,8 @@ class NodeFiles:
                 file.write(text)
             os.replace(temporary, self.path / f"{uuid}.json")
         except OSError:
-            try:
+            with suppress(OSError):  # raise the first error, which says more
                 temporary.unlink(missing_ok=True)
-            except OSError:
-                pass  # raise the first error, which says more
             raise
 
     def _probe(self) -> None:

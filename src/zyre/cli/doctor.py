@@ -68,18 +68,10 @@ def _findings_about(bridge: str) -> tuple[Finding, ...]:
 def _print_json(diagnosis: Diagnosis) -> None:
     output = JsonOutput()
     for name, address, why in diagnosis.interfaces:
-        output.write({"type": "interface", "time": timestamp(), "name": name, "address": address, "why": why})
+        output.result("interface", "", name=name, address=address, why=why)
     for finding in diagnosis:
         output.write({"type": "finding", "time": timestamp(), **asdict(finding)})
-    output.write(
-        {
-            "type": "summary",
-            "time": timestamp(),
-            "healthy": diagnosis.healthy,
-            "heard": diagnosis.heard,
-            "peers": diagnosis.peers,
-        }
-    )
+    output.result("summary", "", healthy=diagnosis.healthy, heard=diagnosis.heard, peers=diagnosis.peers)
 
 
 def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:

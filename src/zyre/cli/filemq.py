@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from functools import partial
 
 import click
 
@@ -38,8 +37,7 @@ def publish(folder: str, endpoint: str, path: str, seconds: float | None, as_jso
     output = make_output(as_json)
     with zyre.filemq.publish(folder, endpoint, path) as publisher:
         output.result("published", f"{folder} is published at {publisher.endpoint}", endpoint=publisher.endpoint)
-        deadline = deadline_after(seconds)
-        sleep_until(deadline)
+        sleep_until(deadline_after(seconds))
 
 
 @filemq.command()
@@ -47,7 +45,7 @@ def publish(folder: str, endpoint: str, path: str, seconds: float | None, as_jso
 @click.argument("folder", type=click.Path(file_okay=False), default=".")
 @click.option("--path", default="/", show_default=True, metavar="PATH", help="Only the files below this path.")
 @click.option("--keep-deleted", is_flag=True, help="Keep files that the server deletes.")
-@partial(ending_options, unit="changes")
+@ending_options("changes")
 @json_option
 def subscribe(
     endpoint: str, folder: str, path: str, keep_deleted: bool, count: int | None, seconds: float | None, as_json: bool

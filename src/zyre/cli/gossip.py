@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from functools import partial
 
 import click
 
@@ -64,7 +63,7 @@ _CAUSES = {
 @click.option("--lasting", is_flag=True, help="Keep the published tuples after this command has ended.")
 @click.option("--withdraw", multiple=True, metavar="KEY", help="Remove a tuple.")
 @click.option("--list", "only_list", is_flag=True, help="Print all current tuples, and end.")
-@partial(ending_options, unit="changes")
+@ending_options("changes")
 @timeout_option
 @json_option
 def gossip(
@@ -93,7 +92,8 @@ def gossip(
     output = make_output(as_json)
     if binds and not (certificate or config):
         _warn_of_open_hub()
-    with zyre.Gossip("zyre gossip", certificate=_certificate(certificate)) as service:
+    loaded = None if certificate is None else zyre.load_certificate(certificate)
+    with zyre.Gossip("zyre gossip", certificate=loaded) as service:
         try:
             if config:
                 _require_place(config, binds + hubs)
@@ -115,7 +115,8 @@ def gossip(
             _settle(service, timeout)
             _withdraw(service, withdraw)
             if only_list:
-                _list(service, output)
+                for key, value in sorted(service.tuples.items()):
+                    output.result("tuple", f"{safe(key)} = {safe(value)}", key=key, value=value)
             return
         if hubs and not is_short and not binds:  # a hub does not wait: it prints changes of its clients at once
             try:
@@ -148,10 +149,6 @@ def _warn_of_open_hub() -> None:
         )
 
 
-def _certificate(path: str | None) -> zyre.Certificate | None:
-    return None if path is None else zyre.load_certificate(path)
-
-
 def _wait_for_hub(service: zyre.Gossip, hubs: tuple[str, ...], timeout: float) -> None:
     """Wait until a gossip hub answers. Otherwise a short command could end before a hub has received its key-value
     pairs."""
@@ -176,11 +173,6 @@ def _withdraw(service: zyre.Gossip, keys: tuple[str, ...]) -> None:
     missing = [key for key in keys if not service.unpublish(key)]
     if missing:
         raise NoResult(f"there is no tuple with the key {', '.join(map(safe, missing))}")
-
-
-def _list(service: zyre.Gossip, output: Output) -> None:
-    for key, value in sorted(service.tuples.items()):
-        output.result("tuple", f"{safe(key)} = {safe(value)}", key=key, value=value)
 
 
 def _watch(service: zyre.Gossip, output: Output, count: int | None, deadline: float | None) -> int:

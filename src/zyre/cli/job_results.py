@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -54,10 +55,8 @@ class ResultFiles:
             partial.write_bytes(b"".join(result.content[-1:]))
             partial.replace(path)
         except OSError as error:
-            try:
+            with suppress(OSError):
                 partial.unlink(missing_ok=True)
-            except OSError:
-                pass
             raise SystemFailure(
                 f"{path} cannot be written: {error.strerror}. Jobs with --store keep their results: run the command "
                 "again with --store and --results, and without a TEXT"

@@ -21,7 +21,7 @@ from zyre.cli.output import Output, make_output, safe, shown
 from zyre.cli.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.sending import TURN, forget_events
 from zyre.jobs import JobFailed, JobInfo, Jobs
-from zyre.jobs.values import STATES
+from zyre.jobs.values import STATES, parse_id
 from zyre.support.event_json import content_record, timestamp
 
 __all__ = ["jobs"]
@@ -328,8 +328,6 @@ def cancel(
 
     Exit code 1 if one of them has already ended, or is not found.
     """
-    from zyre.jobs.values import parse_id
-
     for id in ids:
         parse_id(id)
     output = make_output(as_json)

@@ -7,7 +7,7 @@ import click
 import zyre
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, ending_options, node_options
-from zyre.cli.output import Output, make_output
+from zyre.cli.output import make_output
 from zyre.cli.waiting import deadline_after, events_to_print
 
 __all__ = ["listen"]
@@ -18,7 +18,7 @@ MESSAGES = (zyre.Whisper, zyre.Shout)
 @click.command()
 @click.argument("groups", nargs=-1, metavar="[GROUP]...")
 @click.option("--messages", "only_messages", is_flag=True, help="Print only messages, not nodes that enter and leave.")
-@ending_options
+@ending_options("messages")
 @node_options
 def listen(
     settings: NodeSettings,
@@ -33,22 +33,16 @@ def listen(
     Runs until Ctrl-C, or until --count or --for ends it.
     """
     output = make_output(as_json)
+    heard = 0
     with settings.node("listen", groups) as node:
         places = ", ".join(groups) or "whispers and presence"
         output.hint(f"{node.name} listens to {places}; press Ctrl-C to stop")
-        heard = _listen(node, output, only_messages, count, deadline_after(seconds))
+        for event in events_to_print(node, deadline_after(seconds)):
+            is_message = isinstance(event, MESSAGES)
+            if is_message or not only_messages:
+                output.event(event)
+            heard += is_message
+            if heard == count:
+                break
     if count is not None and heard < count:
         raise NoResult(f"timeout: only {heard} of {count} messages arrived within {seconds:g} s")
-
-
-def _listen(node: zyre.Node, output: Output, only_messages: bool, count: int | None, deadline: float | None) -> int:
-    """Print events, and return how many of them were messages."""
-    heard = 0
-    for event in events_to_print(node, deadline):
-        is_message = isinstance(event, MESSAGES)
-        if is_message or not only_messages:
-            output.event(event)
-        heard += is_message
-        if heard == count:
-            break
-    return heard

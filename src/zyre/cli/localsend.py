@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
 
 import click
 
 from zyre.cli.exit_codes import NoResult
-from zyre.cli.options import ending_options, for_option, json_option, seconds_option
-from zyre.cli.output import make_output, safe
+from zyre.cli.options import combined, ending_options, for_option, json_option, seconds_option
+from zyre.cli.output import counted, make_output, safe
 from zyre.cli.progress import follow, readable
 from zyre.cli.receive import ask
 from zyre.cli.waiting import deadline_after, sleep_until
@@ -22,7 +20,6 @@ from zyre.localsend import Device, Offer, RemoteDevice
 
 __all__ = ["localsend"]
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 #: File with the identity of this computer, so that apps recognize it the next time.
 _CERTIFICATE = Path(click.get_app_dir("zyre")) / "localsend.pem"
@@ -36,16 +33,12 @@ def localsend() -> None:
     """
 
 
-def _device_options(command: _Command) -> _Command:
-    """Add the options that describe this device. The function gets them as ``name``, ``interface`` and ``plain``."""
-    options = (
-        click.option("--name", metavar="NAME", help="Name that the apps show.  [default: name of this host]"),
-        click.option("--interface", metavar="NAME|IP", help="Network interfaces to use.  [default: ZYRE_INTERFACE]"),
-        click.option("--plain", is_flag=True, help="Use HTTP without encryption, as set in the other apps."),
-    )
-    for option in reversed(options):
-        command = option(command)
-    return command
+#: The options that describe this device.
+_device_options = combined(
+    click.option("--name", metavar="NAME", help="Name that the apps show.  [default: name of this host]"),
+    click.option("--interface", metavar="NAME|IP", help="Network interfaces to use.  [default: ZYRE_INTERFACE]"),
+    click.option("--plain", is_flag=True, help="Use HTTP without encryption, as set in the other apps."),
+)
 
 
 def _open(name: str | None, interface: str | None, plain: bool, pin: str = "") -> Device:
@@ -120,7 +113,7 @@ def send(
 @click.option("--into", "folder", default=".", show_default=True, metavar="DIR", help="Folder for the files.")
 @click.option("--yes", is_flag=True, help="Accept all files without a question.")
 @click.option("--pin", default="", metavar="PIN", help="Ask senders for this PIN.")
-@partial(ending_options, unit="transfers")
+@ending_options("transfers")
 @_device_options
 @json_option
 def receive(
@@ -164,7 +157,7 @@ def receive(
 
 def _ask(offer: Offer) -> bool:
     shown = ", ".join(safe(file.name) for file in offer.files[:8]) + (", ..." if len(offer.files) > 8 else "")
-    files = "1 file" if len(offer.files) == 1 else f"{len(offer.files):,} files"
+    files = counted(len(offer.files), "file")
     return ask(f"{safe(offer.device.name)} ({offer.device.address}) sends {shown}: {files}, {readable(offer.size)}.")
 
 
@@ -182,5 +175,4 @@ def share(
     with _open(name, interface, True, pin) as device:
         address = device.share(*paths)
         make_output(as_json).result("shared", f"open {address} in a browser", address=address)
-        deadline = deadline_after(seconds)
-        sleep_until(deadline)
+        sleep_until(deadline_after(seconds))

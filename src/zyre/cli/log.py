@@ -5,14 +5,13 @@ from __future__ import annotations
 import re
 import time
 from datetime import UTC, datetime
-from functools import partial
 
 import click
 
 import zyre
 from zyre.cli.exit_codes import NoResult, SystemFailure
 from zyre.cli.options import NodeSettings, ending_options, node_options, store_option, timeout_option
-from zyre.cli.output import Output, make_output, safe, shown
+from zyre.cli.output import Output, counted, make_output, safe, shown
 from zyre.cli.refused_nodes import refusals_explained
 from zyre.cli.sending import TURN, forget_events, messages
 from zyre.cli.waiting import check_reader, deadline_after
@@ -41,7 +40,7 @@ _KEEP = 100 * 365 * 86400.0
     help="Where to begin: beginning, now, a number of last records, or a time such as 2026-12-20T18:00.",
 )
 @store_option("File of this node, beside which it keeps the records on disk.")
-@partial(ending_options, unit="records")
+@ending_options("records")
 @timeout_option
 @node_options
 def log(
@@ -135,12 +134,11 @@ def _append(
         forget_events(node)
     if receipt is not None:
         _confirm(eventlog, receipt, timeout, has_members, store)
-    what = "1 record" if appended == 1 else f"{appended:,} records"
     copies = 1 if receipt is None else receipt.copies
     stored = "" if store is None else f"; stored beside {safe(store)}"
     output.result(
         "appended",
-        f"{what} appended to {eventlog.group}{stored}",
+        f"{counted(appended, 'record')} appended to {eventlog.group}{stored}",
         group=eventlog.group,
         records=appended,
         members=copies - 1,

@@ -8,9 +8,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from datetime import UTC, datetime
-from functools import partial
 from json.encoder import encode_basestring
 from typing import Any, Final
 
@@ -22,6 +20,7 @@ from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, ending_options, node_options
 from zyre.cli.output import Output, make_output, safe
 from zyre.cli.refused_nodes import refusals_explained, refusals_reported
+from zyre.cli.sending import forget_events
 from zyre.cli.waiting import check_reader, deadline_after
 from zyre.logs.levels import level_number
 from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
@@ -73,7 +72,7 @@ def _read_level(ctx: click.Context, parameter: click.Parameter, value: str | Non
     help="Begin with the last N lines of each node.",
 )
 @click.option("--no-follow", is_flag=True, help="Print only the last lines, and end.")
-@partial(ending_options, unit="lines")
+@ending_options("lines")
 @node_options
 def logs(
     settings: NodeSettings,
@@ -131,7 +130,7 @@ def _print_all(
         if view.is_gathered and not is_asked:
             is_asked = True
             if not view.answered:
-                output.hint(f"{_why_empty(node, view)}; waiting")
+                output.hint(f"{_why_no_answer(node, view)}; waiting")
         if now > levels_end:
             levels_end = math.inf
             output.hint("the nodes log at their own levels again; to lower them for 10 more minutes, start again")
@@ -146,9 +145,7 @@ def _print_all(
             entries = _first_lines(entries, count - printed)
         printed += sum(isinstance(entry, Line) for entry in entries)
         printer.write(entries)
-        with suppress(zyre.WouldBlock):  # nothing else reads the events of this node, so drop them
-            while True:
-                node.recv_nowait()
+        forget_events(node)
     return printed
 
 
@@ -168,13 +165,12 @@ def _explain(node: zyre.Node, view: zyre.logs.View, printed: int, count: int | N
     if is_over and not printed:
         if view.answered:
             raise NoResult("no line of the nodes passes these filters")
-        raise NoResult(_why_empty(node, view))
+        raise NoResult(_why_no_answer(node, view))
     if count is not None and printed < count:
         raise NoResult(f"only {printed} of {count} lines came")
 
 
-def _why_empty(node: zyre.Node, view: zyre.logs.View) -> str:
-    """Why no node has answered."""
+def _why_no_answer(node: zyre.Node, view: zyre.logs.View) -> str:
     here = sorted({safe(peer.name) for peer in node.peers.nodes})
     if not here:
         return "no nodes found; `zyre doctor` finds out why"

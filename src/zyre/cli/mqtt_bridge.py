@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from zyre.cli.broker_bridge import ca_option, run_bridge
+from zyre.cli.broker_bridge import ca_option, groups_option, run_bridge
 from zyre.cli.options import NodeSettings, for_option, node_options
 from zyre.cli.output import make_output
 from zyre.errors import UsageError
@@ -28,9 +28,7 @@ def _split(context: click.Context, parameter: click.Parameter, values: tuple[str
 
 @click.command("bridge")
 @click.argument("broker", metavar="mqtt://HOST")
-@click.option(
-    "--group", "groups", multiple=True, required=True, metavar="PATTERN", help="Groups to connect, such as 'lab-*'."
-)
+@groups_option
 @click.option(
     "--subscribe", multiple=True, callback=_split, metavar="TOPIC=GROUP", help="Also pass messages of TOPIC to GROUP."
 )

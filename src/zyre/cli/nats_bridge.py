@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from zyre.cli.broker_bridge import ca_option, run_bridge
+from zyre.cli.broker_bridge import ca_option, groups_option, run_bridge
 from zyre.cli.options import NodeSettings, for_option, node_options
 from zyre.cli.output import make_output
 from zyre.errors import UsageError
@@ -19,9 +19,7 @@ __all__ = ["nats_bridge"]
 
 @click.command("bridge")
 @click.argument("server", metavar="nats://HOST")
-@click.option(
-    "--group", "groups", multiple=True, required=True, metavar="PATTERN", help="Groups to connect, such as 'lab-*'."
-)
+@groups_option
 @click.option("--subject", metavar="SUBJECT", help="Beginning of all subjects.  [default: zyre, or zyre.CLUSTER]")
 @ca_option
 @for_option

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from contextlib import suppress
 
 import click
 
@@ -77,11 +78,9 @@ def on(
     with trigger, settings.node("on", rule.groups_to_join) as node, refusals_reported(node):
         reporter.node = node
         output.hint(f"{node.name} waits for {events}, to run {safe(shlex.join(command))}; press Ctrl-C to stop")
-        try:
+        with suppress(zyre.NodeStopped):
             for event in events_until(node, None):
                 trigger.take(event)
-        except zyre.NodeStopped:
-            pass
     if reporter.error is not None:
         raise reporter.error
     if reporter.failures:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from shlex import quote
-from typing import Any, TypeVar
+from typing import Any, TypeAlias
 
 import click
 from click.core import ParameterSource
@@ -25,6 +25,7 @@ __all__ = [
     "ProgramCommand",
     "Size",
     "UserPath",
+    "combined",
     "ending_options",
     "for_option",
     "json_option",
@@ -36,7 +37,8 @@ __all__ = [
     "timeout_option",
 ]
 
-Function = TypeVar("Function", bound=Callable[..., Any])
+Command: TypeAlias = Callable[..., Any]
+Decorator: TypeAlias = Callable[[Command], Command]
 
 #: Largest accepted time in seconds. It is a year, because not every platform accepts a longer timeout.
 _MOST_SECONDS = 86400.0 * 365
@@ -271,24 +273,24 @@ _NODE_OPTIONS = (
 )
 
 
-def node_options(function: Function) -> Function:
+def combined(*options: Decorator) -> Decorator:
+    """One decorator for several options, which ``--help`` lists in this order."""
+    return lambda command: functools.reduce(lambda inner, option: option(inner), reversed(options), command)
+
+
+def node_options(function: Command) -> Command:
     """Add the options that configure a node. The command gets them as one argument, ``settings``."""
 
     @functools.wraps(function)
     def with_settings(**options: Any) -> Any:
-        names = NodeSettings.__slots__
-        settings = NodeSettings(**{name: options.pop(name) for name in names})
+        settings = NodeSettings(**{name: options.pop(name) for name in NodeSettings.__slots__})
         return function(settings=settings, **options)
 
-    wrapped: Any = with_settings
-    for option in reversed(_NODE_OPTIONS):
-        wrapped = option(wrapped)
-    return json_option(wrapped)  # type: ignore[no-any-return]
+    return combined(json_option, *_NODE_OPTIONS)(with_settings)
 
 
-def json_option(function: Function) -> Function:
-    """Add ``--json`` to a command, which gets it as the argument ``as_json``."""
-    return click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")(function)
+#: The option ``--json``, which the command gets as the argument ``as_json``.
+json_option = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 
 
 def setting_of(variable: str, path: str | Path) -> str:
@@ -297,9 +299,7 @@ def setting_of(variable: str, path: str | Path) -> str:
     return f"set {variable}={absolute}" if os.name == "nt" else f"export {variable}={quote(absolute)}"
 
 
-def seconds_option(
-    *names: str, help: str, default: float | None = None
-) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+def seconds_option(*names: str, help: str, default: float | None = None) -> Decorator:
     """An option with a time in seconds."""
     return click.option(
         *names, type=SECONDS, metavar="SECONDS", help=help, default=default, show_default=default is not None
@@ -312,16 +312,12 @@ for_option = seconds_option("--for", "seconds", help="End after this time.")
 timeout_option = seconds_option("--timeout", default=5.0, help="How long to wait for peers.")
 
 
-def store_option(help: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+def store_option(help: str) -> Decorator:
     """The option for a file in which a command keeps its data."""
     return click.option("--store", type=click.Path(dir_okay=False), metavar="PATH", help=help)
 
 
-def ending_options(function: Function, unit: str = "messages") -> Function:
-    """Add ``--count`` and ``--for`` to a command that otherwise runs until Ctrl-C. ``unit`` says what is counted."""
-    return click.option(
-        "--count",
-        type=click.IntRange(1),
-        metavar="N",
-        help=f"End after N {unit}; with --for, exit code 1 if they do not arrive in time.",
-    )(for_option(function))  # type: ignore[return-value]
+def ending_options(unit: str) -> Decorator:
+    """``--count`` and ``--for``, for a command that otherwise runs until Ctrl-C. ``unit`` says what is counted."""
+    help = f"End after N {unit}; with --for, exit code 1 if they do not arrive in time."
+    return combined(click.option("--count", type=click.IntRange(1), metavar="N", help=help), for_option)

@@ -22,7 +22,7 @@ from zyre.support.event_json import event_record, json_line, timestamp
 from zyre.support.plain_text import safe
 from zyre.wire.guests import ROUTE_HEADER
 
-__all__ = ["JsonOutput", "Output", "PeopleOutput", "header_texts", "make_output", "safe", "shown"]
+__all__ = ["JsonOutput", "Output", "PeopleOutput", "counted", "header_texts", "make_output", "safe", "shown"]
 
 #: Number of characters of a message frame that are printed for people. A longer frame is cut, and its size is added.
 _SHOWN = 400
@@ -43,6 +43,11 @@ _REMARKS = {
     "silent": "does not answer",
     "returned": "is back",
 }
+
+
+def counted(count: int, noun: str) -> str:
+    """A number with its noun, such as ``1 file`` or ``1,200 files``."""
+    return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
 def shown(content: Sequence[bytes]) -> str:

@@ -9,7 +9,7 @@ from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, node_options, seconds_option
 from zyre.cli.output import JsonOutput, header_texts, safe
 from zyre.cli.waiting import deadline_after, events_until
-from zyre.support.event_json import peer_record, timestamp
+from zyre.support.event_json import peer_record
 
 __all__ = ["peers"]
 
@@ -27,7 +27,8 @@ def peers(settings: NodeSettings, group: str | None, wait: float, as_json: bool)
         refused = [event for event in events_until(node, deadline_after(wait)) if isinstance(event, zyre.Refused)]
         here = sorted(node.peers if group is None else node.peers_in(group), key=lambda peer: peer.name)
     if as_json:
-        _print_json(here)
+        for peer in here:
+            JsonOutput().result("peer", "", **peer_record(peer))
     elif here:
         _print_table(here)
     if not here:
@@ -36,12 +37,6 @@ def peers(settings: NodeSettings, group: str | None, wait: float, as_json: bool)
         if refused:
             raise NoResult(f"all nodes were refused; {safe(refused[0].address)}: {refused[0].explanation}")
         raise NoResult(f"no nodes found {place} within {wait:g} s; `zyre doctor` finds out why")
-
-
-def _print_json(here: list[zyre.Peer]) -> None:
-    output = JsonOutput()
-    for peer in here:
-        output.write({"type": "peer", "time": timestamp(), **peer_record(peer)})
 
 
 def _print_table(here: list[zyre.Peer]) -> None:

@@ -21,7 +21,7 @@ HELLO = b"Hello"
 
 
 @click.command()
-@ending_options
+@ending_options("messages")
 @node_options
 def ping(settings: NodeSettings, count: int | None, seconds: float | None, as_json: bool) -> None:
     """Greet all nodes on the network, and log every enter, exit, join, leave and message.

@@ -17,7 +17,7 @@ import click
 import zyre
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, node_options, seconds_option, timeout_option
-from zyre.cli.output import make_output, safe
+from zyre.cli.output import Output, counted, make_output, safe
 from zyre.cli.refused_nodes import refusals_explained
 from zyre.cli.sending import forget_events, sending_config
 from zyre.cli.waiting import events_until, let_it_leave, skip_events, wait_for
@@ -150,11 +150,10 @@ def _send(
             tally.unheard += not is_sent
 
 
-def _tell(output: Any, tally: _Tally, readers: list[Reader], seconds: float) -> None:
-    messages = "1 message" if tally.sent == 1 else f"{tally.sent:,} messages"
+def _tell(output: Output, tally: _Tally, readers: list[Reader], seconds: float) -> None:
     output.result(
         "played",
-        f"sent {messages} in {seconds:.1f} s{_reasons(tally)}{damage_of(readers)}",
+        f"sent {counted(tally.sent, 'message')} in {seconds:.1f} s{_reasons(tally)}{damage_of(readers)}",
         messages=tally.sent,
         unheard=tally.unheard,
         whispers_left_out=tally.whispers,
@@ -172,7 +171,7 @@ def _reasons(tally: _Tally) -> str:
     return "".join(f"; {number:,} {reason}" for reason, number in reasons.items() if number)
 
 
-def _write(readers: list[Reader], target: str, output: Any) -> None:
+def _write(readers: list[Reader], target: str, output: Output) -> None:
     from zyre.recording.mcap_file import write_mcap
 
     path = free_path(target)

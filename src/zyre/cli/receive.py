@@ -7,20 +7,20 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from functools import partial
-from typing import Final, Self
+from typing import Final
 
 import click
 
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, ending_options, node_options
-from zyre.cli.output import Output, make_output, safe
+from zyre.cli.output import Output, counted, make_output, safe
 from zyre.cli.progress import asking, follow, readable
 from zyre.cli.refused_nodes import refusals_reported
 from zyre.cli.sending import TURN, forget_events
 from zyre.cli.waiting import deadline_after
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
+from zyre.support.closing import Closing
 
 __all__ = ["ask", "receive", "while_it_runs"]
 
@@ -34,7 +34,7 @@ _LAST_LINES: Final = 3.0
 @click.option("--into", "folder", default=".", show_default=True, metavar="DIR", help="Folder for the files.")
 @click.option("--group", "groups", multiple=True, metavar="GROUP", help="Join this group; may be given several times.")
 @click.option("--yes", is_flag=True, help="Accept all files without a question.")
-@partial(ending_options, unit="transfers")
+@ending_options("transfers")
 @node_options
 def receive(
     settings: NodeSettings,
@@ -71,7 +71,7 @@ def receive(
         raise NoResult(f"{reports.received} of {count} transfers arrived in time")
 
 
-class _Reports:
+class _Reports(Closing):
     """Follows each transfer in a thread of its own, and prints its result. One transfer can wait for its sender for an
     hour, and others must be reported in the meantime."""
 
@@ -116,10 +116,7 @@ class _Reports:
         for thread in self._threads:
             thread.join(timeout)
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
+    def close(self) -> None:
         """Wait for the last lines. The node has been stopped before, which ends all transfers."""
         self.wait(_LAST_LINES)
 
@@ -134,9 +131,8 @@ def while_it_runs(transfer: Iterable[Progress], deadline: float | None) -> Itera
 
 
 def _ask(offer: Offer) -> bool:
-    files = "1 file" if offer.files == 1 else f"{offer.files:,} files"
     names = ", ".join(map(safe, offer.names))
-    return ask(f"{safe(offer.name)} sends {names}: {files}, {readable(offer.size)}.")
+    return ask(f"{safe(offer.name)} sends {names}: {counted(offer.files, 'file')}, {readable(offer.size)}.")
 
 
 def ask(offer: str) -> bool:

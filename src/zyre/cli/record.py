@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from pathlib import Path
 from shlex import quote
 
@@ -11,7 +12,7 @@ import click
 import zyre
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, Size, ending_options, node_options
-from zyre.cli.output import Output, make_output, safe
+from zyre.cli.output import Output, counted, make_output, safe
 from zyre.cli.progress import readable
 from zyre.cli.waiting import deadline_after
 from zyre.recording.capture import Capture
@@ -47,7 +48,7 @@ SIZE = Size("is not a size, such as 500kB, 100MB or 2GB")
     "--keep", type=click.IntRange(1), metavar="N", help="With --split, keep only the last N files of this run."
 )
 @click.option("--limit", type=SIZE, help="End when this much is recorded.")
-@ending_options
+@ending_options("messages")
 @node_options
 def record(
     settings: NodeSettings,
@@ -134,12 +135,10 @@ def _record(
 def _events(node: zyre.Node, timeout: float, most: int) -> list[zyre.Event]:
     """Wait for an event, and return it together with all that have arrived since, up to ``most`` events."""
     events = []
-    try:
+    with suppress(zyre.RecvTimeout, zyre.WouldBlock):
         events.append(node.recv(timeout))
         while len(events) < most:
             events.append(node.recv_nowait())
-    except (zyre.RecvTimeout, zyre.WouldBlock):
-        pass
     return events
 
 
@@ -155,7 +154,7 @@ def _tell(output: Output, capture: Capture, files: RecordingFiles, mcap: Path | 
     paths = files.paths if mcap is None else [mcap]
     size = sum(path.stat().st_size for path in paths if path.exists())
     names = str(paths[0]) if len(paths) == 1 else f"{len(paths)} files, {paths[0]} to {paths[-1].name}"
-    messages = "1 message" if capture.messages == 1 else f"{capture.messages:,} messages"
+    messages = counted(capture.messages, "message")
     lost = f"; {capture.lost:,} messages were lost" if capture.lost else ""
     missed = f"; not recorded, because a node can be in 1024 groups: {len(capture.unrecorded)} groups"
     output.result(

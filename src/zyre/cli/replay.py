@@ -8,7 +8,7 @@ import click
 
 from zyre.cli.exit_codes import NoResult, SystemFailure
 from zyre.cli.options import json_option
-from zyre.cli.output import JsonOutput, PeopleOutput, details, make_output, safe
+from zyre.cli.output import JsonOutput, Output, PeopleOutput, details, make_output, safe
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.sim.replay import Moment, Replay
@@ -59,7 +59,7 @@ def _wanted(moment: Moment, peer: str | None, begin: float | None, end: float | 
             yield event
 
 
-def _show(output: object, moment: Moment, event: Event) -> None:
+def _show(output: Output, moment: Moment, event: Event) -> None:
     if isinstance(output, JsonOutput):
         output.write(event_record(event) | {"time": timestamp(moment.time), "at": round(moment.at, 6)})
     elif isinstance(output, PeopleOutput):
@@ -67,7 +67,7 @@ def _show(output: object, moment: Moment, event: Event) -> None:
         output.line(f"{moment.at:12.6f}  {kind:<8}  {safe(event.name):<12}  {details(event)}".rstrip())
 
 
-def _sum_up(output: object, recording: Replay) -> None:
+def _sum_up(output: Output, recording: Replay) -> None:
     end = "the node stopped" if recording.stopped else "the journal ends before the node stopped"
     name = recording.profile.name
     if isinstance(output, JsonOutput):

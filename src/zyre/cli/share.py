@@ -13,7 +13,7 @@ import click
 import zyre
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.options import NodeSettings, for_option, node_options
-from zyre.cli.output import Output, make_output, safe
+from zyre.cli.output import Output, counted, make_output, safe
 from zyre.cli.progress import readable
 from zyre.cli.refused_nodes import refusals_reported
 from zyre.cli.waiting import deadline_after
@@ -165,11 +165,9 @@ class _Said:
         size = f"{status.files:,} files, {readable(status.size)}"
         self._say("with", status.peers, f"in touch with {names}" if names else "no other node shares this folder now")
         self._say("held", status.held, f"held: {safe(status.held)}" if status.held else f"goes on: {size}")
-        lacking = (
-            f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"
-            if (status.lacking)
-            else "nothing is lacking any more"
-        )
+        lacking = "nothing is lacking any more"
+        if status.lacking:
+            lacking = f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"
         self._say("lacking", status.lacking, lacking)
         first = list(status.problems.items())[:5]
         problems = "; ".join(safe(why if path == "." else f"{path} {why}") for path, why in first)
@@ -199,6 +197,6 @@ def _progress(as_json: bool) -> Iterator[Any]:
         def show(status: Status) -> None:
             total = status.received + status.coming_size
             bar.update(task, total=total, completed=status.received, visible=status.coming > 0)
-            bar.update(task, description=f"{status.coming:,} file{'s' * (status.coming != 1)} to come")
+            bar.update(task, description=f"{counted(status.coming, 'file')} to come")
 
         yield show

@@ -42,7 +42,7 @@ def shout(
     output = make_output(as_json)
     check_group(group)
     with settings.node("shout", config=sending_config(timeout)) as node, refusals_explained(node):
-        if wait_for(node, partial(_members, node, group, wanted), timeout) is None:
+        if wait_for(node, lambda: len(node.peers_in(group)) >= wanted or None, timeout) is None:
             raise NoResult(_missing(node, group, wanted, timeout))
         let_others_answer(node)
         members = len(node.peers_in(group))
@@ -53,11 +53,6 @@ def shout(
     what = "1 message" if sent == 1 else f"{sent} messages"
     receivers = "1 node" if members == 1 else f"{members} nodes"
     output.result("sent", f"{what} to {receivers} in {group}", verb="shout", group=group, messages=sent, peers=members)
-
-
-def _members(node: zyre.Node, group: str, wanted: int) -> zyre.Roster | None:
-    members = node.peers_in(group)
-    return members if len(members) >= wanted else None
 
 
 def _missing(node: zyre.Node, group: str, wanted: int, timeout: float) -> str:

@@ -10,19 +10,20 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zyre.cli.exit_codes import NoResult
+from zyre.cli.exit_codes import NoResult, SystemFailure
 from zyre.cli.options import json_option
 from zyre.cli.output import JsonOutput
-from zyre.support.event_json import timestamp
+from zyre.sim.chart import Chart
+from zyre.sim.metrics import spread
+from zyre.sim.node_names import expand
+from zyre.sim.plots import require_pictures, save_pictures
+from zyre.sim.scenario import Scenario, load
+from zyre.sim.scenario_run import Result, run_scenario
+from zyre.sim.world import World
 from zyre.support.plain_text import safe_lines
 
 if TYPE_CHECKING:
     from rich.table import Table
-
-    from zyre.sim.chart import Chart
-    from zyre.sim.scenario import Scenario
-    from zyre.sim.scenario_run import Result
-    from zyre.sim.world import World
 
 __all__ = ["sim"]
 
@@ -82,23 +83,19 @@ def sim(
     The simulation runs in virtual time, and sends nothing to the network. With the same seed, the result is always the
     same. Exit code 1 if the run breaks an expectation in the file or a general rule of the protocol.
     """
-    from zyre.sim.chart import Chart
-    from zyre.sim.scenario import load
-
     wanted = load(scenario) if scenario.suffix.lower() not in _RECORDINGS else _load_recording(scenario)
     lanes = None if chart_nodes is None else _lanes(wanted, chart_nodes)
     if pictures is not None:
-        from zyre.sim.plots import require_pictures
-
         require_pictures()
     first = wanted.history.seed if seed is None else seed
     results = []
     for number in range(first, first + seeds):
         charted = number == first and (chart is not None or pictures is not None)
         kept = Chart(max(chart or 0, _KEPT), housekeeping=chart_all) if charted else False
-        results.append(_run(wanted, number, chart=kept, quiet=as_json))
+        results.append(result := _run(wanted, number, chart=kept, quiet=as_json))
         if as_json:
-            JsonOutput().write({"type": "simulation", "time": timestamp(), **_record(results[-1])})
+            verdict = {"broken_rule": result.broken_rule or None, "unmet": list(result.unmet)}
+            JsonOutput().result("simulation", "", **result.summary, **verdict)
     if not as_json:
         if chart is not None:
             click.echo(safe_lines(results[0].world.chart.text(lanes, last=chart)) + "\n")
@@ -110,8 +107,6 @@ def sim(
 
 def _lanes(scenario: Scenario, text: str) -> list[str]:
     """The nodes that ``text`` selects, in the order of the scenario file. Raises BadParameter for an unknown name."""
-    from zyre.sim.node_names import expand
-
     names = [member.name for member in scenario.history.members]
     chosen = expand(text, names)
     for name in chosen:
@@ -121,8 +116,6 @@ def _lanes(scenario: Scenario, text: str) -> list[str]:
 
 
 def _run(scenario: Scenario, seed: int, *, chart: Chart | bool, quiet: bool) -> Result:
-    from zyre.sim.scenario_run import run_scenario
-
     total = scenario.history.seconds + (scenario.history.settle or 0.0)
     with _progress(total, seed, quiet or not sys.stderr.isatty()) as watch:
         return run_scenario(scenario, seed=seed, watch=watch, chart=chart)
@@ -148,10 +141,6 @@ def _progress(total: float, seed: int, quiet: bool) -> Iterator[Callable[[World]
         yield lambda world: progress.update(task, completed=world.now())
 
 
-def _record(result: Result) -> dict[str, Any]:
-    return {**result.summary, "broken_rule": result.broken_rule or None, "unmet": list(result.unmet)}
-
-
 def _load_recording(path: Path) -> Scenario:
     from zyre.recording.simulating import scenario_of
 
@@ -167,9 +156,6 @@ def _judge(results: list[Result]) -> None:
 
 
 def _draw(scenario: Scenario, result: Result, folder: Path, kind: str, quiet: bool) -> None:
-    from zyre.cli.exit_codes import SystemFailure
-    from zyre.sim.plots import save_pictures
-
     try:
         paths = save_pictures(scenario, result, folder, kind)
     except OSError as error:
@@ -208,8 +194,6 @@ def _print(scenario: Scenario, results: list[Result]) -> None:
 
 
 def _row(table: Table, what: str, values: list[float | None], unit: str, digits: int = 2) -> None:
-    from zyre.sim.metrics import spread
-
     figures = spread(values)
     if figures is None:
         table.add_row(what, "", "never", "")

@@ -9,7 +9,6 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import partial
 from typing import Any
 
 import click
@@ -37,7 +36,7 @@ _PAUSE = 0.1
 @click.argument("action", type=click.Choice(ACTIONS), default="show")
 @click.argument("words", nargs=-1, metavar="[KEY [VALUE]]...")
 @store_option("Also keep the state in this file.")
-@partial(ending_options, unit="changes")
+@ending_options("changes")
 @timeout_option
 @node_options
 def state(
@@ -89,21 +88,15 @@ def state(
 
 
 def _check_words(action: str, words: tuple[str, ...]) -> None:
-    needs = {
-        "get": "one KEY",
-        "delete": "at least one KEY",
-        "set": "a VALUE for each KEY, as in: set scene 4",
-        "show": "no KEY",
-    }
-    is_right = {
-        "show": not words,
-        "get": len(words) == 1,
-        "set": bool(words) and len(words) % 2 == 0,
-        "delete": bool(words),
-        "watch": True,
-    }
-    if not is_right[action]:
-        raise click.UsageError(f"{action} needs {needs[action]}")
+    is_right, needs = {
+        "show": (not words, "no KEY"),
+        "get": (len(words) == 1, "one KEY"),
+        "set": (bool(words) and len(words) % 2 == 0, "a VALUE for each KEY, as in: set scene 4"),
+        "delete": (bool(words), "at least one KEY"),
+        "watch": (True, ""),
+    }[action]
+    if not is_right:
+        raise click.UsageError(f"{action} needs {needs}")
 
 
 # -- reading -----------------------------------------------------------------------------------------------------------

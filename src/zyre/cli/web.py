@@ -13,7 +13,7 @@ from typing import Any, Final
 import click
 
 import zyre
-from zyre.cli.options import NodeSettings, UserPath, node_options, seconds_option
+from zyre.cli.options import NodeSettings, UserPath, combined, node_options, seconds_option
 from zyre.cli.output import JsonOutput, Output, make_output, safe
 from zyre.cli.waiting import deadline_after, events_until
 from zyre.support.event_json import timestamp
@@ -58,7 +58,8 @@ class _PagesOrFolder(click.Group):
 _FOLDER: Final = "folder"
 
 _FILE: Final = UserPath(exists=True, dir_okay=False)
-_SITE_OPTIONS = (
+#: The options of the web server and of the node.
+_site_options = combined(
     seconds_option("--for", "seconds", help="End the link and the server after this time."),
     click.option(
         "--guests", type=click.IntRange(1), default=200, show_default=True, help="Most guests at the same time."
@@ -68,15 +69,8 @@ _SITE_OPTIONS = (
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
     click.option("--tls", type=_FILE, metavar="PEM", help="Certificate that browsers trust, to encrypt the pages."),
     click.option("--tls-key", type=_FILE, metavar="PEM", help="Its private key.  [default: in the same file]"),
+    node_options,
 )
-
-
-def _site_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options of the web server and of the node to a command."""
-    function = node_options(function)
-    for option in reversed(_SITE_OPTIONS):
-        function = option(function)
-    return function
 
 
 @click.group(cls=_PagesOrFolder, subcommand_metavar="FOLDER|PAGE [ARGS]...")
@@ -174,10 +168,8 @@ def show_map(settings: NodeSettings, groups: tuple[str, ...], as_json: bool, **s
 
 def _merge_votes(node: zyre.Node, event: zyre.Join, poll: Poll) -> None:
     """If another computer serves this vote, too, add the votes that it has counted."""
-    try:
+    with suppress(zyre.CallError, zyre.PayloadError, zyre.InvalidPeer):
         poll.merge(node.request(event, "vote", timeout=_PATIENCE).json())
-    except (zyre.CallError, zyre.PayloadError, zyre.InvalidPeer):
-        pass
 
 
 def _run(

@@ -6,7 +6,6 @@ from functools import partial
 
 import click
 
-import zyre
 from zyre.cli.exit_codes import NoResult
 from zyre.cli.find_peer import find_peer
 from zyre.cli.options import NodeSettings, node_options, timeout_option
@@ -33,7 +32,9 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
     with settings.node("whisper", config=sending_config(timeout)) as node, refusals_explained(node):
         target = wait_for(node, lambda: find_peer(node.peers, peer), timeout)
         if target is None:
-            raise NoResult(_missing(node, peer, timeout))
+            here = ", ".join(sorted(other.name for other in node.peers))
+            others = f"available: {here}" if here else "no other node is connected"
+            raise NoResult(f"no node {peer!r} was found within {timeout:g} s; {others}")
         sent, complete = send_all(node, texts, partial(node.whisper, target))
         let_it_leave(node)
     if not complete:
@@ -47,11 +48,4 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
         name=target.name,
         messages=sent,
         peers=1,
-    )
-
-
-def _missing(node: zyre.Node, peer: str, timeout: float) -> str:
-    here = ", ".join(sorted(other.name for other in node.peers))
-    return f"no node {peer!r} was found within {timeout:g} s; " + (
-        f"available: {here}" if here else "no other node is connected"
     )

@@ -15,7 +15,7 @@ import sys
 import click
 
 from zyre.cli.demo.cast import Cast
-from zyre.cli.demo.screen import Screen, make_screen
+from zyre.cli.demo.screen import make_screen
 from zyre.cli.demo.stage import NotSeen
 from zyre.cli.demo.story import Story
 from zyre.cli.exit_codes import NoResult
@@ -42,20 +42,14 @@ def demo(plain: bool, pace: float, as_json: bool) -> None:
     none. Takes about ten seconds. Exit code 0 only if every node saw every step.
     """
     screen = make_screen(as_json, plain or not sys.stdout.isatty())
-    failure = _play(screen, pace)
-    if failure:
-        raise NoResult(failure)
-
-
-def _play(screen: Screen, pace: float) -> str:
-    """Run the steps of the demo until one fails. Returns the reason of the failure, or an empty string."""
+    failure = ""
     with Cast() as cast:
         story = Story(cast, screen, pace)
         try:
             with screen:
                 story.play()
         except NotSeen as missing:
-            screen.summary(story.measurements, str(missing))
-            return str(missing)
-        screen.summary(story.measurements, "")
-        return ""
+            failure = str(missing)
+        screen.summary(story.measurements, failure)
+    if failure:
+        raise NoResult(failure)

@@ -11,9 +11,11 @@ import sys
 import tempfile
 import threading
 import time
+from contextlib import suppress
 from typing import IO, Any, Self
 
 from zyre.cli.demo.chronicle import Report
+from zyre.support.closing import Closing
 
 __all__ = ["NAMES", "Actor", "Cast"]
 
@@ -60,11 +62,9 @@ class Actor:
     def do(self, verb: str, **fields: Any) -> None:
         """Send a command to the node, for example to join a group."""
         assert self._process.stdin is not None
-        try:
+        with suppress(BrokenPipeError):  # the process has ended; the demo reports the events that are missing
             self._process.stdin.write(json.dumps({"do": verb, **fields}).encode() + b"\n")
             self._process.stdin.flush()
-        except BrokenPipeError:
-            pass  # the process has ended; the demo reports the events that are missing
 
     def kill(self) -> float:
         """Kill the process without warning. Returns the time, by the monotonic clock."""
@@ -81,10 +81,8 @@ class Actor:
     def release(self) -> None:
         """Close the input of the process. Without input, the process ends."""
         assert self._process.stdin is not None
-        try:
+        with suppress(BrokenPipeError):
             self._process.stdin.close()
-        except BrokenPipeError:
-            pass
 
     def end(self, deadline: float) -> None:
         """Wait until the process has ended. Kill it if it still runs at the ``deadline``."""
@@ -99,7 +97,7 @@ class Actor:
         self._errors.close()
 
 
-class Cast:
+class Cast(Closing):
     """The four nodes of the demo. They run during a ``with`` block."""
 
     def __init__(self) -> None:
@@ -112,14 +110,11 @@ class Cast:
             for name in NAMES:
                 self.actors.append(Actor(name, self.port, self.heard))
         except BaseException:
-            self._end()
+            self.close()
             raise
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self._end()
-
-    def _end(self) -> None:
+    def close(self) -> None:
         for actor in self.actors:
             actor.release()
         deadline = time.monotonic() + _PATIENCE

@@ -87,12 +87,6 @@ class Chronicle:
                 return report
         return None
 
-    def moment(self, node: str, verb: str) -> float:
-        """The time at which ``node`` began to execute a command. It must have reported this already."""
-        did = self.find(node, "did", text=verb)
-        assert did is not None, f"{node} did not {verb}"
-        return did.at
-
     def leader(self, node: str, since: float = 0.0) -> Report | None:
         """The last leader that ``node`` has reported, or None if it has reported none since the time ``since``."""
         leaders = [

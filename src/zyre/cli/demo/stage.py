@@ -39,8 +39,7 @@ class Stage:
 
     def began(self, name: str, verb: str) -> float:
         """The time at which a node began to execute a command."""
-        self.require(lambda: self._chronicle.find(name, "did", text=verb), f"{name} reported its {verb}")
-        return self._chronicle.moment(name, verb)
+        return self.require(lambda: self._chronicle.find(name, "did", text=verb), f"{name} reported its {verb}").at
 
     def looker(
         self, node: Actor, kind: str, peer: Actor | None = None, since: float = 0.0
