@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from zyre.sim.node_names import nodes_named, running
+from zyre.sim.node_names import nodes_named, pairs, running
 from zyre.sim.numbered_messages import message
 from zyre.sim.world import SimNode, World
 from zyre.wire.bundle import MOST_MESSAGES
@@ -77,11 +77,9 @@ class Whisper:
     octets: int = 0
 
     def apply(self, world: World) -> None:
-        for node in running(world, self.node):
-            for other in nodes_named(world, self.to):
-                if other is not node:
-                    for _ in range(self.count):
-                        node.whisper(other.uuid, *_next(world, self.octets))
+        for node, other in pairs(world, running(world, self.node), self.to):
+            for _ in range(self.count):
+                node.whisper(other.uuid, *_next(world, self.octets))
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,11 +132,9 @@ class Post:
     octets: int = 0
 
     def apply(self, world: World) -> None:
-        for node in running(world, self.node):
-            for other in nodes_named(world, self.to):
-                if other is not node:
-                    for _ in range(self.count):
-                        node.post(other.uuid, *_next(world, self.octets))
+        for node, other in pairs(world, running(world, self.node), self.to):
+            for _ in range(self.count):
+                node.post(other.uuid, *_next(world, self.octets))
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,10 +175,9 @@ class Connect:
     to: str
 
     def apply(self, world: World) -> None:
-        for node in running(world, self.node):
-            for other in nodes_named(world, self.to):
-                if other is not node and other.alive:
-                    node.connect(other)
+        for node, other in pairs(world, running(world, self.node), self.to):
+            if other.alive:
+                node.connect(other)
 
 
 @dataclass(frozen=True, slots=True)

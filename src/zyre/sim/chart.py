@@ -17,7 +17,7 @@ from dataclasses import replace
 from typing import Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.events import Enter, Event, Exit, Gap, Join, Leader, Leave, Shout, Updated, Whisper
+from zyre.events import Enter, Event, Exit, Gap, Join, Leader, Leave, Shout, Updated
 from zyre.wire import (
     batch,
     bundle,
@@ -128,22 +128,17 @@ def describe_message(frames: Sequence[bytes]) -> str:
 
 def describe_event(event: Event) -> str:
     """The type of an event, the name of the peer that it is about, and its most important detail."""
-    kind = type(event).__name__
+    text = f"{type(event).__name__} {event.name}"
     match event:
-        case Enter(name=name) | Whisper(name=name):
-            return f"{kind} {name}"
-        case Exit(name=name, reason=reason):
-            return f"{kind} {name}, {reason}"
-        case Join(name=name, group=group) | Leave(name=name, group=group) | Leader(name=name, group=group):
-            return f"{kind} {name}, {group}"
-        case Shout(name=name, group=group):
-            return f"{kind} {name}, {group}"
-        case Updated(name=name, changed=changed, removed=removed):
-            return f"{kind} {name}, {', '.join([*changed, *sorted(removed)])}"
-        case Gap(name=name, missed=missed):
-            return f"{kind} {name}, {missed}"
-        case _:
-            return f"{kind} {event.name}"
+        case Exit(reason=reason):
+            return f"{text}, {reason}"
+        case Join(group=group) | Leave(group=group) | Leader(group=group) | Shout(group=group):
+            return f"{text}, {group}"
+        case Updated(changed=changed, removed=removed):
+            return f"{text}, {', '.join([*changed, *sorted(removed)])}"
+        case Gap(missed=missed):
+            return f"{text}, {missed}"
+    return text
 
 
 def spell_event(event: Event) -> str:

@@ -135,30 +135,27 @@ class Lifecycle(Checker):
     def _check(self, world: World, node: SimNode, event: Event) -> None:
         present = self._present[node]
         told = node, event
+        if isinstance(event, (Exit, Join, Evasive, Silent, Returned, Whisper, Shout, Gap)):
+            self._require(world, event.peer in present, told, "although that peer is not present")
         match event:
             case Enter(peer=peer):
                 self._require(world, peer not in present, told, "although that peer is present")
                 self._require(world, peer != node.uuid, told, "about itself")
                 present[peer] = _NO_GROUPS
                 self._quiet.pop((node, peer), None)
-            case Leader(group=group, peer=peer):
+            case Leader(peer=peer):
                 known = peer == node.uuid or peer in present
                 self._require(world, known, told, "although that peer is not present")
             case Exit(peer=peer):
-                self._require(world, peer in present, told, "although that peer is not present")
                 del present[peer]
             case Join(peer=peer, group=group):
-                self._require(world, peer in present, told, "although that peer is not present")
                 self._require(world, group not in present[peer], told, "although it is in the group")
                 present[peer] |= {group}
             case Leave(peer=peer, group=group):
                 self._require(world, group in present.get(peer, ()), told, "although it is not in the group")
                 present[peer] -= {group}
-            case Evasive(peer=peer) | Silent(peer=peer) | Returned(peer=peer):
-                self._require(world, peer in present, told, "although that peer is not present")
+            case Evasive() | Silent() | Returned():
                 self._move(world, (node, event))
-            case Whisper(peer=peer) | Shout(peer=peer) | Gap(peer=peer):
-                self._require(world, peer in present, told, "although that peer is not present")
 
     def _move(self, world: World, told: tuple[SimNode, Evasive | Silent | Returned]) -> None:
         node, event = told
@@ -261,7 +258,7 @@ class ResourceLimits(Checker):
 
     def _check_memory(self, world: World, node: SimNode) -> None:
         machine, limits, lives = node.machine, node.limits, len(world.nodes)
-        places = lives + len(world.network.addresses)
+        places = lives + len(world.network.at)
         durable = machine.durable
         unread = [durable_inbox.waiting for durable_inbox in durable._receiver._durable_inboxes.values()]
         for what, size, most in (
@@ -395,7 +392,7 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     lacks the extension ``news``, the groups in ``unheard`` are not checked, because the network has lost messages about
     them.
     """
-    plain = any("news" not in node.host.profile.extensions for node in world.alive)
+    plain = any(not _has("news", node) for node in world.alive)
     unsure = {group for groups in unheard.values() for group in groups} if plain else set()
     candidates: dict[str, list[SimNode]] = defaultdict(list)
     for node in world.alive:

@@ -145,11 +145,8 @@ class DirectEnd:
     def lose(self) -> None:
         """Drop the messages that have not arrived, and report them to the simulation as lost. Used when the node has
         closed the connection and does not take them back."""
-        lost = self.unarrived
-        self._kept = []
-        self.arrived = self.confirmed = 0
+        lost = self.take_back(self.arrived)
         if lost:
-            self.host.network.queued -= len(lost)
             self.host.network.on_lost(self.host, lost)
 
     def take_back(self, received: int) -> Sequence[Sequence[bytes]]:

@@ -15,25 +15,13 @@ from typing import Final, TypeAlias
 
 from zyre.core.host import Life
 from zyre.errors import AddressInUse
-from zyre.sim.actions import (
-    Action,
-    Burst,
-    Connect,
-    Contest,
-    Join,
-    Keep,
-    Leave,
-    Post,
-    RemoveHeader,
-    SetHeader,
-    Shout,
-    Whisper,
-)
+from zyre.sim import actions
 from zyre.sim.conditions import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions, LongTail
-from zyre.sim.node_names import boxes_named, nodes_named, running
+from zyre.sim.node_names import boxes_named, nodes_named, pairs, running
 from zyre.sim.world import SimNode, World
 
 __all__ = [
+    "NODE_FIELDS",
     "PRESETS",
     "VERBS",
     "BreakDirect",
@@ -112,10 +100,8 @@ class Reset:
     other: str
 
     def apply(self, world: World) -> None:
-        for node in nodes_named(world, self.node):
-            for other in nodes_named(world, self.other):
-                if node is not other:
-                    world.reset(node, other)
+        for node, other in pairs(world, nodes_named(world, self.node), self.other):
+            world.reset(node, other)
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,10 +113,8 @@ class BreakDirect:
     other: str
 
     def apply(self, world: World) -> None:
-        for node in nodes_named(world, self.node):
-            for other in nodes_named(world, self.other):
-                if node is not other:
-                    node.transport.direct_links.reset(other.transport.is_end_of, told=True)
+        for node, other in pairs(world, nodes_named(world, self.node), self.other):
+            node.transport.direct_links.reset(other.transport.is_end_of, told=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -349,7 +333,7 @@ Fault: TypeAlias = (
     | ClockRate
     | ClockJump
     | DiskFull
-    | Action
+    | actions.Action
 )
 
 #: The names of faults and actions in scenario files.
@@ -371,18 +355,21 @@ VERBS: Final[dict[str, type[Fault]]] = {
     "clock_rate": ClockRate,
     "clock_jump": ClockJump,
     "disk_full": DiskFull,
-    "join": Join,
-    "leave": Leave,
-    "contest": Contest,
-    "whisper": Whisper,
-    "shout": Shout,
-    "post": Post,
-    "keep": Keep,
-    "burst": Burst,
-    "connect": Connect,
-    "set_header": SetHeader,
-    "remove_header": RemoveHeader,
+    "join": actions.Join,
+    "leave": actions.Leave,
+    "contest": actions.Contest,
+    "whisper": actions.Whisper,
+    "shout": actions.Shout,
+    "post": actions.Post,
+    "keep": actions.Keep,
+    "burst": actions.Burst,
+    "connect": actions.Connect,
+    "set_header": actions.SetHeader,
+    "remove_header": actions.RemoveHeader,
 }
+#: Fields of faults and actions that contain names of nodes.
+NODE_FIELDS: Final = frozenset({"node", "other", "source", "target", "to", "sides"})
+
 _NAMES: Final = {kind: verb for verb, kind in VERBS.items()}
 
 

@@ -104,7 +104,7 @@ class SimHost(Host):
             deliver=self._deliver,
             tap=tap,
             store=store,
-            on_settled=self._on_settled,
+            on_settled=lambda: self.sending.wake_waiting(),
             direct_links=self.transport.direct_links,
         )
         self.sending = SimSending(self.driver, scheduler, config.timing.send_patience, self._require_running)
@@ -112,9 +112,6 @@ class SimHost(Host):
     def _deliver(self, events: list[Event]) -> None:
         self._on_events(self, events)
         self.event_queue.put(events)
-
-    def _on_settled(self) -> None:
-        self.sending.wake_waiting()
 
     # -- start and end --------------------------------------------------------------------------------------------
 

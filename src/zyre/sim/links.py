@@ -84,8 +84,7 @@ class SimLink(Route):
     )
 
     def __init__(self, sender: SimTransport, number: int, endpoint: Endpoint) -> None:
-        self.sender = sender
-        self.endpoint = endpoint
+        super().__init__(sender, endpoint)
         self.open = True
         self._number = number
         self._queue: Sequence[Sequence[bytes]] = _NOTHING

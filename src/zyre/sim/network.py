@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import random
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from itertools import compress
 from operator import and_, itemgetter
@@ -108,11 +108,6 @@ class Network:
         del self.at[port.address]
         port.address = address
         self.at[address] = port
-
-    @property
-    def addresses(self) -> Collection[str]:
-        """All addresses of computers on the network."""
-        return self.at.keys()
 
     # -- faults --------------------------------------------------------------------------------------------------
 

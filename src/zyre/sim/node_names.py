@@ -6,12 +6,12 @@ In scenario files, a text can name several nodes: ``"alice bob"``, ``"node1..nod
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from zyre.sim.computer import Box
 from zyre.sim.world import SimNode, World
 
-__all__ = ["boxes_named", "expand", "nodes_named", "running"]
+__all__ = ["boxes_named", "expand", "nodes_named", "pairs", "running"]
 
 _RANGE = re.compile(r"(.*?)(\d+)\.\.\1(\d+)\Z")
 
@@ -57,3 +57,8 @@ def running(world: World, text: str) -> Iterator[SimNode]:
             yield node
         else:
             node.idle_steps += 1
+
+
+def pairs(world: World, nodes: Iterable[SimNode], text: str) -> Iterator[tuple[SimNode, SimNode]]:
+    """Each of the ``nodes`` with each other node that ``text`` names."""
+    return ((node, other) for node in nodes for other in nodes_named(world, text) if other is not node)

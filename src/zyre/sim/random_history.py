@@ -83,6 +83,9 @@ class _Dice:
         """A random duration in seconds: mostly short, at most as long as the scenario."""
         return round(min(self.seconds, 0.05 + self.seconds * self.chance.random() ** 3), 3)
 
+    def moment(self) -> float:
+        return round(self.chance.uniform(0, self.seconds), 3)
+
     def count(self) -> int:
         return self.chance.choice((1, 1, 1, 2, 5, 40))
 
@@ -143,24 +146,28 @@ def random_history(seed: int, *, most_nodes: int = 7, most_seconds: float = 60.0
     history = History(
         members=tuple(_member(dice, name) for name in names),
         seconds=seconds,
-        steps=_with_bursts(_with_posts(_steps(dice), names, seconds, seed), names, seconds, seed),
+        steps=_steps(dice),
         seed=seed,
         weather=dice.weather(None) if dice.coin() else Weather(),
         timing=timing,
         queue=chance.choice(_QUEUES),
         settle=round(settling_time(timing), 1),
     )
-    for add in (
-        _with_freight,
-        _with_letters,
-        _with_places,
-        _with_grain,
-        _with_slow_readers,
-        _with_few_places,
-        _with_broken_connections,
-        _without_beacons,
+    history = _with_posts(history, _Dice(Random(f"posts {seed}"), names, seconds))
+    history = _with_bursts(history, _Dice(Random(f"bursts {seed}"), names, seconds))
+    for add, share_of_scenarios in (
+        (_with_freight, 1 / 4),
+        (_with_letters, 1 / 3),
+        (_with_places, 1 / 4),
+        (_with_grain, 1 / 5),
+        (_with_slow_readers, 1 / 5),
+        (_with_few_places, 1 / 6),
+        (_with_broken_connections, 1 / 4),
+        (_without_beacons, 1 / 6),
     ):
-        history = add(history, _Dice(Random(f"{add.__name__} {seed}"), names, seconds))
+        dice = _Dice(Random(f"{add.__name__} {seed}"), names, seconds)
+        if dice.chance.random() <= share_of_scenarios:
+            history = add(history, dice)
     return history
 
 
@@ -182,50 +189,39 @@ def _steps(dice: _Dice) -> tuple[Step, ...]:
     chance = dice.chance
     kinds = chance.sample(_FAULTS, chance.randint(0, 5)) + chance.sample(_ACTIONS, chance.randint(1, len(_ACTIONS)))
     count = chance.choice((1, 3, 10, 30))
-    times = sorted(round(chance.uniform(0, dice.seconds), 3) for _ in range(count))
+    times = sorted(dice.moment() for _ in range(count))
     return tuple(Step(at, chance.choice(kinds)(dice)) for at in times)
-
-
-def _with_bursts(steps: tuple[Step, ...], names: tuple[str, ...], seconds: float, seed: int) -> tuple[Step, ...]:
-    """In every third scenario, let nodes send many messages in one call. These messages have their own random
-    generator, so the rest of the scenario does not depend on them.
-    """
-    chance = Random(f"bursts {seed}")
-    if chance.random() > 1 / 3:
-        return steps
-    dice = _Dice(chance, names, seconds)
-    bursts = []
-    for _ in range(chance.choice((1, 3, 10))):
-        node, other = dice.two()
-        burst = Burst(node, other if dice.coin() else "", dice.group(), 1 + dice.count())
-        bursts.append(Step(round(chance.uniform(0, seconds), 3), burst))
-    return tuple(sorted((*steps, *bursts), key=lambda step: step.at))
-
-
-def _with_posts(steps: tuple[Step, ...], names: tuple[str, ...], seconds: float, seed: int) -> tuple[Step, ...]:
-    """Add reliable messages to every second scenario. These messages have their own random generator, so the rest of
-    the scenario does not depend on them.
-    """
-    chance = Random(f"posts {seed}")
-    dice = _Dice(chance, names, seconds)
-    if dice.coin():
-        return steps
-    count = chance.choice((1, 3, 10))
-    posts = [Step(round(chance.uniform(0, seconds), 3), Post(*dice.two(), dice.count())) for _ in range(count)]
-    return tuple(sorted((*steps, *posts), key=lambda step: step.at))
 
 
 # Each of the following functions has its own random generator. So a new function does not change what the others draw
 # for a seed, and seeds that once failed remain useful.
 
 
-def _with_freight(history: History, dice: _Dice) -> History:
-    """Add large messages to every fourth scenario. The nodes in these scenarios get small limits, so that even short
-    messages count as large.
-    """
+def _with_bursts(history: History, dice: _Dice) -> History:
+    """In every third scenario, let nodes send many messages in one call."""
     chance = dice.chance
-    if chance.random() > 1 / 4:
+    if chance.random() > 1 / 3:
         return history
+    bursts = []
+    for _ in range(chance.choice((1, 3, 10))):
+        node, other = dice.two()
+        burst = Burst(node, other if dice.coin() else "", dice.group(), 1 + dice.count())
+        bursts.append(Step(dice.moment(), burst))
+    return replace(history, steps=_merged(history, bursts))
+
+
+def _with_posts(history: History, dice: _Dice) -> History:
+    """Add reliable messages to every second scenario."""
+    if dice.coin():
+        return history
+    count = dice.chance.choice((1, 3, 10))
+    posts = [Step(dice.moment(), Post(*dice.two(), dice.count())) for _ in range(count)]
+    return replace(history, steps=_merged(history, posts))
+
+
+def _with_freight(history: History, dice: _Dice) -> History:
+    """Add large messages. The nodes get small limits, so that even short messages count as large."""
+    chance = dice.chance
     window = chance.choice((500, 2000, 20_000))
     limits: tuple[tuple[str, float], ...] = (("chunk_bytes", window // chance.choice((1, 4))), ("chunk_window", window))
     if dice.coin():
@@ -242,15 +238,13 @@ def _with_freight(history: History, dice: _Dice) -> History:
         )
         return chance.choice(kinds)
 
-    steps = _more(history, [draw() for _ in range(chance.choice((1, 3, 10)))], chance)
+    steps = _more(history, [draw() for _ in range(chance.choice((1, 3, 10)))], dice)
     return replace(history, steps=steps, limits=history.limits + limits)
 
 
 def _with_letters(history: History, dice: _Dice) -> History:
-    """Add durable messages, full disks, and restarts of senders and receivers to every third scenario."""
+    """Add durable messages, full disks, and restarts of senders and receivers."""
     chance = dice.chance
-    if chance.random() > 1 / 3:
-        return history
     members = tuple(
         replace(member, store=True, reads=chance.choice((0.0, 0.0, 0.05, 0.5))) if chance.random() < 0.8 else member
         for member in history.members
@@ -268,14 +262,12 @@ def _with_letters(history: History, dice: _Dice) -> History:
         node = dice.node()
         faults.append(chance.choice((Restart(node, True), Kill(node), DiskFull(node, dice.time()))))
     bounds = (("window_messages", 16), ("durable_messages", 30)) if dice.coin() else ()
-    return replace(history, members=members, steps=_more(history, faults, chance), limits=history.limits + bounds)
+    return replace(history, members=members, steps=_more(history, faults, dice), limits=history.limits + bounds)
 
 
 def _with_places(history: History, dice: _Dice) -> History:
-    """Add a second network segment, failures of single interfaces, and clock jumps to every fourth scenario."""
+    """Add a second network segment, failures of single interfaces, and clock jumps."""
     chance = dice.chance
-    if chance.random() > 1 / 4:
-        return history
     members = tuple(
         replace(member, segments=chance.choice((("lan", "cellar"), ("cellar", "lan")))) if dice.coin() else member
         for member in history.members
@@ -287,42 +279,33 @@ def _with_places(history: History, dice: _Dice) -> History:
     )
     kinds = chance.sample(draws, chance.randint(1, len(draws)))
     faults = [chance.choice(kinds)(dice) for _ in range(chance.choice((1, 3, 6)))]
-    return replace(history, members=members, steps=_more(history, faults, chance))
+    return replace(history, members=members, steps=_more(history, faults, dice))
 
 
 def _with_grain(history: History, dice: _Dice) -> History:
-    """In every fifth scenario, let many messages arrive at the same moment."""
-    chance = dice.chance
-    if chance.random() > 1 / 5:
-        return history
-    return replace(history, weather=replace(history.weather, grain=chance.choice((0.001, 0.01, 0.05))))
+    """Let many messages arrive at the same moment."""
+    return replace(history, weather=replace(history.weather, grain=dice.chance.choice((0.001, 0.01, 0.05))))
 
 
 def _with_slow_readers(history: History, dice: _Dice) -> History:
-    """In every fifth scenario, give nodes short event queues and programs that read slowly."""
+    """Give nodes short event queues and programs that read slowly."""
     chance = dice.chance
-    if chance.random() > 1 / 5:
-        return history
     members = tuple(replace(member, reads=chance.choice((0.002, 0.05, 0.5))) for member in history.members)
     event_queue = (("mailbox_messages", chance.choice((5, 20, 100))),)
     posts: list[Fault] = [Post(*dice.two(), 10 * dice.count()) for _ in range(chance.choice((1, 3, 10)))]
-    return replace(history, members=members, steps=_more(history, posts, chance), limits=history.limits + event_queue)
+    return replace(history, members=members, steps=_more(history, posts, dice), limits=history.limits + event_queue)
 
 
 def _with_few_places(history: History, dice: _Dice) -> History:
-    """In every sixth scenario, let each node accept only as many peers as there are other nodes. This limit can be
-    reached, because a restarted node may count twice for a while.
+    """Let each node accept only as many peers as there are other nodes. This limit can be reached, because a restarted
+    node may count twice for a while.
     """
-    if dice.chance.random() > 1 / 6:
-        return history
     return replace(history, limits=(*history.limits, ("peers", len(dice.names) - 1)))
 
 
 def _with_broken_connections(history: History, dice: _Dice) -> History:
-    """In every fourth scenario, break direct connections while messages are on their way."""
+    """Break direct connections while messages are on their way."""
     chance = dice.chance
-    if chance.random() > 1 / 4:
-        return history
     faults: list[Fault] = []
     times: list[float] = []
     for _ in range(chance.choice((1, 3, 10))):
@@ -334,18 +317,15 @@ def _with_broken_connections(history: History, dice: _Dice) -> History:
         faults += steps
         times += sorted(round(at + chance.uniform(0, chance.choice((0.01, 0.1, 2.0))), 4) for _ in steps)
     added = [Step(at, fault) for at, fault in zip(times, faults, strict=True)]
-    return replace(history, steps=tuple(sorted((*history.steps, *added), key=lambda step: step.at)))
+    return replace(history, steps=_merged(history, added))
 
 
 def _without_beacons(history: History, dice: _Dice) -> History:
-    """In every sixth scenario, turn off discovery by broadcast. All nodes connect to one or two nodes, which introduce
-    them to each other.
+    """Turn off discovery by broadcast. All nodes connect to one or two nodes, which introduce them to each other.
 
     The first of these nodes never ends for good: steps that would stop it restart it instead. All nodes have the
     extensions of this project, because introductions are one of them.
     """
-    if dice.chance.random() > 1 / 6:
-        return history
     host = history.members[0]
     known = " ".join(dice.names[: dice.chance.choice((1, 1, 2))])
     members = (
@@ -362,6 +342,9 @@ def _without_beacons(history: History, dice: _Dice) -> History:
     return replace(history, members=members, steps=steps, weather=replace(history.weather, broadcasts=False))
 
 
-def _more(history: History, faults: list[Fault], chance: Random) -> tuple[Step, ...]:
-    steps = [Step(round(chance.uniform(0, history.seconds), 3), fault) for fault in faults]
+def _more(history: History, faults: list[Fault], dice: _Dice) -> tuple[Step, ...]:
+    return _merged(history, [Step(dice.moment(), fault) for fault in faults])
+
+
+def _merged(history: History, steps: list[Step]) -> tuple[Step, ...]:
     return tuple(sorted((*history.steps, *steps), key=lambda step: step.at))

@@ -335,10 +335,7 @@ def _files(path: Path) -> Iterator[Path]:
         before = _read_about(older)
     except (OSError, DecodeError):
         before = {}
-    if about["segment"] and (before.get("identity"), before.get("segment")) == (
-        about["identity"],
-        about["segment"] - 1,
-    ):
+    if about["segment"] and before.get("identity") == about["identity"] and before["segment"] == about["segment"] - 1:
         yield older
     yield path
 

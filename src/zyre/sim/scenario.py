@@ -18,7 +18,7 @@ from typing import Any
 from zyre.config import Limits, Timing
 from zyre.errors import InvalidConfig, InvalidName, UsageError
 from zyre.sim.actions import SetHeader
-from zyre.sim.faults import PRESETS, VERBS, ClockRate, Fault, Weather, verb_of
+from zyre.sim.faults import NODE_FIELDS, PRESETS, VERBS, ClockRate, Fault, Weather, verb_of
 from zyre.sim.history import History, Member, Step
 from zyre.sim.node_names import expand
 from zyre.sim.toml_reader import ScenarioError, Table, read_table, toml_value
@@ -34,9 +34,6 @@ _MOST_NODES = 5000
 
 #: Limits of the clock rate: a simulated clock may run from 0.1 to 10 times as fast as the virtual time.
 _SLOWEST, _FASTEST = 0.1, 10.0
-
-#: Fields of faults that contain names of nodes.
-_NAMING = frozenset({"node", "other", "source", "target", "to", "sides"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +96,7 @@ def read(text: str, name: str = "scenario") -> Scenario:
             settle=settle,
         ),
         ask=_read_questions(table),
-        expect=_read_expectations(table),
+        expect=_read_fields(table.table("expect"), Expectations),
         known_to_fail=table.text("known_to_fail", ""),
     )
     table.finish()
@@ -112,13 +109,14 @@ def _read_members(table: Table) -> Iterable[Member]:
         table.fail("nodes", "is missing; set the number of nodes, for example nodes = 5")
     if value == []:
         table.fail("nodes", "is empty, but a scenario needs at least one node")
-    if not isinstance(value, (list, dict)):
+    is_count = not isinstance(value, (list, dict))
+    if is_count:
         value = table.whole("nodes", 1, least=1, most=_MOST_NODES)
     members: dict[str, Member] = {}
     connecting: list[Table] = []
-    for part in [Table({"count": value}, table.lines)] if _is_whole(value) else table.tables("nodes"):
+    for part in [Table({"count": value}, table.lines)] if is_count else table.tables("nodes"):
         count = part.whole("count", 1, least=1, most=_MOST_NODES)
-        name = part.text("name", "" if count == 1 and not _is_whole(value) else "node")
+        name = part.text("name", "" if count == 1 and not is_count else "node")
         if not name:
             part.fail("name", "is missing: each node needs one, or a count: {count = 3, name = 'node'}")
         for number in range(1, count + 1):
@@ -131,10 +129,6 @@ def _read_members(table: Table) -> Iterable[Member]:
     for part in connecting:
         _check_named(part, "connect", part.text("connect", ""), list(members))
     return members.values()
-
-
-def _is_whole(value: object) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool)
 
 
 def _read_member(part: Table, name: str) -> Member:
@@ -168,20 +162,14 @@ def _read_headers(part: Table) -> tuple[tuple[str, str], ...]:
 
 
 def _read_weather(table: Table) -> Weather:
-    value = table.value("network")
-    if value is None:
-        return Weather()
-    if isinstance(value, str):
+    if isinstance(table.value("network"), str):
         return Weather(table.one_of("network", PRESETS, "lan"))
-    (part,) = table.tables("network", one=True)
-    weather: Weather = _read_fields(part, Weather, leave_out=("seconds",))
+    weather: Weather = _read_fields(table.table("network"), Weather, leave_out=("seconds",))
     return weather
 
 
 def _read_timing(table: Table) -> Timing:
-    if table.value("timing") is None:
-        return Timing()
-    (part,) = table.tables("timing", one=True)
+    part = table.table("timing")
     within = part.seconds("within", None)
     given = {name: part.seconds(name, None) for name in Timing.__slots__ if part.value(name) is not None}
     part.finish("within", *Timing.__slots__)
@@ -193,9 +181,7 @@ def _read_timing(table: Table) -> Timing:
 
 
 def _read_limits(table: Table) -> tuple[tuple[str, float], ...]:
-    if table.value("limits") is None:
-        return ()
-    (part,) = table.tables("limits", one=True)
+    part = table.table("limits")
     given = {name: part.number(name, 1.0, least=0.001) for name in part.data if name in Limits.__slots__}
     part.finish(*Limits.__slots__)
     return tuple((name, int(value) if value.is_integer() else value) for name, value in given.items())
@@ -236,7 +222,7 @@ def _check_header(part: Table, setting: SetHeader) -> None:
 def _read_fields(part: Table, kind: type[Any], leave_out: tuple[str, ...] = ()) -> Any:
     """Create an instance of the dataclass ``kind`` from the table's keys; each key is the name of a field."""
     readers = {
-        "str": lambda name: part.text(name, None),
+        "str": lambda name: part.text(name, ""),
         "int": lambda name: part.whole(name, None, least=1),
         "float": lambda name: part.number(name, None, least=0.0),
         "float | None": lambda name: part.number(name, None, least=0.0),
@@ -268,7 +254,7 @@ def _read_fields(part: Table, kind: type[Any], leave_out: tuple[str, ...] = ()) 
 
 def _check_names(part: Table, fault: Fault, names: list[str]) -> None:
     for one in fields(fault):
-        if one.name in _NAMING:
+        if one.name in NODE_FIELDS:
             value = getattr(fault, one.name)
             for text in (value,) if isinstance(value, str) else value:
                 _check_named(part, one.name, text, names)
@@ -285,14 +271,6 @@ def _read_questions(table: Table) -> tuple[str, ...]:
         if question not in QUESTIONS:
             table.fail_choice("ask", question, QUESTIONS, "question")
     return asked or QUESTIONS
-
-
-def _read_expectations(table: Table) -> Expectations:
-    if table.value("expect") is None:
-        return Expectations()
-    (part,) = table.tables("expect", one=True)
-    expectations: Expectations = _read_fields(part, Expectations)
-    return expectations
 
 
 # -- writing -------------------------------------------------------------------------------------------------------

@@ -103,9 +103,7 @@ class SimSending:
 
     def post(self, peer: PeerId, group: str, content: tuple[bytes, ...], sink: Sink) -> Outcome:
         while (outcome := self.post_nowait(peer, group, content, sink)) is Outcome.BLOCKED:
-            parker = self._scheduler.new_parker()
-            self.on_room(parker.wake)
-            parker.park(None)
+            self._wait_for_room(None)
         return outcome
 
     def keep(self, peer: PeerId, group: str, content: tuple[bytes, ...], ttl: float, sink: Sink) -> Outcome:
@@ -118,9 +116,7 @@ class SimSending:
         outcome = send()
         while outcome is Outcome.BLOCKED:
             if now() < end:
-                parker = self._scheduler.new_parker()
-                self.on_room(parker.wake)
-                parker.park(end - now())
+                self._wait_for_room(end - now())
             else:
                 self.shed(peer)
             try:
@@ -142,9 +138,12 @@ class SimSending:
             end = latest if unfinished else earliest
             if now() >= end:
                 return
-            parker = self._scheduler.new_parker()
-            self.on_room(parker.wake)
-            parker.park(end - now())
+            self._wait_for_room(end - now())
+
+    def _wait_for_room(self, timeout: float | None) -> None:
+        parker = self._scheduler.new_parker()
+        self.on_room(parker.wake)
+        parker.park(timeout)
 
     def shed(self, peer: PeerId) -> None:
         self._driver.shed(peer)

@@ -11,7 +11,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from zyre.config import Timing
-from zyre.sim.faults import Fault, Weather
+from zyre.sim.faults import NODE_FIELDS, Weather
 from zyre.sim.history import History, Step, settling_time
 
 __all__ = ["shrink"]
@@ -66,9 +66,9 @@ def _fewer_members(history: History) -> Iterator[History]:
 
 def _without(step: Step, name: str) -> Step | None:
     """This step without one node; None if the step makes no sense without that node."""
-    changes: dict[str, object] = {}
+    changes: dict[str, Any] = {}
     for field in fields(step.fault):
-        if field.name in _NAMING:
+        if field.name in NODE_FIELDS:
             value = getattr(step.fault, field.name)
             if not value:  # an empty name means that the step concerns a group
                 continue
@@ -76,19 +76,11 @@ def _without(step: Step, name: str) -> Step | None:
             if not left or left == ("",):
                 return None
             changes[field.name] = left
-    return Step(step.at, _changed(step.fault, changes))
-
-
-_NAMING = frozenset({"node", "other", "source", "target", "to", "sides"})
+    return Step(step.at, replace(step.fault, **changes))
 
 
 def _strike(text: str, name: str) -> str:
     return " ".join(word for word in text.split() if word != name)
-
-
-def _changed(fault: Any, changes: dict[str, object]) -> Fault:
-    changed: Fault = replace(fault, **changes)
-    return changed
 
 
 def _plainer(history: History) -> Iterator[History]:

@@ -116,7 +116,7 @@ class TaskScheduler:
         """Start a program. It runs as soon as the current action ends."""
         task = Task(name, function, arguments, home)
         self.tasks.append(task)
-        self.agenda.at(self.agenda.now(), lambda: self._run(task))
+        self.run_task(task)
         return task
 
     def _run(self, task: Task) -> None:

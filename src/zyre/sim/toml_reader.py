@@ -9,14 +9,13 @@ import re
 import tomllib
 from collections.abc import Collection, Iterable
 from itertools import islice
-from typing import Any, NoReturn, TypeVar, overload
+from typing import Any, NoReturn
 
 from zyre.errors import UsageError
 from zyre.support.spelling import closest
 
 __all__ = ["Lines", "ScenarioError", "Table", "read_table", "toml_value"]
 
-T = TypeVar("T")
 
 _FOREVER = 1e9
 
@@ -126,7 +125,7 @@ class Table:
         self._wanted[key] = None
         return self.data.get(key)
 
-    def _typed(self, key: str, default: T, kinds: tuple[type, ...], what: str) -> Any:
+    def _typed(self, key: str, default: object, kinds: tuple[type, ...], what: str) -> Any:
         value = self.value(key)
         if value is None:
             return default
@@ -134,12 +133,8 @@ class Table:
             self.fail(key, f"is {toml_value(value)}, but must be {what}")
         return value
 
-    @overload
-    def text(self, key: str, default: str) -> str: ...
-    @overload
-    def text(self, key: str, default: None) -> str | None: ...
-    def text(self, key: str, default: str | None) -> str | None:
-        value: str | None = self._typed(key, default, (str,), 'a text in quotes, such as "node1"')
+    def text(self, key: str, default: str) -> str:
+        value: str = self._typed(key, default, (str,), 'a text in quotes, such as "node1"')
         return value
 
     def texts(self, key: str) -> tuple[str, ...]:
@@ -178,15 +173,22 @@ class Table:
             self.fail_choice(key, value, choices, {"do": "action", "network": "preset"}.get(key, key))
         return value
 
-    def tables(self, key: str, *, one: bool = False) -> list[Table]:
-        """The tables in an array. With ``one``, the value must be a single table instead."""
+    def table(self, key: str) -> Table:
+        """The table that is the value of a key; an empty table if the key is missing."""
+        value = self.value(key)
+        if not isinstance(value, dict | None):
+            self.fail(key, f"must be a table in braces, such as {_EXAMPLES[key]}")
+        return Table(value or {}, Lines(self.lines.name, self.lines._text, self.lines.of(key) - 1))
+
+    def tables(self, key: str) -> list[Table]:
+        """The tables in an array. A single table needs no brackets."""
         value = self.value(key)
         if value is None:
             return []
         if isinstance(value, dict):
-            return [Table(value, Lines(self.lines.name, self.lines._text, self.lines.of(key) - 1))]
-        if one or not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
-            self.fail(key, f"must be {'a table' if one else 'a list of tables'} in braces, such as {_EXAMPLES[key]}")
+            return [self.table(key)]
+        if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
+            self.fail(key, f"must be a list of tables in braces, such as {_EXAMPLES[key]}")
         places = self.lines.items(key)
         return [Table(item, places[min(index, len(places) - 1)]) for index, item in enumerate(value)]
 

@@ -190,9 +190,8 @@ class SimTransport:
         """Close a connection. With ``flush``, queued messages are still sent."""
         self.direct_links.forget(link, flush=flush)
         closed = self._links.pop(link, None)
-        if closed is None:
-            return
-        closed.close(flush)
+        if closed is not None:
+            closed.close(flush)
 
     def listen_anew(self) -> None:
         """Do nothing: real nodes change their keys here, but simulated connections have none."""
