@@ -107,7 +107,8 @@ class EndpointVerbs(Handle):
         with self._using("bind", endpoint) as raw:
             with self._in_thread(raw, MAIN_THREAD):
                 rebind.bind(raw.bind, endpoint)
-            resolved = self._last_endpoint(endpoint)
+            last = self._get(zmq.LAST_ENDPOINT)
+            resolved = last.decode() if isinstance(last, bytes) and last else endpoint
             self._endpoints["bind"].append((endpoint, resolved))
             return resolved
 
@@ -178,7 +179,3 @@ class EndpointVerbs(Handle):
             yield
         finally:
             raw.set(zmq.AFFINITY, 0)
-
-    def _last_endpoint(self, endpoint: str) -> str:
-        last = self._get(zmq.LAST_ENDPOINT)
-        return last.decode() if isinstance(last, bytes) and last else endpoint

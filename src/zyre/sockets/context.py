@@ -19,7 +19,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, NamedTuple
 
 import zmq
 
@@ -32,23 +32,14 @@ MAIN_THREAD: Final = 0b01
 NAMES_THREAD: Final = 0b10
 
 
-class Lease:
-    """The right of one socket to use ``context`` until it calls ``release()``. The shared context is terminated after
-    the last release.
+class Lease(NamedTuple):
+    """The right of one socket to use ``context`` until it calls ``release()``, which it must do only once. The shared
+    context is terminated after the last release.
     """
 
-    __slots__ = ("_give_back", "context", "is_shared")
-
-    def __init__(
-        self, context: zmq.Context[zmq.Socket[bytes]], give_back: Callable[[], None], *, is_shared: bool = False
-    ) -> None:
-        self.context = context
-        self.is_shared = is_shared
-        self._give_back = give_back
-
-    def release(self) -> None:
-        """Return the right to use the context. Must be called only once."""
-        self._give_back()
+    context: zmq.Context[zmq.Socket[bytes]]
+    release: Callable[[], None]
+    is_shared: bool = False
 
 
 class _Shared:
@@ -87,7 +78,7 @@ def lease_context(context: zmq.Context[zmq.Socket[bytes]] | None = None) -> Leas
     ``context``.
     """
     install()
-    return _shared.lease() if context is None else Lease(context, _nothing)
+    return _shared.lease() if context is None else Lease(context, lambda: None)
 
 
 @contextmanager
@@ -101,10 +92,6 @@ def shared_context() -> Iterator[zmq.Context[zmq.Socket[bytes]]]:
         yield lease.context
     finally:
         lease.release()
-
-
-def _nothing() -> None:
-    """Do nothing: the caller terminates its own context."""
 
 
 def _in_background(job: Callable[[], object]) -> None:

@@ -65,9 +65,12 @@ Endpoint: TypeAlias = TcpEndpoint | IpcEndpoint | InprocEndpoint
 def parse(text: str, access: Access = "connect") -> Endpoint:
     """Parse the text of an endpoint. Raises InvalidEndpoint, which says what is wrong."""
     transport, separator, rest = text.partition("://")
-    why = _fault_of_whole(text, separator, rest)
-    if why:
-        raise _invalid(text, access, why)
+    if not separator:
+        raise _invalid(text, access, "it has no '://'")
+    if not rest:
+        raise _invalid(text, access, "nothing follows '://'")
+    if any(character.isspace() or not character.isprintable() for character in text):
+        raise _invalid(text, access, "it contains a space or a control character")
     if transport == "tcp":
         return _parse_tcp(text, rest, access)
     if transport == "ipc":
@@ -75,16 +78,6 @@ def parse(text: str, access: Access = "connect") -> Endpoint:
     if transport == "inproc":
         return InprocEndpoint(rest)
     raise _invalid(text, access, f"guards cannot check the transport {transport!r}")
-
-
-def _fault_of_whole(text: str, separator: str, rest: str) -> str:
-    if not separator:
-        return "it has no '://'"
-    if not rest:
-        return "nothing follows '://'"
-    if any(character.isspace() or not character.isprintable() for character in text):
-        return "it contains a space or a control character"
-    return ""
 
 
 def _parse_tcp(text: str, rest: str, access: Access) -> TcpEndpoint:

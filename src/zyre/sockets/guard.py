@@ -85,14 +85,12 @@ class Allow:
             return False
         match endpoint:
             case TcpEndpoint(host, port, _):
-                return self._host(host) and (self.ports is None or (port or 0) in self.ports)
+                has_host = self.hosts is None or any(_host_within(host, pattern) for pattern in self.hosts)
+                return has_host and (self.ports is None or (port or 0) in self.ports)
             case IpcEndpoint():
                 return self.paths is None or any(_path_within(endpoint.real_path, path) for path in self.paths)
             case InprocEndpoint(name):
                 return self.names is None or any(fnmatchcase(name, pattern) for pattern in self.names)
-
-    def _host(self, host: str) -> bool:
-        return self.hosts is None or any(_host_within(host, pattern) for pattern in self.hosts)
 
 
 @dataclass(frozen=True, slots=True)

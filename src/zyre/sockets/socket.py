@@ -78,10 +78,12 @@ class Socket(EndpointVerbs, OptionVerbs, ThreadVerbs, TaskVerbs):
         self._written = {}
         self._turn = 0
         self._acquire = taking_turns(self._acquire)
+        if linger is None:
+            linger = 0 if self._type in ("sub", "pull") else LINGER  # sub and pull sockets send nothing
         if identity is not None:
             options["routing_id"] = identity if isinstance(identity, (str, bytes)) else bytes(identity)
         try:
-            self._prepare({"linger": self._linger(linger), **options}, subscribe)
+            self._prepare({"linger": linger, **options}, subscribe)
             for endpoint in (bind,) if isinstance(bind, str) else bind:
                 self.bind(endpoint)
             for endpoint in (connect,) if isinstance(connect, str) else connect:
@@ -89,11 +91,6 @@ class Socket(EndpointVerbs, OptionVerbs, ThreadVerbs, TaskVerbs):
         except BaseException:
             self.close(linger=0)
             raise
-
-    def _linger(self, given: int | None) -> int:
-        if given is not None:
-            return given
-        return 0 if self._type in ("sub", "pull") else LINGER  # sub and pull sockets send nothing
 
     def _prepare(self, options: dict[str, OptionValue], subscribe: _Some) -> None:
         for name, value in options.items():
