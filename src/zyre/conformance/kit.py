@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -98,24 +99,15 @@ class Kit:
         return self.greeting
 
     def _greet(self) -> Heard:
-        actor = Actor(self.endpoint, self._address, self.patience)
-        try:
+        with closing(Actor(self.endpoint, self._address, self.patience)) as actor:
             return actor.greet()
-        finally:
-            actor.close()
 
     def run(self) -> Iterator[Result]:
         """Run all tests one after the other, until the node stops answering. Raises Unreachable."""
         greeting = self.greeting or self.meet()
+        uuid = greeting.identity[1:]
         for probe in self.probes:
-            with Stage(
-                endpoint=self.endpoint,
-                address=self._address,
-                patience=self.patience,
-                uuid=greeting.identity[1:],
-                greeting=greeting,
-                port=self._beacon_port,
-            ) as stage:
+            with Stage(self.endpoint, self._address, self.patience, uuid, greeting, self._beacon_port) as stage:
                 result = _play(probe, stage)
             if not self.is_alive():
                 detail = "afterwards it answered no new peer"
