@@ -22,7 +22,7 @@ from zyre.engine.security.enrolling import find_invitation
 from zyre.engine.security.inviting import Invitation
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME
-from zyre.security.words import read_code
+from zyre.security.invitation_codes import read_code
 
 __all__ = ["enroll", "invite"]
 
