@@ -11,13 +11,14 @@ must wait. With ``--plain`` the sender uses only 36/ZRE, as libzyre does.
 from __future__ import annotations
 
 import argparse
-import multiprocessing
 import resource
 import time
 from multiprocessing.connection import Connection
 
 import zyre
 from zyre.config import NodeConfig
+
+from .children import spawn
 
 
 def sleeper(pipe: Connection, port: int, seconds: float, when_full: str) -> None:
@@ -60,14 +61,11 @@ def main() -> None:
     parser.add_argument("--plain", action="store_true")
     parser.add_argument("--port", type=int, default=5690)
     options = parser.parse_args()
-    ours, theirs = multiprocessing.Pipe()
-    context = multiprocessing.get_context("spawn")
-    child = context.Process(target=sleeper, args=(theirs, options.port, options.seconds, options.when_full))
-    child.start()
+    child, pipe = spawn(sleeper, options.port, options.seconds, options.when_full)
     extensions = () if options.plain else None
     with zyre.Node("sender", port=options.port, interface="lo", extensions=extensions) as node:
-        peer, content, sent = ours.recv(), bytes(options.size), 0
-        while peer not in {str(known.uuid) for known in node.peers}:
+        peer, content, sent = pipe.recv(), bytes(options.size), 0
+        while peer not in node.peers:
             time.sleep(0.01)
         end = time.monotonic() + options.seconds
         while time.monotonic() < end:
@@ -75,8 +73,8 @@ def main() -> None:
                 sent += bool(node.whisper_nowait(peer, content, mode=options.mode))
             except zyre.WouldBlock:
                 time.sleep(0.001)
-        ours.send("enough")
-        arrived = ours.recv()
+        pipe.send("enough")
+        arrived = pipe.recv()
         print(f"{sent} sent, {sent / options.seconds:.0f} a second; {arrived} arrived; {node.statistics().fates}")
     child.join(10)
 

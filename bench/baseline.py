@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from .stats import Ratio, Results
+from .stats import Measure, Ratio, Results
 
 __all__ = ["BASELINE", "TOLERANCE", "Change", "keep", "regressions"]
 
@@ -36,7 +36,7 @@ def keep(results: Results, file: Path = BASELINE) -> None:
     """Save the current ratios; those of measures and contestants that did not run are kept."""
     kept: dict[str, dict[str, float]] = json.loads(file.read_text()) if file.exists() else {}
     for measure, contestant, ratio in _ratios(results):
-        kept.setdefault(measure, {})[contestant] = round(ratio.median, 3)
+        kept.setdefault(measure.name, {})[contestant] = round(ratio.median, 3)
     file.write_text(json.dumps(kept, indent=1, sort_keys=True) + "\n")
 
 
@@ -46,20 +46,18 @@ def regressions(results: Results, file: Path = BASELINE) -> list[Change]:
         return []
     kept: dict[str, dict[str, float]] = json.loads(file.read_text())
     changes = []
-    better = {measure.name: measure.more_is_better for measure in results.values}
     for measure, contestant, ratio in _ratios(results):
-        before = kept.get(measure, {}).get(contestant)
+        before = kept.get(measure.name, {}).get(contestant)
         if not before or not ratio.median:
             continue
-        loss = before / ratio.median if better[measure] else ratio.median / before
+        loss = before / ratio.median if measure.more_is_better else ratio.median / before
         if loss > 1 + TOLERANCE:
-            changes.append(Change(measure, contestant, before, ratio, ratio.least <= before <= ratio.most))
+            changes.append(Change(measure.name, contestant, before, ratio, ratio.least <= before <= ratio.most))
     return changes
 
 
-def _ratios(results: Results) -> Iterator[tuple[str, str, Ratio]]:
+def _ratios(results: Results) -> Iterator[tuple[Measure, str, Ratio]]:
     for measure, series in results.values.items():
         for contestant in series:
-            ratio = results.ratio(measure, contestant)
-            if ratio is not None:
-                yield measure.name, contestant, ratio
+            if ratio := results.ratio(measure, contestant):
+                yield measure, contestant, ratio

@@ -18,8 +18,6 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import Any
 
-__all__ = ["PROGRAMS"]
-
 GROUP = "G"
 Take = Callable[[bytes], None]
 
@@ -32,13 +30,13 @@ class Zyre:
 
         self.node = zyre.Node(name, groups=[GROUP])
         self.node.start()
-        self._shout = zyre.Shout
-        threading.Thread(target=self._receive, args=(take,), daemon=True).start()
 
-    def _receive(self, take: Take) -> None:
-        for event in self.node:
-            if isinstance(event, self._shout):
-                take(event.content[0])
+        def receive() -> None:
+            for event in self.node:
+                if isinstance(event, zyre.Shout):
+                    take(event.content[0])
+
+        threading.Thread(target=receive, daemon=True).start()
 
     def send(self, payload: bytes) -> None:
         """Send a message to the group."""

@@ -26,10 +26,10 @@ from typing import Any
 
 from tests.lan import sites
 from tests.lan.lab import Lab
-from tests.lan.sites import PORT, SITES, Site, start
+from tests.lan.sites import PORT, SITES, Site
 from tests.support.network import enter_private_network
 
-from .bridge_ends import PROGRAMS
+from .children import Child
 
 #: The computers of a site on which bridges or brokers run. For the latencies, both run at the same time.
 ROWS: dict[str, Sequence[int]] = {"zyre": (0, 1), "zyre, asyncio": (0, 1), "Mosquitto": (0, 1), "NATS": (1, 0)}
@@ -37,33 +37,26 @@ ROWS: dict[str, Sequence[int]] = {"zyre": (0, 1), "zyre, asyncio": (0, 1), "Mosq
 PATIENCE = 90.0
 
 
-class End:
+class End(Child):
     """A program at a site that sends and receives messages; see bridge_ends.py."""
 
     def __init__(self, site: Site, kind: str, name: str) -> None:
         self.name = name
         server = site.bridges[ROWS[kind][0]].address
-        self.process = start(site.member, "-m", "bench.bridge_ends", kind, name, server)
+        super().__init__(*site.member.prefix, sys.executable, "-m", "bench.bridge_ends", kind, name, server)
 
-    def tell(self, *command: object) -> None:
+    def begin(self, *command: object) -> None:
         """Begin a command."""
-        assert self.process.stdin is not None
-        print(json.dumps(command), file=self.process.stdin, flush=True)
+        self.tell(json.dumps(command))
 
     def ask(self, *command: object) -> Any:
         """Run a command, and return its result."""
-        self.tell(*command)
+        self.begin(*command)
         return self.result()
 
     def result(self) -> Any:
         """Wait for the result of a command."""
-        assert self.process.stdout is not None
-        return json.loads(self.process.stdout.readline())
-
-    def close(self) -> None:
-        """End the program."""
-        self.process.kill()
-        self.process.communicate()
+        return json.loads(self.hear())
 
 
 @contextmanager
@@ -125,8 +118,8 @@ def brokers(kind: str, at: list[Site], rows: Sequence[int]) -> Iterator[None]:
 @contextmanager
 def ends(*wanted: tuple[Site, str, str]) -> Iterator[list[End]]:
     """Programs that have met each other: a message of the first one has reached all others."""
-    made = [End(*one) for one in wanted]
-    try:
+    with ExitStack() as stack:
+        made = [stack.enter_context(End(*one)) for one in wanted]
         for one in made:
             one.result()
         deadline = time.monotonic() + PATIENCE
@@ -139,9 +132,6 @@ def ends(*wanted: tuple[Site, str, str]) -> Iterator[list[End]]:
         for one in made:
             one.ask("report")
         yield made
-    finally:
-        for one in made:
-            one.close()
 
 
 # -- measures --------------------------------------------------------------------------------------------------------
@@ -155,16 +145,14 @@ def ring(messages: int) -> None:
     arrived = sum(sum(report["seen"].values()) for report in reports)
     print(f"zyre: {len(SITES) * each:,} messages, {arrived / (6 * each):.3f} copies at each other site, {wrong} errors")
     for kind in BROKERS:
-        with Lab() as lab, brokers(kind, made := [Site(lab, name) for name in SITES], (0, 1)):
+        with Lab() as lab, brokers(kind, made := [Site(lab, name) for name in SITES], (0, 1)), ExitStack() as stack:
             time.sleep(5.0)  # time to connect, and to find loops
-            members = [End(site, kind, site.name) for site in made]
+            members = [stack.enter_context(End(site, kind, site.name)) for site in made]
             for member in members:
                 member.result()
             members[0].ask("send", 100, 0.01, 32)
             time.sleep(5.0)
             heard = [member.ask("report").get("east", {"arrived": 0, "distinct": 0}) for member in members[1:]]
-            for member in members:
-                member.close()
         copies, distinct = ([one[key] for one in heard] for key in ("arrived", "distinct"))
         print(f"{kind}: 100 messages; in 5 s, the other sites got {copies} copies of {distinct} messages")
 
@@ -197,7 +185,7 @@ def takeover(kills: int) -> None:
         with zyre_sites(SITES[:2], 2) as (at, bridges), ends((at[0], "zyre", "east"), (at[1], "zyre", "west")) as pair:
             one, other = pair
             active = other.ask("way", "east")
-            one.tell("send", 1000, 0.01, 32)
+            one.begin("send", 1000, 0.01, 32)
             time.sleep(4.0)
             bridges[active].kill()
             one.result()
@@ -215,7 +203,7 @@ def cuts(seconds: int) -> None:
     """Reset the connection between two bridges every three seconds."""
     with zyre_sites(SITES[:2], 1) as (at, _), ends((at[0], "zyre", "east"), (at[1], "zyre", "west")) as (one, other):
         messages = 100 * seconds
-        one.tell("send", messages, 0.01, 32)
+        one.begin("send", messages, 0.01, 32)
         deadline, cut = time.monotonic() + seconds, 0
         while time.monotonic() < deadline:
             time.sleep(3.0)
@@ -239,7 +227,7 @@ def line(seconds: int) -> None:
             found = []
             for is_full in (False, True):
                 if is_full:
-                    camera.tell("send", seconds // 2 + 3, 2.0, 300_000)  # 1.2 Mbit/s
+                    camera.begin("send", seconds // 2 + 3, 2.0, 300_000)  # 1.2 Mbit/s
                     time.sleep(5.0)
                 one.ask("send", 20 * seconds, 0.05, 32)
                 time.sleep(1.0)
@@ -281,5 +269,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    assert PROGRAMS
     main()

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import argparse
 import statistics
-import subprocess
-import sys
 import time
+from contextlib import ExitStack
 
 import zyre
 
+from .children import python
 from .network import enter
 
 GROUP = "WALL"
@@ -84,9 +84,9 @@ def main() -> None:
         return
     enter()
     port = 5670
-    command = [sys.executable, "-m", "bench.clock", "--port", str(port)]
-    players = [subprocess.Popen(command) for _ in range(chosen.players)]
-    try:
+    with ExitStack() as stack:
+        for _ in range(chosen.players):
+            stack.enter_context(python("bench.clock", "--port", port))
         with zyre.Node("conductor", port=port, interface="lo") as node:
             node.group(GROUP).wait_for(chosen.players, timeout=60)
             node.clock.wait()
@@ -96,10 +96,6 @@ def main() -> None:
                 for way, spreads in results.items():
                     spreads.append(spread(node, way, chosen.players))
         report(results)
-    finally:
-        for process in players:
-            process.terminate()
-            process.wait()
 
 
 if __name__ == "__main__":

@@ -10,21 +10,23 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import multiprocessing
 import os
 import queue
-import resource
 import tempfile
 import threading
 import time
 import uuid
 from collections.abc import Callable
+from ctypes import byref, c_void_p
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
-from .network import enter
-from .resets import reset_all
+from tests.peers import libzyre
+
+from .children import spawn
+from .network import enter_or_exit, reset_all
+from .stats import peak_memory
 
 _PORT = 5698
 _INTERFACE = "va"
@@ -33,10 +35,10 @@ _FAST = 20_000
 
 
 class Ours:
-    """A node of this package, in one of its modes."""
+    """A node of this package, in one of its modes. The other contestants have its methods, except ``told``."""
 
     def __init__(self, role: str, folder: str, mode: str) -> None:
-        import zyre
+        import zyre  # not at the top: it would raise the peak memory of the other contestants
 
         self.mode = mode
         store = Path(folder, f"{role}.db") if mode == "durable" else None
@@ -79,11 +81,6 @@ class Libzyre:
     """libzyre, by ctypes."""
 
     def __init__(self, role: str, folder: str, mode: str) -> None:
-        from ctypes import byref, c_void_p
-
-        from tests.peers import libzyre
-
-        self._peers, self._byref = libzyre, byref
         os.environ["ZSYS_SIGHANDLER"] = "false"
         path = libzyre.find_library()
         assert path is not None, "the wheel ingescape is not installed"
@@ -97,31 +94,24 @@ class Libzyre:
         self.uuid = self._lib.zyre_uuid(self._node).decode()
 
     def send(self, peer: str, content: bytes) -> None:
-        """Send."""
-        self._lib.zyre_whisper(self._node, peer.encode(), self._byref(self._peers.build_message(self._lib, [content])))
+        self._lib.zyre_whisper(self._node, peer.encode(), byref(libzyre.build_message(self._lib, [content])))
 
     def knows(self, peer: str) -> bool:
-        """Whether the peer has entered."""
         if peer not in self._known and (content := self.read(0.01)):
             self._waiting.append(content)
         return peer in self._known
 
     def read(self, seconds: float) -> bytes | None:
-        """The content of the next whisper, or None after a timeout."""
         if self._waiting:
             return self._waiting.pop(0)
         self._lib.zsock_set_rcvtimeo(self._lib.zyre_socket(self._node), max(1, int(seconds * 1000)))
         message = self._lib.zyre_recv(self._node)
         if not message:
             return None
-        kind, peer, _, *rest = self._peers.take_frames(self._lib, message)
+        kind, peer, _, *rest = libzyre.take_frames(self._lib, message)
         if kind == b"ENTER":
             self._known.add(peer.decode())
         return rest[0] if kind == b"WHISPER" else b""
-
-    def told(self) -> str:
-        """Nothing."""
-        return "nothing"
 
 
 class Pyre:
@@ -140,26 +130,19 @@ class Pyre:
         self.uuid = self._node.uuid().hex
 
     def send(self, peer: str, content: bytes) -> None:
-        """Send."""
         self._node.whisper(uuid.UUID(peer), content)
 
     def knows(self, peer: str) -> bool:
-        """Whether the peer has entered."""
         self.read(0.01)
         return peer in self._known
 
     def read(self, seconds: float) -> bytes | None:
-        """The content of the next whisper, or None after a timeout."""
         if not self._node.socket().poll(int(seconds * 1000)):
             return None
         event = self._node.recv()
         if event[0] == b"ENTER":
             self._known.add(uuid.UUID(bytes=event[1]).hex)
         return bytes(event[3]) if event[0] == b"WHISPER" else b""
-
-    def told(self) -> str:
-        """Nothing."""
-        return "nothing"
 
 
 class PypiZre:
@@ -195,11 +178,9 @@ class PypiZre:
             taken.result(60)
 
     def knows(self, peer: str) -> bool:
-        """Whether the peer is here."""
         return peer in self._node.peers()
 
     def read(self, seconds: float) -> bytes | None:
-        """The content of the next whisper, or None after a timeout."""
         if not self._reads:
             self._reads = True
             asyncio.run_coroutine_threadsafe(self._pump(), self._loop)
@@ -208,10 +189,6 @@ class PypiZre:
         except queue.Empty:
             return None
         return bytes(event["payload"]) if event["type"] == "WHISPER" else b""
-
-    def told(self) -> str:
-        """Nothing."""
-        return "nothing"
 
 
 CONTESTANTS: dict[str, tuple[Callable[[str, str, str], Any], str]] = {
@@ -224,20 +201,16 @@ CONTESTANTS: dict[str, tuple[Callable[[str, str, str], Any], str]] = {
 }
 
 
-def _peak() -> int:
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10
-
-
-def receive(name: str, folder: str, pipe: Connection, asleep: float) -> None:
+def receive(pipe: Connection, name: str, folder: str, asleep: float) -> None:
     """Log the numbers of whispers, after an optional sleep, until the end is announced and no more arrive."""
     make, mode = CONTESTANTS[name]
     end = make("receiver", folder, mode)
     pipe.send(end.uuid)
-    before = _peak()
+    before = peak_memory()
     if asleep:
         pipe.recv()
         time.sleep(asleep)
-    grown, quiet, ending = _peak() - before, 0.0, False
+    grown, quiet, ending = peak_memory() - before, 0.0, False
     with Path(folder, "taken").open("ab", buffering=0) as taken:
         while quiet < 3:
             content = end.read(0.25)
@@ -252,14 +225,14 @@ def receive(name: str, folder: str, pipe: Connection, asleep: float) -> None:
     os._exit(0)
 
 
-def send(name: str, folder: str, pipe: Connection) -> None:
+def send(pipe: Connection, name: str, folder: str) -> None:
     """Send numbers by orders ``(peer, first, count, rate, size)``; rate 0 is full speed for ``count`` seconds."""
     make, mode = CONTESTANTS[name]
-    end, before = make("sender", folder, mode), _peak()
+    end, before = make("sender", folder, mode), peak_memory()
     pipe.send("ready")
     while (order := pipe.recv()) is not None:
         if order == "told":
-            pipe.send((end.told(), _peak() - before))
+            pipe.send((end.told() if isinstance(end, Ours) else "nothing", peak_memory() - before))
             continue
         peer, number, count, rate, size = order
         deadline = time.monotonic() + 20
@@ -281,19 +254,13 @@ class Pair:
     def __init__(self, name: str, asleep: float = 0.0) -> None:
         self.name, self.asleep = name, asleep
         self.folder = tempfile.mkdtemp()
-        self.context = multiprocessing.get_context("spawn")
-        self.orders, theirs = multiprocessing.Pipe()
-        self.sender = self.context.Process(target=send, args=(name, self.folder, theirs), daemon=True)
-        self.sender.start()
+        self.sender, self.orders = spawn(send, name, self.folder)
         self.orders.recv()
         self.new_receiver()
 
     def new_receiver(self) -> None:
         """Start a receiver."""
-        self.pipe, theirs = multiprocessing.Pipe()
-        arguments = (self.name, self.folder, theirs, self.asleep)
-        self.receiver = self.context.Process(target=receive, args=arguments, daemon=True)
-        self.receiver.start()
+        self.receiver, self.pipe = spawn(receive, self.name, self.folder, self.asleep)
         self.peer = self.pipe.recv()
 
     def finish(self, sent: int) -> str:
@@ -352,9 +319,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="*", default=list(CONTESTANTS))
     parser.add_argument("--scenarios", nargs="*", default=[scenario.__name__ for scenario in SCENARIOS])
     options = parser.parse_args()
-    obstacle = enter()
-    if obstacle:
-        raise SystemExit(f"this needs a network namespace of its own: {obstacle}")
+    enter_or_exit()
     for scenario in SCENARIOS:
         for name in options.only if scenario.__name__ in options.scenarios else ():
             try:

@@ -22,6 +22,8 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+import psutil
+
 from .network import enter
 
 SECRET = "a secret for the benchmark of computing"
@@ -96,15 +98,11 @@ def tasks_per_second(client: Any, tasks: int) -> float:
 
 def cpu_seconds(processes: list[int]) -> float:
     """CPU time that processes have used, without that of their children."""
-    import psutil
-
     return sum(sum(psutil.Process(number).cpu_times()[:2]) for number in processes)
 
 
 def family(number: int) -> list[int]:
     """A process and all its descendants."""
-    import psutil
-
     return [number, *(child.pid for child in psutil.Process(number).children(recursive=True))]
 
 
@@ -147,8 +145,6 @@ def measure_joining(client: Any) -> None:
 
 def measure_takeover(client: Any, own: subprocess.Popen[bytes]) -> None:
     """Kill the scheduler's process, and then its whole machine. Print the time to the next result."""
-    import psutil
-
     with machine("standby", 1):
         for victim in ("process", "machine"):
             scheduler = next(

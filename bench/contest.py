@@ -5,12 +5,13 @@ Both take turns in each round, so that other load affects both. The ratios are m
 
 from __future__ import annotations
 
-import multiprocessing
 import socket
 from collections.abc import Callable
 from multiprocessing.connection import Connection
 from statistics import median
 from typing import Any, Self
+
+from .children import spawn
 
 __all__ = ["PATIENCE", "Figures", "Program", "compare", "free_port", "pause"]
 
@@ -24,11 +25,7 @@ class Program:
     """Calls ``function(connection, *arguments)`` in a new process, which ends with the ``with`` block."""
 
     def __init__(self, function: Callable[..., None], *arguments: object) -> None:
-        context = multiprocessing.get_context("spawn")
-        self._connection, theirs = context.Pipe()
-        self._process = context.Process(target=function, args=(theirs, *arguments), daemon=True)
-        self._process.start()
-        theirs.close()
+        self._process, self._connection = spawn(function, *arguments)
 
     def hear(self) -> Any:
         """Return the next thing that the program says."""

@@ -6,9 +6,8 @@ Processes with ten nodes each start at once. When all nodes know each other, one
 from __future__ import annotations
 
 import argparse
-import subprocess
-import sys
 import time
+from contextlib import ExitStack
 from typing import Final
 
 from rich.console import Console
@@ -16,6 +15,7 @@ from rich.table import Table
 
 import zyre
 
+from .children import Child, python
 from .network import enter
 
 _OF_PROCESS: Final = 10
@@ -43,10 +43,10 @@ def main() -> None:
 def measure(count: int) -> tuple[float, float]:
     """Seconds until all nodes have met, and seconds from the crash until all others know of it."""
     size = min(_OF_PROCESS, count // 2)
-    command = [sys.executable, "-m", "bench.crash", "--nodes", str(count), "--process", str(size)]
+    command = ("bench.crash", "--nodes", count, "--process", size)
     began = time.monotonic()
-    processes = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for _ in range(count // size)]
-    try:
+    with ExitStack() as stack:
+        processes = [stack.enter_context(python(*command)) for _ in range(count // size)]
         _wait_for_all(processes)
         met = time.monotonic() - began
         time.sleep(2.0)
@@ -54,17 +54,11 @@ def measure(count: int) -> tuple[float, float]:
         began = time.monotonic()
         _wait_for_all(processes[1:])
         return met, time.monotonic() - began
-    finally:
-        for process in processes:
-            process.kill()
-            process.wait()
 
 
-def _wait_for_all(processes: list[subprocess.Popen[str]]) -> None:
-    for process in processes:
-        assert process.stdout is not None
-        if not process.stdout.readline():
-            raise SystemExit(f"the nodes were not ready after {_PATIENCE} s")
+def _wait_for_all(processes: list[Child]) -> None:
+    if not all(process.hear() for process in processes):
+        raise SystemExit(f"the nodes were not ready after {_PATIENCE} s")
 
 
 def _take_part(count: int, size: int) -> None:

@@ -12,16 +12,18 @@ from __future__ import annotations
 import argparse
 import os
 import random
-import signal
 import sqlite3
 import subprocess
 import sys
+import tempfile
 import time
 from collections import Counter, deque
 from pathlib import Path
 from typing import NamedTuple
 
-from .network import enter
+import zyre
+
+from .network import enter_or_exit
 
 _PATIENCE = 60.0
 _BURST = 20
@@ -55,9 +57,6 @@ def _appender(path: Path) -> int:
 
 def receive(folder: Path, port: int, interface: str | None) -> None:
     """Receive messages until the process is killed."""
-    import zyre
-    from zyre.events import DurableWhisper
-
     log, again = _appender(folder / "taken"), _appender(folder / "again")
     database = sqlite3.connect(folder / "work.db")
     database.execute("PRAGMA synchronous = OFF")  # only processes die here
@@ -65,7 +64,7 @@ def receive(folder: Path, port: int, interface: str | None) -> None:
     with zyre.Node("receiver", store=folder / "receiver.db", port=port, interface=interface) as node:
         (folder / "receiver").write_text(node.uuid)
         for event in node:
-            if isinstance(event, DurableWhisper):
+            if isinstance(event, zyre.DurableWhisper):
                 with zyre.once(database, event) as fresh:
                     if fresh:
                         database.execute("INSERT INTO work VALUES (?)", (event.content[0],))
@@ -74,8 +73,6 @@ def receive(folder: Path, port: int, interface: str | None) -> None:
 
 def send(folder: Path, port: int, interface: str | None, finish: bool) -> None:
     """Send messages until the process is killed; with ``finish``, only those that are left on disk."""
-    import zyre
-
     stored, confirmed = _appender(folder / "stored"), _appender(folder / "confirmed")
     target = (folder / "receiver").read_text()
     unstored: deque[tuple[bytes, zyre.Receipt]] = deque()
@@ -135,36 +132,26 @@ def run(folder: Path, seconds: float, every: float, *, seed: int, port: int, int
     begin = time.monotonic()
 
     def spawn(role: str, *more: str) -> subprocess.Popen[bytes]:
-        arguments = [
-            sys.executable,
-            "-m",
-            "bench.durable",
-            "--role",
-            role,
-            "--folder",
-            str(folder),
-            "--port",
-            str(port),
-        ]
-        return subprocess.Popen([*arguments, *more, *(["--interface", interface] if interface else [])])
+        command = [sys.executable, "-m", "bench.durable", "--role", role, "--folder", str(folder), "--port", str(port)]
+        return subprocess.Popen([*command, *more, *(["--interface", interface] if interface else [])])
+
+    def restart(role: str, *more: str) -> None:
+        processes[role].kill()
+        processes[role].wait()
+        processes[role] = spawn(role, *more)
 
     processes = {"receiver": spawn("receiver")}
     try:
-        while not (folder / "receiver").exists() and time.monotonic() < begin + _PATIENCE:
-            time.sleep(0.01)
+        _wait_for_more(folder / "receiver", 0)
         processes["sender"] = spawn("sender")
         done = 0
         while time.monotonic() < begin + seconds or not kills:
             done = _wait_for_more(folder / "taken", done)  # or they would never meet on a busy machine
             time.sleep(chance.uniform(0.2, 1.8) * every)
             for role in chance.choice((["sender"], ["receiver"], ["sender", "receiver"])):
-                processes[role].send_signal(signal.SIGKILL)
-                processes[role].wait()
+                restart(role)
                 kills += 1
-                processes[role] = spawn(role)
-        processes["sender"].send_signal(signal.SIGKILL)
-        processes["sender"].wait()
-        processes["sender"] = spawn("sender", "--finish")
+        restart("sender", "--finish")
         processes["sender"].wait(_PATIENCE + 10)
     finally:
         for process in processes.values():
@@ -190,11 +177,7 @@ def main() -> None:
     elif options.role == "sender":
         send(options.folder, options.port, options.interface, options.finish)
     else:
-        import tempfile
-
-        obstacle = enter()
-        if obstacle:
-            raise SystemExit(f"this needs a network namespace of its own: {obstacle}")
+        enter_or_exit()
         with tempfile.TemporaryDirectory() as folder:
             result = run(Path(folder), options.seconds, options.every, seed=options.seed, port=options.port)
         print(*(f"{name}: {value}" for name, value in result._asdict().items()), sep="\n")

@@ -15,16 +15,16 @@ from __future__ import annotations
 
 import argparse
 import json
-import subprocess
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 from statistics import median, quantiles
 from time import perf_counter, sleep
 from typing import Any
 
-from .contest import free_port
+from .children import Child
+from .contest import PATIENCE, free_port
 from .redis_server import redis_server
 
 READERS = 4
@@ -34,7 +34,6 @@ RATE = 500
 TIMED = 1500
 STREAM = "SCORES"
 PADDING = b"x" * 70
-PATIENCE = 120.0
 PARTS = ("speed", "late", "latency")
 
 
@@ -182,49 +181,32 @@ def receive(contents: Iterator[bytes], count: int, rate: int) -> None:
         assert content.startswith(b"%012d" % (count - 1))
 
 
-ROLES: dict[str, Callable[[int, int, int], None]] = {
-    "zyre_write": zyre_write,
-    "zyre_read": zyre_read,
-    "zyre_keep": zyre_keep,
-    "zyre_join": zyre_join,
-    "redis_write": redis_write,
-    "redis_read": redis_read,
-    "redis_join": redis_join,
+ROLES = {
+    role.__name__: role for role in (zyre_write, zyre_read, zyre_keep, zyre_join, redis_write, redis_read, redis_join)
 }
 
 
 # -- the main process --------------------------------------------------------------------------------------------------
 
 
-class Process:
-    """One role in a process of its own, which ends with the ``with`` block."""
+class Process(Child):
+    """One role in a process of its own."""
 
     def __init__(self, role: str, port: int, count: int, rate: int = 0) -> None:
-        arguments = [sys.executable, "-m", "bench.eventlog", "--role", role, *map(str, (port, count, rate))]
-        self._process = subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        super().__init__(sys.executable, "-m", "bench.eventlog", "--role", role, port, count, rate)
 
     def hear(self) -> Any:
         """The next thing that the process says."""
-        assert self._process.stdout is not None
-        line = self._process.stdout.readline()
+        line = super().hear()
         if not line:
             raise SystemExit("a process of the benchmark has ended early")
         return json.loads(line)
 
     def go(self) -> float:
         """Let the process go on. Return the time."""
-        assert self._process.stdin is not None
         now = perf_counter()
-        self._process.stdin.write("\n")
-        self._process.stdin.flush()
+        self.tell()
         return now
-
-    def __enter__(self) -> Process:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._process.kill()
-        self._process.communicate()
 
 
 def stream(kind: str, port: int, count: int, rate: int) -> tuple[float, list[Any]]:

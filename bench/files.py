@@ -36,18 +36,16 @@ from typing import Any, NamedTuple
 from tests.lan.lab import Lab
 from tests.support.network import CLONE_NEWNET
 
+import zyre
 from zyre.endpoint import Endpoint
 
-from .network import enter
+from .children import running, spawn
+from .contest import free_port
+from .network import enter_or_exit
+from .stats import peak_memory
 
 _PORT = 5697
 _MIB = 1 << 20
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 def _random_file(path: Path, size: int) -> Path:
@@ -78,23 +76,19 @@ def _server(command: list[str], port: int, place: Place) -> Iterator[None]:
     """Run a server until the end of the block."""
     if place.computer is not None:
         command = ["nsenter", f"--net=/proc/{place.computer}/ns/net", *command]
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
+    with running(*command):
         for _ in range(200):
             with socket.socket() as probe:
                 if probe.connect_ex((place.host, port)) == 0:
                     break
             time.sleep(0.05)
         yield
-    finally:
-        process.terminate()
-        process.wait(10)
 
 
 @contextmanager
 def rsync(folder: Path, into: Path, place: Place) -> Iterator[Callable[[Path], None]]:
     """Copy to an rsync daemon."""
-    port = _free_port()
+    port = free_port()
     config = folder / "rsyncd.conf"
     who = "uid = root\ngid = root\n" if os.geteuid() == 0 else ""
     config.write_text(f"use chroot = no\naddress = {place.host}\n[into]\npath = {into}\nread only = no\n{who}")
@@ -107,7 +101,7 @@ def rsync(folder: Path, into: Path, place: Place) -> Iterator[Callable[[Path], N
 @contextmanager
 def scp(folder: Path, into: Path, place: Place) -> Iterator[Callable[[Path], None]]:
     """Copy to an SSH server."""
-    port = _free_port()
+    port = free_port()
     for key in ("host", "user"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(folder / key)], check=True)
     config = folder / "sshd_config"
@@ -120,13 +114,6 @@ def scp(folder: Path, into: Path, place: Place) -> Iterator[Callable[[Path], Non
     with _server([server, "-D", "-f", str(config)], port, place):
         command = ["scp", "-q", "-r", "-P", str(port), *options.split()]
         yield lambda source: subprocess.run([*command, str(source), f"{place.host}:{into}"], check=True) and None
-
-
-def _memory() -> int:
-    """Peak memory of this process in MiB."""
-    import resource
-
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10
 
 
 @contextmanager
@@ -163,18 +150,14 @@ def _computers(stack: ExitStack, count: int, megabits: int | None) -> list[int |
 
 def receive(pipe: Connection, into: str, name: str, computer: int | None = None) -> None:
     """Receive everything, echo messages, and report the memory after each transfer."""
-    import threading
-
-    import zyre
-
     with _inside(computer) as interface, zyre.Node(name, port=_PORT, interface=interface, groups=["ALL"]) as node:
         inbox = node.files.receive(into, accept="always")
-        before = _memory()
+        before = peak_memory()
 
         def report() -> None:
             for transfer in inbox:
                 transfer.wait()
-                pipe.send((transfer.progress.state, _memory() - before, getattr(transfer, "received", 0)))
+                pipe.send((transfer.progress.state, peak_memory() - before, getattr(transfer, "received", 0)))
 
         threading.Thread(target=report, daemon=True).start()
         pipe.send(str(node.uuid))
@@ -189,27 +172,22 @@ class Receivers:
     """Nodes in processes of their own, and one node here that sends to them."""
 
     def __init__(self, stack: ExitStack, into: Path, count: int = 1, megabits: int | None = None) -> None:
-        import zyre
-
         own, *others = _computers(stack, count + 1, megabits)
         interface = stack.enter_context(_inside(own))
         self.node = stack.enter_context(zyre.Node("sender", port=_PORT, interface=interface))
         self.pipes = []
-        context = multiprocessing.get_context("spawn")
         for number, computer in enumerate(others):
-            ours, theirs = multiprocessing.Pipe()
             folder = str(into / str(number)) if count > 1 else str(into)
-            process = context.Process(target=receive, args=(theirs, folder, f"r{number}", computer), daemon=True)
-            process.start()
+            process, pipe = spawn(receive, folder, f"r{number}", computer)
             stack.callback(process.join, 10)
-            self.pipes.append(ours)
+            self.pipes.append(pipe)
         self.peers = [pipe.recv() for pipe in self.pipes]
         while len(self.node.peers_in("ALL")) < count:
             time.sleep(0.01)
         stack.callback(self._end)
         host = Endpoint.parse(self.node.peers[self.peers[0]].address).host
         self.place = Place(host, others[0]) if megabits else Place()
-        self.before = _memory()
+        self.before = peak_memory()
 
     def _end(self) -> None:
         for peer in self.peers:
@@ -224,8 +202,6 @@ class Receivers:
 
     def trip(self) -> float:
         """Seconds of one round trip of a small message."""
-        import zyre
-
         began = time.perf_counter()
         self.node.whisper(self.peers[0], b"ping")
         while not isinstance(self.node.recv(60), zyre.Whisper):
@@ -258,7 +234,7 @@ def compare(title: str, source: Path, folder: Path, options: argparse.Namespace,
                 copy(source)
                 seconds.setdefault(name, []).append(time.perf_counter() - began)
                 shutil.rmtree(into / source.name) if source.is_dir() else (into / source.name).unlink()
-        memory = max(memory, _memory() - receivers.before)
+        memory = max(memory, peak_memory() - receivers.before)
     shutil.rmtree(into)
     for name, times in seconds.items():
         ratios = [mine / theirs for mine, theirs in zip(times, seconds.get("rsync", times), strict=True)]
@@ -344,11 +320,11 @@ def faults(folder: Path, options: argparse.Namespace) -> None:
         hosts = lab.host("sender", "lan"), lab.host("receiver", "lan")
         for host in hosts:
             host.cables[0].slow_down(options.megabits or 1000)
-        zyre = [sys.executable, "-m", "zyre"]
+        program = [sys.executable, "-m", "zyre"]
         place = ["--port", str(_PORT), "--interface", "eth0"]
         commands = (
-            [*zyre, "send", str(source), "box", "--timeout", "60", *place],
-            [*zyre, "receive", "--into", str(copy.parent), "--yes", "--count", "1", "--name", "box", *place],
+            [*program, "send", str(source), "box", "--timeout", "60", *place],
+            [*program, "receive", "--into", str(copy.parent), "--yes", "--count", "1", "--name", "box", *place],
         )
 
         def start(number: int) -> subprocess.Popen[bytes]:
@@ -385,7 +361,6 @@ def first(folder: Path, options: argparse.Namespace) -> None:
     with source.open("wb") as file:
         file.write(os.urandom(_MIB))
         file.truncate(100_000_000_000)
-    import zyre
 
     place: dict[str, Any] = {"port": _PORT, "interface": "lo"}
     with zyre.Node("sender", **place) as sender, zyre.Node("receiver", **place) as receiver:
@@ -428,9 +403,7 @@ def main() -> None:
     parser.add_argument("--folder", default=None, help="where to write; default: the folder for temporary files")
     parser.add_argument("--megabits", type=int, help="speed of the link in Mbit/s; default: unlimited")
     options = parser.parse_args()
-    obstacle = enter()
-    if obstacle:
-        sys.exit(f"this needs a network namespace of its own: {obstacle}")
+    enter_or_exit()
     for name in options.only:
         with tempfile.TemporaryDirectory(dir=options.folder) as folder:
             MEASURES[name](Path(folder), options)

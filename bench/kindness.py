@@ -10,19 +10,16 @@ from __future__ import annotations
 import argparse
 import random
 import socket
-import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from .network import enter
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from .peers import Contestant
+from .children import python
+from .network import enter, unused_port
+from .peers import Contestant, contestant, missing
+from .process import PeerProcess
 
 BROADCAST = "10.77.0.255"
 #: Nodes in one process.
@@ -66,36 +63,24 @@ def bytes_sent() -> int:
     return sum(int(line.split(":")[1].split()[8]) for line in lines)
 
 
-def _child(*arguments: object) -> subprocess.Popen[str]:
-    command = [sys.executable, "-m", "bench.kindness", *map(str, arguments)]
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-
-
 @contextmanager
 def _crowd(one: Contestant, count: int, port: int) -> Iterator[None]:
     """Start nodes in several processes, because CZMQ permits a thousand sockets per process."""
     with ExitStack() as stack:
         sizes = [min(_CROWD, count - begin) for begin in range(0, count, _CROWD)]
-        crowds = [_child("--crowd", one.module, "--peers", size, "--port", port) for size in sizes]
-        for process in crowds:
-            stack.enter_context(process)
-            stack.callback(process.kill)
-        for process in crowds:
-            assert process.stdout is not None
-            if process.stdout.readline().strip() != "ready":
-                raise RuntimeError(f"no crowd of {one.name}")
+        crowds = [
+            stack.enter_context(python("bench.kindness", "--crowd", one.module, "--peers", size, "--port", port))
+            for size in sizes
+        ]
+        if any(process.hear().strip() != "ready" for process in crowds):
+            raise RuntimeError(f"no crowd of {one.name}")
         yield
 
 
 def measure(one: Contestant, peers: int, seconds: float, rate: int) -> dict[str, float]:
     """Measure one kind of node."""
-    from .network import unused_port
-    from .process import PeerProcess
-
     port = unused_port()
-    with ExitStack() as stack:
-        stack.enter_context(_crowd(one, peers - 1, port))
-        node = stack.enter_context(PeerProcess(one))
+    with _crowd(one, peers - 1, port), PeerProcess(one) as node:
         node.call("new", port=port, groups=[])
         node.call("start")
         time.sleep(5.0)  # until all nodes have met
@@ -104,10 +89,9 @@ def measure(one: Contestant, peers: int, seconds: float, rate: int) -> dict[str,
         idle = float(node.call("usage")["cpu"]) - cpu
         passed = time.monotonic() - began
         sent = bytes_sent() - before
-        with _child("--flood", rate, "--port", port, "--seconds", seconds) as flooder:
-            assert flooder.stdout is not None
+        with python("bench.kindness", "--flood", rate, "--port", port, "--seconds", seconds) as flooder:
             cpu, began = float(node.call("usage")["cpu"]), time.monotonic()
-            garbage = int(flooder.stdout.readline())
+            garbage = int(flooder.hear())
             flooded = float(node.call("usage")["cpu"]) - cpu
             under = time.monotonic() - began
     return {
@@ -134,8 +118,6 @@ def main() -> None:
         return crowd(options.crowd, options.peers, options.port)
     if options.flood:
         return flood(options.port, options.seconds, options.flood)
-    from .peers import Contestant, contestant, missing
-
     for one in (Contestant("zyre", "zyre_threads"), contestant("libzyre")):
         if reason := missing(one):
             print(reason)

@@ -9,34 +9,28 @@ from __future__ import annotations
 
 import argparse
 import hashlib
-import multiprocessing
-import resource
 import subprocess
 import time
 from collections.abc import Sequence
 from multiprocessing.connection import Connection
 
-from .network import enter
+import zyre
+
+from .children import spawn
+from .network import enter_or_exit
+from .stats import peak_memory
 
 _PORT = 5696
 
 
-def _peak() -> int:
-    """Peak memory of this process in MiB."""
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10
-
-
-def receiver(pipe: Connection, interface: str) -> None:
+def receiver(pipe: Connection) -> None:
     """Answer small messages, and report the large one."""
-    import zyre
-    from zyre.events import Exit, Silent, Whisper
-
-    with zyre.Node("receiver", port=_PORT, interface=interface) as node:
+    with zyre.Node("receiver", port=_PORT, interface="lo") as node:
         odd, large = 0, ()
         pipe.send(str(node.uuid))
         for event in node:
-            if not isinstance(event, Whisper):
-                odd += isinstance(event, (Exit, Silent))
+            if not isinstance(event, zyre.Whisper):
+                odd += isinstance(event, (zyre.Exit, zyre.Silent))
             elif event.content[0] == b"ping":
                 node.whisper(event.peer, b"pong")
             elif event.content[0] == b"end":
@@ -44,7 +38,7 @@ def receiver(pipe: Connection, interface: str) -> None:
             else:
                 large = event.content
                 pipe.send("arrived")
-        pipe.send((len(large), sum(map(len, large)), _digest(large), _peak(), odd))
+        pipe.send((len(large), sum(map(len, large)), _digest(large), peak_memory(), odd))
         pipe.recv()
 
 
@@ -55,16 +49,13 @@ def _digest(frames: Sequence[bytes]) -> str:
     return digest.hexdigest()
 
 
-def send(pipe: Connection, size: int, frames: int, mode: str, interface: str) -> None:
+def send(pipe: Connection, size: int, frames: int, mode: str) -> None:
     """Send the large message, and measure round trips until it has arrived."""
-    import zyre
-    from zyre.events import Exit, Silent, Whisper
-
     each = size // frames
     content = [bytes([number % 251]) * each for number in range(frames)]
-    with zyre.Node("sender", port=_PORT, interface=interface) as node:
+    with zyre.Node("sender", port=_PORT, interface="lo") as node:
         peer = pipe.recv()
-        while peer not in {str(known.uuid) for known in node.peers}:
+        while peer not in node.peers:
             time.sleep(0.01)
         trips, odd = [], 0
         began = time.perf_counter()
@@ -73,21 +64,20 @@ def send(pipe: Connection, size: int, frames: int, mode: str, interface: str) ->
         while not pipe.poll(0.002):
             sent = time.perf_counter()
             node.whisper(peer, b"ping")
-            while not isinstance(event := node.recv(timeout=60), Whisper):
-                odd += isinstance(event, (Exit, Silent))
+            while not isinstance(event := node.recv(timeout=60), zyre.Whisper):
+                odd += isinstance(event, (zyre.Exit, zyre.Silent))
             trips.append(time.perf_counter() - sent)
         seconds = time.perf_counter() - began
         pipe.recv()
         node.whisper(peer, b"end")
         found_frames, found, digest, their_peak, their_odd = pipe.recv()
         right = (found_frames, found, digest) == (frames, each * frames, _digest(content))
-        print(
-            f"{each * frames / (1 << 20):.0f} MiB in {frames} frames: {'right' if right else 'WRONG'}, {seconds:.2f} s"
-        )
+        verdict = "right" if right else "WRONG"
+        print(f"{each * frames / (1 << 20):.0f} MiB in {frames} frames: {verdict}, {seconds:.2f} s")
         print(f"the call took {called * 1000:.1f} ms")
         if trips:
             print(f"round trips during the transfer: {len(trips)}, the slowest {max(trips) * 1000:.1f} ms")
-        print(f"Silent and Exit events: {odd + their_odd}; peak memory {_peak()} and {their_peak} MiB")
+        print(f"Silent and Exit events: {odd + their_odd}; peak memory {peak_memory()} and {their_peak} MiB")
         pipe.send("enough")
 
 
@@ -99,16 +89,12 @@ def main() -> None:
     parser.add_argument("--mode", default="best_effort")
     parser.add_argument("--megabits", type=int, help="limit of the link in Mbit/s; further packets are queued or lost")
     options = parser.parse_args()
-    obstacle = enter()
-    if obstacle:
-        raise SystemExit(f"this needs a network namespace of its own: {obstacle}")
+    enter_or_exit()
     if options.megabits:
         slow = f"tc qdisc replace dev lo root tbf rate {options.megabits}mbit burst 256kb latency 100ms"
         subprocess.run(slow.split(), check=True)
-    ours, theirs = multiprocessing.Pipe()
-    child = multiprocessing.get_context("spawn").Process(target=receiver, args=(theirs, "lo"))
-    child.start()
-    send(ours, options.size, options.frames, options.mode, "lo")
+    child, pipe = spawn(receiver)
+    send(pipe, options.size, options.frames, options.mode)
     child.join(10)
 
 

@@ -24,6 +24,7 @@ from typing import Any
 import zyre
 import zyre.logs
 
+from .children import Child
 from .network import enter, unused_port
 
 NODES = 10
@@ -90,44 +91,32 @@ def talk(name: str, port: int, rate: int, seconds: float, level: int) -> None:
         sys.stdin.readline()
 
 
-class Talker:
-    """A program that logs, in another process."""
-
-    def __init__(self, name: str, port: int, rate: int, seconds: float, level: int = logging.INFO) -> None:
-        call = f"from bench.logs import talk; talk({name!r}, {port}, {rate}, {seconds}, {level})"
-        self.process = subprocess.Popen([sys.executable, "-c", call], stdin=-1, stdout=-1, text=True)
-        self.answer()
-
-    def answer(self) -> str:
-        """The next line that the program prints."""
-        assert self.process.stdout is not None
-        return self.process.stdout.readline()
-
-    def proceed(self) -> None:
-        """Let the program begin, or end."""
-        assert self.process.stdin is not None
-        print(file=self.process.stdin, flush=True)
+def start_talker(name: str, port: int, rate: int, level: int = logging.INFO) -> Child:
+    """Run ``talk`` in another process. It begins to log when it is told, and ends with its standard input."""
+    call = f"from bench.logs import talk; talk({name!r}, {port}, {rate}, {SECONDS}, {level})"
+    talker = Child(sys.executable, "-c", call)
+    talker.hear()
+    return talker
 
 
 def view() -> None:
     """Check what a viewer of ten busy programs gets."""
     port = unused_port()
-    talkers = [Talker(f"node{number}", port, RATE, SECONDS) for number in range(NODES)]
+    talkers = [start_talker(f"node{number}", port, RATE) for number in range(NODES)]
     command = [sys.executable, "-m", "zyre", "logs", "--json", "--interface", "lo", "--port", str(port)]
     arrived: list[tuple[float, bytes]] = []
     with subprocess.Popen([*command, "--for", str(SECONDS + 12)], stdout=-1) as viewer:
         time.sleep(5)  # the clocks agree, as in any view that has run for a while
         for talker in talkers:
-            talker.proceed()
+            talker.tell()
         assert viewer.stdout is not None
         for line in viewer.stdout:
             arrived.append((time.monotonic(), line))
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)  # of the viewer, the only one that has ended
     print(f"view: the viewer used {usage.ru_utime + usage.ru_stime:.1f} s of CPU time")
-    logged = sum(int(talker.answer().split()[0]) for talker in talkers)
+    logged = sum(int(talker.hear().split()[0]) for talker in talkers)
     for talker in talkers:
-        talker.proceed()
-        talker.process.wait()
+        talker.communicate()
     report(arrived, logged)
 
 
@@ -164,16 +153,15 @@ def debug() -> None:
         used = []
         for is_watched in (False, True):
             port = unused_port()
-            talker = Talker("cam2", port, 100, SECONDS, logging.DEBUG)
+            talker = start_talker("cam2", port, 100, logging.DEBUG)
             with zyre.Node(port=port, interface="lo") as node:
                 viewer = zyre.logs.watch(node, level="debug") if is_watched else None
                 time.sleep(4)
-                talker.proceed()
-                used.append(float(talker.answer().split()[1]))
+                talker.tell()
+                used.append(float(talker.hear().split()[1]))
                 if viewer is not None:
                     viewer.close()
-            talker.proceed()
-            talker.process.wait()
+            talker.communicate()
         ratios.append((used[1] - used[0]) / SECONDS * 100)
     print(f"debug: 100 debug lines a second cost {statistics.median(ratios):.1f} % of a core more while watched")
 
@@ -184,8 +172,7 @@ def main() -> None:
     known = {"calls": calls, "view": view, "debug": debug}
     parser.add_argument("parts", nargs="*", choices=[*known, "all"], default="all")
     chosen = parser.parse_args().parts
-    reason = enter()
-    if reason:
+    if reason := enter():
         print(f"no private network: {reason}", file=sys.stderr)
     for part in known if "all" in chosen else chosen:
         known[part]()

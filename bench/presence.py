@@ -63,28 +63,26 @@ def _newcomer(pair: Ends) -> list[float]:
 def present(run: Run) -> None:
     """Time until a number of nodes, each in its own process, know a new one; and the CPU time of an idle node."""
     for number in run.plan.present:
-        middle, tail = (Measure(f"known by {number} present, p{percent}", "ms") for percent in (50, 99))
-        idle = Measure(f"idle CPU of a node among {number + 1}", "% of a core")
+        _among(run, number)
 
-        def step(
-            one: Contestant,
-            group: Ends,
-            middle: Measure = middle,
-            tail: Measure = tail,
-            idle: Measure = idle,
-        ) -> None:
-            before = cpu_of(group)
-            time.sleep(run.plan.idle)
-            cpu = (cpu_of(group) - before) / run.plan.idle / len(group.all)
-            run.results.add(idle, one.name, cpu * 100)
-            with PeerProcess(one) as newcomer:
-                crowd = Ends(group.sender, [*group.receivers, newcomer])
-                times = [each for _ in range(run.plan.starts) for each in _newcomer(crowd)[1:]]
-            run.results.add(middle, one.name, percentile(times, 50))
-            run.results.add(tail, one.name, percentile(times, 99))
 
-        with run.ends("present", lambda group: None, followers=number - 1) as opened:
-            run.rounds(f"a new node among {number}", opened, step)
+def _among(run: Run, number: int) -> None:
+    middle, tail = (Measure(f"known by {number} present, p{percent}", "ms") for percent in (50, 99))
+    idle = Measure(f"idle CPU of a node among {number + 1}", "% of a core")
+
+    def step(one: Contestant, group: Ends) -> None:
+        before = cpu_of(group)
+        time.sleep(run.plan.idle)
+        cpu = (cpu_of(group) - before) / run.plan.idle / len(group.all)
+        run.results.add(idle, one.name, cpu * 100)
+        with PeerProcess(one) as newcomer:
+            crowd = Ends(group.sender, [*group.receivers, newcomer])
+            times = [each for _ in range(run.plan.starts) for each in _newcomer(crowd)[1:]]
+        run.results.add(middle, one.name, percentile(times, 50))
+        run.results.add(tail, one.name, percentile(times, 99))
+
+    with run.ends("present", lambda group: None, followers=number - 1) as opened:
+        run.rounds(f"a new node among {number}", opened, step)
 
 
 def memory(run: Run) -> None:

@@ -9,7 +9,6 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Self
 
 from .peers import Contestant
@@ -76,15 +75,11 @@ class PeerProcess:
         self.ask(do, **arguments)
         return self.answer()
 
-    def close(self) -> None:
-        """Kill the process: it needs no goodbye."""
-        self._process.kill()
-        self._process.wait()
-        self._commands.close()
-        self._answers.close()
-
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.close()
+    def __exit__(self, *_: object) -> None:
+        self._process.kill()  # it needs no goodbye
+        self._process.wait()
+        self._commands.close()
+        self._answers.close()

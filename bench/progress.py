@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-from types import TracebackType
 from typing import Self
 
+from rich import progress
 from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
+
+from .run import Progress
 
 __all__ = ["Bar"]
 
 
-class Bar:
+class Bar(Progress):
     """Two bars, for the measures of the run and the steps of the current one. They disappear at the end."""
 
     def __init__(self, console: Console, measures: int) -> None:
-        self._progress = Progress(
-            TextColumn("{task.description:<34}"),
-            BarColumn(),
-            MofNCompleteColumn(),
-            TimeElapsedColumn(),
+        self._progress = progress.Progress(
+            progress.TextColumn("{task.description:<34}"),
+            progress.BarColumn(),
+            progress.MofNCompleteColumn(),
+            progress.TimeElapsedColumn(),
             console=console,
             transient=True,
         )
@@ -27,11 +28,9 @@ class Bar:
         self._current = self._progress.add_task("")
 
     def begin(self, what: str, steps: int) -> None:
-        """See run.Progress."""
         self._progress.reset(self._current, description=what, total=steps)
 
     def step(self) -> None:
-        """See run.Progress."""
         self._progress.advance(self._current)
 
     def measured(self) -> None:
@@ -42,5 +41,5 @@ class Bar:
         self._progress.start()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+    def __exit__(self, *_: object) -> None:
         self._progress.stop()

@@ -10,13 +10,11 @@ from __future__ import annotations
 
 import argparse
 import statistics
-import subprocess
-import sys
 import time
-from collections.abc import Callable
 
 import zyre
 
+from .children import python
 from .network import enter, unused_port
 
 #: The turns of a round. The first turn after another way of sending is slower, so the order changes with each round.
@@ -70,7 +68,7 @@ def turn(node: zyre.Node, peer: zyre.Peer, way: str, recorder: str) -> tuple[flo
         if way == "together":
             node.whisper_many(peer, [content] * amount)
         else:
-            send: Callable[..., object] = node.whisper
+            send = node.whisper
             for _ in range(amount):
                 send(peer, content)
         answer = next_message(node)
@@ -91,16 +89,11 @@ def main() -> None:
         return
     enter()
     port = unused_port()
-    receiver = subprocess.Popen([sys.executable, "-m", "bench.recorder", "--port", str(port)])
-    try:
-        with zyre.Node("sender", port=port, interface="lo") as node:
-            while not node.peers:
-                node.recv(60)
-            for way in chosen.ways or AMOUNTS:
-                compare(node, node.peers.named("receiver")[0], way, chosen.rounds)
-    finally:
-        receiver.terminate()
-        receiver.wait()
+    with python("bench.recorder", "--port", port), zyre.Node("sender", port=port, interface="lo") as node:
+        while not node.peers:
+            node.recv(60)
+        for way in chosen.ways or AMOUNTS:
+            compare(node, node.peers.named("receiver")[0], way, chosen.rounds)
 
 
 def compare(node: zyre.Node, peer: zyre.Peer, way: str, rounds: int) -> None:

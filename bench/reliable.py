@@ -11,7 +11,6 @@ import argparse
 import time
 
 from zyre.events import ReliableWhisper
-from zyre.sim.node import SimNode
 from zyre.sim.world import World
 
 _STEP = 0.01
@@ -44,16 +43,16 @@ class Soak:
             if not self.alice.post(self.bob, b"%d" % self.sent):
                 break
             self.sent += 1
-        self._read(self.bob)
+        self._read()
         self.world.after(_STEP, self._pump)
 
-    def _read(self, node: SimNode) -> None:
-        while len(node.host.event_queue):
-            event = node.host.event_queue.get_nowait()
+    def _read(self) -> None:
+        while len(self.bob.host.event_queue):
+            event = self.bob.host.event_queue.get_nowait()
             if isinstance(event, ReliableWhisper):
                 self.wrong += int(event.content[0]) != self.seen
                 self.seen += 1
-        node.events.clear()
+        self.bob.events.clear()
 
     def _reset(self) -> None:
         self.resets += 1

@@ -26,9 +26,7 @@ RESULTS = Path(__file__).parent / "results"
 def show(results: Results, console: Console, against: str | None = None) -> None:
     """Print the measures, the goals and the notes."""
     title = f"ratio to {against or 'libzyre'} of the same round: median (least .. most)"
-    table = Table(title=title, title_justify="left")
-    table.add_column("measure")
-    table.add_column("contestant")
+    table = Table("measure", "contestant", title=title, title_justify="left")
     modes = _modes(results)
     if modes:
         table.add_column("mode")
@@ -67,9 +65,8 @@ def _modes(results: Results) -> Mapping[str, str]:
 def _show_goals(judgements: Sequence[Judgement], console: Console) -> None:
     if not judgements:
         return
-    table = Table(title="goals", title_justify="left")
-    for column in ("measure", "contestant", "compared to", "goal", "ratio", "spread", ""):
-        table.add_column(column)
+    columns = ("measure", "contestant", "compared to", "goal", "ratio", "spread", "")
+    table = Table(*columns, title="goals", title_justify="left")
     for each in judgements:
         goal = each.goal
         table.add_row(
@@ -89,9 +86,8 @@ def show_regressions(changes: Sequence[Change], console: Console) -> None:
     if not changes:
         console.print(f"nothing is more than {TOLERANCE:.0%} worse than the baseline", highlight=False)
         return
-    table = Table(title=f"more than {TOLERANCE:.0%} worse than the baseline", title_justify="left")
-    for column in ("measure", "contestant", "ratio then", "now", "spread", ""):
-        table.add_column(column)
+    columns = ("measure", "contestant", "ratio then", "now", "spread", "")
+    table = Table(*columns, title=f"more than {TOLERANCE:.0%} worse than the baseline", title_justify="left")
     for change in changes:
         now = change.now
         table.add_row(

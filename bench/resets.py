@@ -9,56 +9,46 @@ checks that each number arrives once and in order.
 from __future__ import annotations
 
 import argparse
-import multiprocessing
-import subprocess
 import time
 from multiprocessing.connection import Connection
 
-from .network import enter
+import zyre
+
+from .children import spawn
+from .network import enter_or_exit, reset_all
 
 _PORT = 5694
 _RATE = 20_000
 
 
-def receiver(pipe: Connection, count: int, interface: str) -> None:
+def receiver(pipe: Connection, count: int) -> None:
     """Receive ``count`` messages, and report how many were wrong."""
-    import zyre
-    from zyre.events import ReliableWhisper
-
-    with zyre.Node("receiver", port=_PORT, interface=interface) as node:
+    with zyre.Node("receiver", port=_PORT, interface="lo") as node:
         while not node.peers:
             time.sleep(0.01)
         pipe.send(str(node.uuid))
         seen = wrong = 0
         while seen < count:
             event = node.recv(timeout=60)
-            if isinstance(event, ReliableWhisper):
+            if isinstance(event, zyre.ReliableWhisper):
                 wrong += int(event.content[0]) != seen
                 seen += 1
         pipe.send((seen, wrong))
         pipe.recv()
 
 
-def reset_all() -> int:
-    """Destroy every TCP connection in this network namespace; return their number."""
-    done = subprocess.run(["ss", "-K", "-t", "state", "established"], capture_output=True, text=True, check=False)
-    return max(0, len(done.stdout.splitlines()) - 1)
-
-
-def send(pipe: Connection, count: int, every: float, interface: str) -> None:
+def send(pipe: Connection, count: int, every: float) -> None:
     """Send numbers at a steady rate while connections break, then print the result."""
-    import zyre
-
-    with zyre.Node("sender", port=_PORT, interface=interface) as node:
+    with zyre.Node("sender", port=_PORT, interface="lo") as node:
         peer, resets = pipe.recv(), 0
-        while peer not in {str(known.uuid) for known in node.peers}:
+        while peer not in node.peers:
             time.sleep(0.01)
         began = time.monotonic()
         next_at = began + every
         for number in range(count):
             node.whisper(peer, b"%d" % number, mode="reliable")
             if number % 500 == 0:
-                if not time.monotonic() < next_at:
+                if time.monotonic() >= next_at:
                     resets += reset_all()
                     next_at += every
                 time.sleep(max(0.0, number / _RATE - (time.monotonic() - began)))
@@ -74,13 +64,9 @@ def main() -> None:
     parser.add_argument("--messages", type=int, default=1_000_000)
     parser.add_argument("--every", type=float, default=2.0)
     options = parser.parse_args()
-    obstacle = enter()
-    if obstacle:
-        raise SystemExit(f"this needs a network namespace of its own: {obstacle}")
-    ours, theirs = multiprocessing.Pipe()
-    child = multiprocessing.get_context("spawn").Process(target=receiver, args=(theirs, options.messages, "lo"))
-    child.start()
-    send(ours, options.messages, options.every, "lo")
+    enter_or_exit()
+    child, pipe = spawn(receiver, options.messages)
+    send(pipe, options.messages, options.every)
     child.join(10)
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
-from typing import Protocol
 
 from .network import unused_port
 from .peers import Contestant
@@ -20,24 +19,14 @@ from .stats import Results
 __all__ = ["Ends", "Progress", "Run", "cpu_of", "ends"]
 
 
-class Progress(Protocol):
-    """Receives the progress of a run."""
+class Progress:
+    """Receives the progress of a run. This base class ignores it."""
 
     def begin(self, what: str, steps: int) -> None:
         """A phase of that many steps begins."""
 
     def step(self) -> None:
         """A step is done."""
-
-
-class Silent:
-    """Ignores progress."""
-
-    def begin(self, what: str, steps: int) -> None:
-        pass
-
-    def step(self) -> None:
-        pass
 
 
 @dataclass
@@ -64,7 +53,7 @@ class Run:
     plan: Plan
     contestants: Sequence[Contestant]
     results: Results
-    progress: Progress = field(default_factory=Silent)
+    progress: Progress = field(default_factory=Progress)
 
     @contextmanager
     def ends(

@@ -11,8 +11,8 @@ import argparse
 import gc
 import json
 import os
+import resource
 import statistics
-import subprocess
 import sys
 import threading
 import time
@@ -27,12 +27,8 @@ from rich.table import Table
 
 import zyre
 
+from .children import Child, python
 from .network import enter
-
-try:
-    import resource
-except ImportError:  # Windows
-    resource = None  # type: ignore[assignment]
 
 _PATIENCE: Final = 180.0
 #: Seconds until nodes are idle after they have met; at most the duration of the measurement.
@@ -115,8 +111,6 @@ def _needed(count: int, of_end: int = _OF_END) -> int:
 
 def _may_open(needed: int) -> bool:
     """Raise the limit of descriptors if necessary; return whether it suffices."""
-    if resource is None:
-        return True
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == resource.RLIM_INFINITY or needed <= soft:
         return True
@@ -127,14 +121,12 @@ def _may_open(needed: int) -> bool:
     return True
 
 
-def _start(part: str, count: int, seconds: float) -> subprocess.Popen[str]:
-    command = [sys.executable, "-m", "bench.scale", "--part", part, "--nodes", str(count), "--seconds", str(seconds)]
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+def _start(part: str, count: int, seconds: float) -> Child:
+    return python("bench.scale", "--part", part, "--nodes", count, "--seconds", seconds)
 
 
-def _ask(part: str, count: int, seconds: float) -> dict[str, Any]:
-    answer: dict[str, Any] = json.loads(_start(part, count, seconds).communicate()[0])
-    return answer
+def _ask(part: str, count: int, seconds: float) -> Any:
+    return json.loads(_start(part, count, seconds).communicate()[0])
 
 
 def _apart(count: int, seconds: float) -> Point:
@@ -142,10 +134,9 @@ def _apart(count: int, seconds: float) -> Point:
 
     def step() -> list[Any]:
         """Read the next answer of each node, then let all continue."""
-        answers = [json.loads(node.stdout.readline()) for node in nodes if node.stdout is not None]
+        answers = [json.loads(node.hear()) for node in nodes]
         for node in nodes:
-            if node.stdin is not None:
-                node.stdin.write("\n")
+            node.tell()
         return answers
 
     step()
@@ -250,9 +241,8 @@ def objects(count: int, seconds: float) -> None:
     """Python objects in such a process, without those of nodes that have no peers."""
     _load()
     tracemalloc.start()
-    ports = iter(range(5673, 5673 + _LONE))
     first = _traced()
-    alone = [zyre.Node(port=port, interface="lo") for port in ports]
+    alone = [zyre.Node(port=port, interface="lo") for port in range(5673, 5673 + _LONE)]
     for node in alone:
         node.start()
     time.sleep(1.0)

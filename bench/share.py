@@ -17,8 +17,10 @@ import time
 from pathlib import Path
 
 import zyre
-from bench.network import unused_port
 from zyre.share import SharedFolder
+
+from .children import Child, python
+from .network import unused_port
 
 #: Seconds after which a measurement is given up.
 PATIENCE = 600.0
@@ -62,11 +64,9 @@ def rivals(source: Path, place: Path) -> dict[str, float]:
     return seconds
 
 
-def rename(server: subprocess.Popen[bytes], target: Path, count: int) -> float:
+def rename(server: Child, target: Path, count: int) -> float:
     """Rename the folder with all files on the server, and return how many seconds later it is renamed here, too."""
-    assert server.stdin is not None
-    server.stdin.write(b"old new\n")
-    server.stdin.flush()
+    server.tell("old new")
     began = time.perf_counter()
     while (target / "old").exists() or sum(len(names) for _, _, names in os.walk(target / "new")) < count:
         assert time.perf_counter() - began < PATIENCE
@@ -83,10 +83,8 @@ def measure(count: int, size: int, port: int) -> None:
         fill(source / "old", count, size)
         os.sync()
         others = rivals(source, Path(place))
-        command = [sys.executable, "-m", "bench.share", "--serve", str(source), str(port)]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
-            assert server.stdout is not None
-            server.stdout.readline()
+        with python("bench.share", "--serve", source, port) as server:
+            server.hear()
             began, before = time.perf_counter(), time.process_time()
             with zyre.Node("target", port=port, interface="lo") as node, SharedFolder(node, target, "bench") as shared:
                 while shared.status.files < count and time.perf_counter() - began < PATIENCE:

@@ -142,7 +142,7 @@ def growth(found: list[dict[str, float]]) -> str:
     return ", ".join(f"{what} as the nodes to the power of {power:.2f}" for what, power in powers.items())
 
 
-def main() -> int:
+def main() -> None:
     parser = argparse.ArgumentParser(prog="bench.sim", description="Cost of the simulator, and its growth.")
     parser.add_argument("--nodes", type=int, nargs="+", default=[50, 100, 200, 400])
     parser.add_argument("--seconds", type=int, default=20, help="simulated seconds after the mesh is complete")
@@ -167,10 +167,9 @@ def main() -> int:
         )
         if len(found) > 1:
             console.print(f"It grows: {growth(found)}.")
-    return 0
 
 
 if __name__ == "__main__":
-    code = main()
+    main()
     sys.stdout.flush()
-    os._exit(code)  # the interpreter would free a large world object by object, which takes seconds
+    os._exit(0)  # the interpreter would free a large world object by object, which takes seconds

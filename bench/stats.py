@@ -6,11 +6,12 @@ affects all of them. A ratio is taken within a round; the report shows the media
 
 from __future__ import annotations
 
+import resource
 import statistics
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-__all__ = ["Measure", "Ratio", "Results", "median", "percentile", "ratio"]
+__all__ = ["Measure", "Ratio", "Results", "median", "peak_memory", "percentile", "ratio"]
 
 
 @dataclass(frozen=True)
@@ -78,3 +79,8 @@ def percentile(values: Sequence[float], percent: float) -> float:
     ordered = sorted(values)
     rank = max(1, -(-len(ordered) * percent // 100))
     return ordered[int(rank) - 1]
+
+
+def peak_memory() -> int:
+    """Peak memory of this process in MiB."""
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10

@@ -10,14 +10,13 @@ from __future__ import annotations
 import argparse
 import os
 import random
-import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Final
 
 import zyre
 
+from .children import python
 from .network import enter, unused_port
 
 #: The nodes of the crowd know no others, because they do not support introductions.
@@ -27,7 +26,7 @@ _SETTLE: Final = 8.0
 
 
 def crowd(count: int, endpoint: str) -> None:
-    """Run nodes with changing rates until standard input ends."""
+    """Run nodes with changing rates until the process is killed."""
     nodes = [
         zyre.Node(f"node{number:03}", port=0, interface="lo", groups=["ROOM"], extensions=_EXTENSIONS)
         for number in range(count)
@@ -67,13 +66,8 @@ def main() -> None:
     with Session("top", "--interface", "lo", "--port", port, width=120, height=50) as session:
         with zyre.Node(port=port, interface="lo") as scout:
             endpoint = next(event.address for event in scout if isinstance(event, zyre.Enter))
-        crowds = [
-            subprocess.Popen(
-                [sys.executable, "-m", "bench.top", "--nodes", str(options.nodes // 2), "--crowd", endpoint]
-            )
-            for _ in range(2)
-        ]
-        try:
+        half = ("bench.top", "--nodes", options.nodes // 2, "--crowd", endpoint)
+        with python(*half), python(*half):
             session.until(f"{options.nodes // 2 * 2} nodes")
             _pass(session, _SETTLE)
             octets = session.screen.octets
@@ -84,10 +78,6 @@ def main() -> None:
             print(session.screen.text)
             rate = (session.screen.octets - octets) / seconds / 1000
             print(f"{options.nodes} nodes: {share:.1%} of a core, {rate:.1f} kB/s to the terminal")
-        finally:
-            for process in crowds:
-                process.kill()
-                process.wait()
 
 
 def _pass(session: object, seconds: float) -> None:

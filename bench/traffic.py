@@ -23,27 +23,24 @@ _BURST: Final = 100
 
 def whispers(run: Run) -> None:
     """Whispers per second from one process to another, and the CPU time on both sides."""
-    cpu = Measure("CPU per whisper 32 B, both ends", "us")
     with run.ends("whisper", lambda pair: _whisper_burst(pair, 32, WARM_UP)) as opened:
         for number, (size, amount) in enumerate(run.plan.whispers.items()):
-            rate = Measure(f"whisper {_size_label(size)}", "k/s", more_is_better=True)
+            _whispers_of_size(run, opened, size, amount, with_cpu=number == 0)
 
-            def step(
-                one: Contestant,
-                pair: Ends,
-                amount: int = amount,
-                size: int = size,
-                rate: Measure = rate,
-                with_cpu: bool = number == 0,
-            ) -> None:
-                n = int(amount * (one.pace if size < 1 << 16 else 1))
-                before = cpu_of(pair) if with_cpu else 0.0
-                seconds = _whisper_burst(pair, size, n)
-                run.results.add(rate, one.name, n / seconds / 1e3)
-                if with_cpu:
-                    run.results.add(cpu, one.name, (cpu_of(pair) - before) / n * 1e6)
 
-            run.rounds(rate.name, opened, step)
+def _whispers_of_size(run: Run, opened: dict[Contestant, Ends], size: int, amount: int, with_cpu: bool) -> None:
+    rate = Measure(f"whisper {_size_label(size)}", "k/s", more_is_better=True)
+    cpu = Measure("CPU per whisper 32 B, both ends", "us")
+
+    def step(one: Contestant, pair: Ends) -> None:
+        n = int(amount * (one.pace if size < 1 << 16 else 1))
+        before = cpu_of(pair) if with_cpu else 0.0
+        seconds = _whisper_burst(pair, size, n)
+        run.results.add(rate, one.name, n / seconds / 1e3)
+        if with_cpu:
+            run.results.add(cpu, one.name, (cpu_of(pair) - before) / n * 1e6)
+
+    run.rounds(rate.name, opened, step)
 
 
 def _whisper_burst(pair: Ends, size: int, n: int) -> float:
@@ -108,26 +105,21 @@ def _ping(pair: Ends, n: int) -> list[float]:
 def shouts(run: Run) -> None:
     """Deliveries per second of shouts to a group of peers, each in its own process; and their CPU time."""
     for peers, amount in run.plan.shouts.items():
-        rate = Measure(f"shout to {peers}, 32 B, deliveries", "k/s", more_is_better=True)
-        cpu = Measure(f"CPU per delivery of a shout to {peers}, all ends", "us")
+        _shouts_to(run, peers, amount)
 
-        def step(
-            one: Contestant,
-            group: Ends,
-            amount: int = amount,
-            peers: int = peers,
-            rate: Measure = rate,
-            cpu: Measure = cpu,
-        ) -> None:
-            n = int(amount * one.pace)
-            before = cpu_of(group)
-            run.results.add(rate, one.name, n * peers / _shout_burst(group, n) / 1e3)
-            run.results.add(cpu, one.name, (cpu_of(group) - before) / n / peers * 1e6)
 
-        with run.ends(
-            "shout", lambda group: _shout_burst(group, WARM_UP // 10), followers=peers, groups=[GROUP]
-        ) as opened:
-            run.rounds(rate.name, opened, step)
+def _shouts_to(run: Run, peers: int, amount: int) -> None:
+    rate = Measure(f"shout to {peers}, 32 B, deliveries", "k/s", more_is_better=True)
+    cpu = Measure(f"CPU per delivery of a shout to {peers}, all ends", "us")
+
+    def step(one: Contestant, group: Ends) -> None:
+        n = int(amount * one.pace)
+        before = cpu_of(group)
+        run.results.add(rate, one.name, n * peers / _shout_burst(group, n) / 1e3)
+        run.results.add(cpu, one.name, (cpu_of(group) - before) / n / peers * 1e6)
+
+    with run.ends("shout", lambda group: _shout_burst(group, WARM_UP // 10), followers=peers, groups=[GROUP]) as opened:
+        run.rounds(rate.name, opened, step)
 
 
 def _shout_burst(group: Ends, n: int) -> float:

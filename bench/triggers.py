@@ -12,7 +12,6 @@ import os
 import select
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 import time
@@ -24,6 +23,7 @@ import msgpack
 
 import zyre
 
+from .children import running
 from .network import enter
 
 GROUP = "BELL"
@@ -59,21 +59,10 @@ class Bell:
 
 
 @contextmanager
-def ended(*command: object) -> Iterator[subprocess.Popen[bytes]]:
-    """A running command, which is ended afterwards."""
-    process = subprocess.Popen([*map(str, command)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        yield process
-    finally:
-        process.terminate()
-        process.wait(PATIENCE)
-
-
-@contextmanager
 def serf(bell: Bell) -> Iterator[Callable[[], object]]:
     """A Serf agent with the script as its handler. Gives a function that sends it an event."""
     agent = ("serf", "agent", "-bind=127.0.0.1:7946", "-rpc-addr=127.0.0.1:7373", "-node=one")
-    with ended(*agent, f"-event-handler=user:ring={bell.script}"):
+    with running(*agent, f"-event-handler=user:ring={bell.script}"):
         connection = connect(7373)
         numbers = iter(range(1 << 30))
         answers = msgpack.Unpacker()
@@ -109,7 +98,7 @@ def connect(port: int) -> socket.socket:
 def ours(bell: Bell) -> Iterator[Callable[[], object]]:
     """`zyre on` with the script. Gives a function that sends a message to its group."""
     command = (sys.executable, "-m", "zyre", "on", "shout", "--group", GROUP, "--interface", "lo", "--", bell.script)
-    with zyre.Node("door", interface="lo") as node, ended(*command):
+    with zyre.Node("door", interface="lo") as node, running(*command):
         while not isinstance(node.recv(PATIENCE), zyre.Join):
             pass
         yield lambda: node.shout(GROUP, b"ring")

@@ -22,12 +22,11 @@ import select
 import shutil
 import socket
 import struct
-import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from importlib.util import find_spec
 
-__all__ = ["Client", "main", "measure"]
+from .children import Child
 
 SOCKETS = 200
 MESSAGES = 200
@@ -41,12 +40,6 @@ const io = new Server(0, { transports: ["websocket"], perMessageDeflate: false }
 console.log(io.httpServer.address().port);
 process.stdin.on("data", () => io.emit("message", `T${process.hrtime.bigint()}T`));
 """
-
-
-def read_requests() -> Iterator[None]:
-    """Yield for each line on standard input: the client asks for a message."""
-    while sys.stdin.readline():
-        yield
 
 
 def stamp() -> str:
@@ -64,7 +57,7 @@ def serve_zyre() -> None:
         zyre.web.serve(node, groups=["BENCH"], key="bench", guests=SOCKETS) as site,
     ):
         print(site.port, flush=True)
-        for _ in read_requests():
+        for _ in sys.stdin:  # each line asks for a message
             node.shout("BENCH", stamp())
 
 
@@ -152,14 +145,10 @@ class Client:
 
 def measure(kind: str, command: list[str], environment: dict[str, str], sockets: int, messages: int) -> list[float]:
     """Return the times of all messages at all sockets, in milliseconds, sorted."""
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     clients: dict[int, Client] = {}
-    with (
-        subprocess.Popen(command, env=environment, **pipes) as server,  # type: ignore[call-overload]
-        select.epoll() as poll,
-    ):
+    with Child(*command, env=environment) as server, select.epoll() as poll:
         try:
-            port = int(server.stdout.readline())
+            port = int(server.hear())
             for number in range(sockets):
                 client = Client(port, kind, number)
                 clients[client.socket.fileno()] = client
@@ -167,8 +156,7 @@ def measure(kind: str, command: list[str], environment: dict[str, str], sockets:
             _read_until_quiet(poll, clients)
             times = []
             for number in range(messages + WARM_UP):
-                server.stdin.write(b"\n")
-                server.stdin.flush()
+                server.tell()
                 arrived = _read_one(poll, clients)
                 times += arrived if number >= WARM_UP else []
                 time.sleep(PAUSE)
@@ -198,7 +186,7 @@ def _read_one(poll: select.epoll, clients: dict[int, Client]) -> list[float]:
     return times
 
 
-def main(arguments: list[str] | None = None) -> None:
+def main() -> None:
     """Measure all servers that are installed."""
     parser = argparse.ArgumentParser(prog="python -m bench.web", description=__doc__.partition("\n")[0])
     parser.add_argument("--serve", choices=["zyre", "python"], help=argparse.SUPPRESS)
@@ -206,7 +194,7 @@ def main(arguments: list[str] | None = None) -> None:
     parser.add_argument("--sockets", type=int, default=SOCKETS)
     parser.add_argument("--messages", type=int, default=MESSAGES)
     parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args(arguments)
+    options = parser.parse_args()
     if options.serve:
         (serve_zyre if options.serve == "zyre" else serve_socketio)()
         return
@@ -226,8 +214,6 @@ def main(arguments: list[str] | None = None) -> None:
 
 def _is_installed(kind: str, modules: str) -> bool:
     if kind == "python":
-        from importlib.util import find_spec
-
         return find_spec("socketio") is not None
     return kind == "zyre" or (shutil.which("node") is not None and os.path.isdir(os.path.join(modules, "socket.io")))
 

@@ -38,11 +38,7 @@ class Contestant:
 
 
 PLAIN: Mapping[str, Any] = {"extensions": ()}
-_SECURED: Mapping[str, Any] = {
-    "secured": True,
-    "skips": frozenset({"discovery", "present", "memory", "churn"}),
-    "largest_group": 10,
-}
+_SECURED: Mapping[str, Any] = {"secured": True, "skips": _TRAFFIC_ONLY, "largest_group": 10}
 
 #: Contestants that differ from others in the way a program waits.
 _ROUND_TRIPS: Mapping[str, Any] = {"skips": _TRAFFIC_ONLY | {"whisper", "two-way", "shout"}}

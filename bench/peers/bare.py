@@ -80,12 +80,6 @@ class Bare(End):
             identity, *frames = self._inbox.recv_multipart()
             self._links[identity.decode()].send_multipart(frames)
 
-    def exchange(self, peer: str, size: int, n: int, burst: int) -> float:
-        for _ in range(n // burst):
-            self.flood(peer, size, burst)
-            self.count(burst)
-        return time.monotonic()
-
     def ping(self, peer: str, size: int, n: int) -> list[float]:
         clock, link, frames = time.monotonic, self._links[peer], (_HEADER, bytes(size))
         times = []

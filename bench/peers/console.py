@@ -69,7 +69,10 @@ class End:
 
     def exchange(self, peer: str, size: int, n: int, burst: int) -> float:
         """Whisper n messages in bursts, each after the previous burst of the peer; return the time of the last one."""
-        raise NotImplementedError
+        for _ in range(n // burst):
+            self.flood(peer, size, burst)
+            self.count(burst)
+        return time.monotonic()
 
     def ping(self, peer: str, size: int, n: int) -> list[float]:
         """Whisper n messages, each after the previous answer; return the microseconds of each."""
@@ -85,32 +88,27 @@ class End:
         """Run n cycles after a warm-up; return the seconds, and the usage before and after."""
         for _ in range(min(n, 20)):
             self.cycle(port)
-        before, began = usage(), time.monotonic()
+        before, began = self.usage(), time.monotonic()
         for _ in range(n):
             self.cycle(port)
         seconds = time.monotonic() - began
         time.sleep(0.2)  # libzmq closes descriptors in its own thread
-        return {"seconds": seconds, "before": before, "after": usage()}
+        return {"seconds": seconds, "before": before, "after": self.usage()}
 
     def now(self) -> float:
         """The time, as this process sees it."""
         return time.monotonic()
 
     def usage(self) -> Answer:
-        """See the function of that name."""
-        return usage()
-
-
-def usage() -> Answer:
-    """CPU seconds (user and system), memory in KiB, descriptors and threads of this process."""
-    times = resource.getrusage(resource.RUSAGE_SELF)
-    status = dict(line.split(":", 1) for line in Path("/proc/self/status").read_text().splitlines())
-    return {
-        "cpu": times.ru_utime + times.ru_stime,
-        "rss": int(status["VmRSS"].split()[0]),
-        "fds": len(os.listdir("/proc/self/fd")),
-        "threads": int(status["Threads"]),
-    }
+        """CPU seconds (user and system), memory in KiB, descriptors and threads of this process."""
+        times = resource.getrusage(resource.RUSAGE_SELF)
+        status = dict(line.split(":", 1) for line in Path("/proc/self/status").read_text().splitlines())
+        return {
+            "cpu": times.ru_utime + times.ru_stime,
+            "rss": int(status["VmRSS"].split()[0]),
+            "fds": len(os.listdir("/proc/self/fd")),
+            "threads": int(status["Threads"]),
+        }
 
 
 def serve(make: Callable[..., End]) -> None:

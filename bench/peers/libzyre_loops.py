@@ -10,27 +10,17 @@ import subprocess
 import time
 from ctypes import POINTER, byref, c_char_p, c_double, c_int, c_size_t, c_void_p
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 from tests.peers import libzyre
 
-__all__ = ["InC", "InPython", "Loops", "loops"]
+__all__ = ["InC", "InPython", "loops"]
 
 _SOURCE = Path(__file__).with_suffix(".c")
 _CACHE = Path(__file__).resolve().parents[2] / ".cache" / "bench"
 
 
-class Loops(Protocol):
-    note: str
-
-    def flood(self, node: Any, peer: bytes, payload: bytes, n: int) -> None: ...
-    def shout(self, node: Any, group: bytes, payload: bytes, n: int) -> None: ...
-    def count(self, node: Any, n: int) -> float: ...
-    def echo(self, node: Any, n: int) -> None: ...
-    def ping(self, node: Any, peer: bytes, payload: bytes, n: int) -> list[float]: ...
-
-
-def loops(library: ctypes.CDLL) -> Loops:
+def loops(library: ctypes.CDLL) -> InC | InPython:
     """The compiled loops, or those in Python without a compiler."""
     shared_object = compile_loops()
     return InPython(library) if shared_object is None else InC(shared_object)

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import io
 import json
+import re
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -24,11 +28,13 @@ from bench.scale import show as show_scale
 from bench.stats import Measure, Ratio, Results, median, percentile, ratio
 from rich.console import Console
 
+from bench import __main__ as command
+from bench import threads
+from tests.peers.harness import unused_port
+from tests.support.patience import PATIENCE
 from tests.support.pictures import matplotlib
 
 __all__ = ["matplotlib"]  # a fixture
-
-from bench import __main__ as command
 
 pytestmark = pytest.mark.slow
 
@@ -41,6 +47,10 @@ def two_rounds(factor: float = 1.0, measure: Measure = RATE) -> Results:
         results.add(measure, "zyre", ours * factor)
         results.add(measure, "libzyre", theirs)
     return results
+
+
+def fail(*arguments: object) -> None:
+    raise Failed("no luck")
 
 
 def test_a_ratio_is_taken_within_each_round():
@@ -200,9 +210,6 @@ def test_a_failed_contestant_is_excluded_and_named():
     results = Results()
     run = Run(SMALLEST, [contestant("pyzmq")], results)
 
-    def fail(one: object, ends: object) -> None:
-        raise Failed("no luck")
-
     with run.ends("whisper", lambda pair: None) as opened:
         run.rounds("whisper", opened, fail)
     assert results.notes == ["pyzmq gave up at whisper: no luck"]
@@ -212,9 +219,6 @@ def test_a_failed_contestant_is_excluded_and_named():
 def test_a_contestant_that_fails_to_warm_up_is_excluded():
     results = Results()
     run = Run(SMALLEST, [contestant("pyzmq")], results)
-
-    def fail(ends: object) -> None:
-        raise Failed("no luck")
 
     with run.ends("whisper", fail) as opened:
         assert not opened
@@ -252,3 +256,18 @@ def test_two_nodes_are_measured() -> None:
     assert together.objects is not None
     assert inproc.objects is apart.objects is None
     assert min(cost for point in points for cost in (point.met, point.idle, point.descriptors)) > 0
+
+
+@pytest.mark.lan
+def test_sixteen_threads_call_all_methods() -> None:
+    work = threads.run(16, 6400, port=unused_port())
+    assert work.done.total() == 6400
+    assert set(work.done) >= {"whisper", "shout", "recv", "recv_nowait", "request", "ask", "stream", "look"}
+
+
+def test_the_comparison_with_serf_measures_both() -> None:
+    if shutil.which("serf") is None:
+        pytest.skip("needs serf (Debian: serf)")
+    words = [sys.executable, "-m", "bench.triggers", "--rounds", "2"]
+    done = subprocess.run(words, capture_output=True, text=True, timeout=2 * PATIENCE)
+    assert re.search(r"^ratio .*median +\d+\.\d\d", done.stdout, re.MULTILINE), done.stdout + done.stderr
