@@ -368,11 +368,11 @@ def first(folder: Path, options: argparse.Namespace) -> None:
             time.sleep(0.01)
         times = []
         for number in range(options.rounds):
-            receiver.files.receive(folder / f"into{number}", keep_free=0)
+            inbox = receiver.files.receive(folder / f"into{number}")
+            inbox.keep_free = -source.stat().st_size  # the disk needs room only for the first pieces
             transfer = sender.files.send("receiver", source)
             while not receiver.files.offers:
                 time.sleep(0.001)
-            receiver.files.receive(folder / f"into{number}", keep_free=-source.stat().st_size)
             began = time.perf_counter()
             incoming = receiver.files.accept_offer(receiver.files.offers[0])
             while not incoming.received:
