@@ -18,10 +18,10 @@ PARTS = {
     "clock": ("tests.clock.test_machine", "history"),
     "system-clock": ("tests.clock.test_system_time", "history"),
     "barriers": ("tests.clock.test_barriers", "history"),
-    "timeline": ("tests.timeline.test_timeline", "history"),
+    "timeline": ("tests.timeline.test_timeline", "test_all_nodes_end_with_the_last_command"),
     "eventlog": ("tests.eventlog.network", "history"),
     "agreed": ("tests.eventlog.network", "agreed_history"),
-    "documents": ("tests.documents.test_machine", "history"),
+    "documents": ("tests.documents.test_machine", "test_all_nodes_have_all_edits_at_rest"),
 }
 
 
