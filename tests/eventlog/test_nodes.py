@@ -330,7 +330,8 @@ def test_a_burst_is_sent_in_few_messages_and_each_record_gets_a_later_time(lan, 
     other._clock = other._replica._clock = lambda: 1e9
     for _ in range(530):
         one.append("burst")
-    assert [batch.end for batch in one._replica.history.batches.values()] == [*range(1, 10), 521]
+    sizes = [batch.end - batch.first + 1 for batch in one._replica.history.batches.values()]
+    assert sizes in ([1] * 8 + [512], [1] * 9 + [512])  # rounding of the time decides about the ninth
     assert len(texts(one.read())) == 530, "a reader also finds those that wait"
     lan.run_for(1)
     other.append("answer")

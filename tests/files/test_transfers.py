@@ -109,7 +109,7 @@ def test_a_file_may_vanish_while_its_folder_is_listed(tmp_path, monkeypatch):
     access = os.access
 
     def delete_the_next(path, mode):
-        if path.endswith("1"):
+        if Path(path).name == "1":
             (tmp_path / "2").unlink()
         return access(path, mode)
 

@@ -42,6 +42,7 @@ def test_a_map_counts_messages_and_joins_only_the_groups_of_other_implementation
     ):
         events = []
         watcher.guests.add("page", on_event=events.append)
+        until(lambda: any("LAB" in guest.groups for guest in watcher.guests), "the guest that counts is a member")
         until(lambda: camera.shout("LAB", "hello"))
         until(lambda: any(isinstance(event, zyre.Whisper) for event in events))
         reports = [event.json() for event in events if isinstance(event, zyre.Whisper)]
