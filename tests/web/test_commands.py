@@ -3,11 +3,13 @@
 from contextlib import ExitStack
 
 import pytest
+from click.testing import CliRunner
 
 import zyre
 from tests.cli.command import Command
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from zyre.cli.web import vote
 from zyre.web.traffic import Traffic
 
 
@@ -29,6 +31,17 @@ def test_the_result_has_all_votes_and_the_code_stays_on_the_screen(port):
         command.end()
         link = next(number for number, line in enumerate(command.lines) if "http://" in line)
         assert [line for line in command.lines[link + 1 :] if line] == ["Yes: 4, No: 0"]
+
+
+def test_a_vote_that_is_still_unread_at_the_end_counts(port, monkeypatch):
+    def get_a_vote(node, *arguments, **site):
+        with zyre.Node("voter", interface="lo", port=port) as voter:
+            until(lambda: voter.peers_in("VOTE Q"))
+            voter.shout("VOTE Q", {"vote": "No"}, codec="json", mode="reliable").wait(PATIENCE)
+
+    monkeypatch.setattr("zyre.cli.web._run", get_a_vote)
+    result = CliRunner().invoke(vote, ["Q", "Yes", "No", "--interface", "lo", "--port", str(port)])
+    assert "Yes: 0, No: 1" in result.output
 
 
 @pytest.mark.parametrize(("options", "joined"), [({}, set()), ({"extensions": ()}, {"LAB"})])

@@ -37,6 +37,8 @@ _HISTORY: Final = 100
 _PATIENCE: Final = 2.0
 #: Number of computers that are asked for their votes at the same time. Those that only watch do not answer.
 _MERGES: Final = 16
+#: Largest number of events that are still read at the end of a vote, so that a busy peer cannot delay the result.
+_MOST_UNREAD: Final = 100_000
 
 
 class _PagesOrFolder(click.Group):
@@ -139,6 +141,9 @@ def vote(settings: NodeSettings, question: str, options: tuple[str, ...], as_jso
             _run(node, PAGES / "vote", [poll.group], output, on_event, **site)
         finally:  # print the result after Ctrl-C, too
             merging.shutdown(cancel_futures=True)
+            with suppress(zyre.WouldBlock, zyre.NodeStopped):  # on a busy computer, the last votes are still unread
+                for _ in range(_MOST_UNREAD):
+                    poll.on_event(node.recv_nowait())
             result = poll.result()
             sentence = ", ".join(f"{safe(option)}: {count}" for option, count in result.items())
             output.result("votes", sentence, question=question, votes=result)
