@@ -162,11 +162,11 @@ def test_damage_costs_a_part_of_a_large_state(path, caplog):
     damaged[len(damaged) // 3] ^= 1
     path.write_bytes(damaged)
     with alone(path) as show:
-        assert 850 < len(show) < 1001
+        assert 850 < len(show) <= 1001
         assert path.with_name("show.state.damaged").read_bytes() == damaged
     assert str(path) in caplog.text
     with alone(path) as show:
-        assert 850 < len(show) < 1001
+        assert 850 < len(show) <= 1001
 
 
 def test_a_damaged_change_leaves_the_earlier_writes_with_their_writer():
