@@ -335,7 +335,8 @@ def _files(path: Path) -> Iterator[Path]:
         before = _read_about(older)
     except (OSError, DecodeError):
         before = {}
-    if about["segment"] and before.get("identity") == about["identity"] and before["segment"] == about["segment"] - 1:
+    is_same_node = before.get("identity") == about["identity"]
+    if about["segment"] and is_same_node and before.get("segment") == about["segment"] - 1:
         yield older
     yield path
 
