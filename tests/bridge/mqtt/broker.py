@@ -1,5 +1,6 @@
 """A Mosquitto broker on loopback, and plain MQTT clients."""
 
+import contextlib
 import subprocess
 import threading
 
@@ -7,7 +8,6 @@ from paho.mqtt import client as paho
 
 from tests.bridge.support import Server
 from tests.support.nodes import until
-from tests.support.patience import PATIENCE
 
 
 class Broker(Server):
@@ -46,8 +46,15 @@ class Broker(Server):
         self.start()
 
     def stop(self):
-        self.process.terminate()
-        self.process.wait(PATIENCE)
+        """Ask until it has ended: Mosquitto forgets a signal that arrives just after its port has opened."""
+
+        def has_ended():
+            self.process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(0.5)
+            return self.process.returncode is not None
+
+        until(has_ended, "the broker ends")
 
 
 class Device:
