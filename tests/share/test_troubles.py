@@ -230,6 +230,28 @@ def test_a_name_changes_only_its_case(hall, monkeypatch, ignores_case):
     assert content(a) == content(b)
 
 
+@pytest.mark.parametrize("files", [{}, {"draft": b"1"}], ids=["new", "renamed"])
+def test_a_file_that_is_moved_at_the_moment_of_its_arrival_does_not_return(hall, monkeypatch, files):
+    """Regression test: the node believed that it had not written the file, and fetched it again."""
+    a, b = hall.share("a", files), hall.share("b")
+    hall.until(lambda: content(b) == files)
+    replace = Disk._replace
+
+    def replace_and_move(disk, source, target):
+        was_copied = replace(disk, source, target)
+        if target == str(b / "order"):
+            monkeypatch.setattr(Disk, "_replace", replace)
+            os.rename(target, b / "done")
+        return was_copied
+
+    monkeypatch.setattr(Disk, "_replace", replace_and_move)
+    if files:
+        (a / "draft").rename(a / "order")
+    else:
+        (a / "order").write_bytes(b"1")
+    hall.until(lambda: content(a) == content(b) == {"done": b"1"})
+
+
 def test_a_name_that_is_no_text_may_be_in_a_conflict(hall, tmp_path):
     name = os.fsdecode(b"caf\xe9.txt")
     for number, node in enumerate("ab"):

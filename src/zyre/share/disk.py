@@ -287,7 +287,7 @@ class Disk:
         if self.has_modes and mode != about.st_mode:
             os.chmod(target if content is None else content, stat.S_IMODE(mode))
         if content is not None and self._replace(content, target):
-            about = os.lstat(target)
+            about = _stat_of_written(target, about)
         self.places.remember(task.path, self._place(target))
         mark = self._new_mark(target, about)
         return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark)
@@ -296,7 +296,7 @@ class Disk:
         """Return the mark of a file that was just renamed or got other permissions. ``before`` has its properties
         before that. If another program has just changed the file, return the old mark, so that the next scan notices
         it."""
-        now = os.lstat(target)
+        now = _stat_of_written(target, before)
         is_same = (now.st_size, now.st_mtime_ns, now.st_ino) == (before.st_size, before.st_mtime_ns, before.st_ino)
         return self._mark(now if is_same else before)
 
@@ -311,7 +311,7 @@ class Disk:
         self._check(about, file)
         self._require(target, None)
         if self._replace(source, target):
-            about = os.lstat(target)
+            about = _stat_of_written(target, about)
         self._emptied.add(os.path.dirname(source))
         self.places.forget(path)
         self.places.remember(new, self._place(target))
@@ -404,6 +404,15 @@ def _rename(source: Path | str, target: str) -> bool:
     os.replace(new, target)
     os.unlink(source)
     return True
+
+
+def _stat_of_written(path: str, before: os.stat_result) -> os.stat_result:
+    """Return the properties of a file that was just written, or ``before`` if another program has already moved it. It
+    must count as written: then the next scan reports that it is gone, and it is not fetched again."""
+    try:
+        return os.lstat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return before
 
 
 def _is_link(path: str) -> bool:
