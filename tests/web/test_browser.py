@@ -377,7 +377,8 @@ def test_a_map_shows_peers_and_traffic(browser, node, port):
     with command:
         page = browser.open(url)
         page.until(SAYS("CLASS"))
-        until(lambda: node.shout("CLASS", "hello") and page.run(SAYS("1 message")))
+        has_counted = r"/[1-9]\d* message/.test(document.body.innerText)"
+        until(lambda: node.shout("CLASS", "hello") and page.run(has_counted))
 
 
 UPLOADS = """<!doctype html><script type="module">
