@@ -17,7 +17,7 @@ from zyre.recording.mcap_file import write_mcap
 from zyre.recording.playing import schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
 from zyre.recording.records import frames_of_record, header, iso_time
-from zyre.recording.writing import RecordingFiles
+from zyre.recording.writing import LinesFile, RecordingFiles
 from zyre.support.event_json import json_line
 
 
@@ -240,6 +240,24 @@ def test_a_recording_becomes_an_mcap_file(tmp_path):
     assert [message.log_time for message in messages[2:]] == [10**18 + 10**9, 10**18 + 2 * 10**9]
     assert json.loads(messages[3].data, parse_constant=pytest.fail)["data"] == {"temperature": 71, "most": "1e999"}
     assert [due.frames for due in schedule(Reader(path))] == [frames_of_record(one) for one in records[2:]]
+
+
+@pytest.mark.parametrize(("arrived", "kept"), [(0, b""), (6, b"two\n"), (10, b"two\nthree\n")])
+def test_ctrl_c_during_a_write_keeps_the_complete_lines(tmp_path, monkeypatch, arrived, kept):
+    """Regression test: lines that were already in the file were removed."""
+    file, write = LinesFile.create(tmp_path / "night.jsonl"), os.write
+    file.write(b"one\n")
+
+    def interrupted(descriptor, data):
+        write(descriptor, data[:arrived])
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("zyre.recording.writing.os", Mock(wraps=os, write=interrupted, SEEK_END=os.SEEK_END))
+    with pytest.raises(KeyboardInterrupt):
+        file.write(b"two\nthree\n")
+    file.close()
+    assert file.path.read_bytes() == b"one\n" + kept
+    assert file.size == 4 + len(kept)
 
 
 def test_half_an_mcap_file_is_removed(tmp_path):

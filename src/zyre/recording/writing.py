@@ -60,9 +60,10 @@ class LinesFile:
         except OSError as error:
             error.filename = str(self.path)
             raise
-        finally:  # even if Ctrl-C interrupts the loop between two parts
-            if written < len(lines):
-                written = lines.rfind(b"\n", 0, written) + 1
+        finally:
+            if written < len(lines):  # Ctrl-C can come between a write and its count, so ask the file
+                arrived = max(written, os.fstat(self._descriptor).st_size - self.size)
+                written = lines.rfind(b"\n", 0, arrived) + 1
                 os.ftruncate(self._descriptor, self.size + written)
                 os.lseek(self._descriptor, 0, os.SEEK_END)
             self.size += written
