@@ -1,5 +1,6 @@
 """``zyre web``: all votes count, the code stays on the screen, and a map only watches."""
 
+import signal
 from contextlib import ExitStack
 
 import pytest
@@ -10,6 +11,7 @@ from tests.cli.command import Command
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.cli.web import vote
+from zyre.web.poll import Poll
 from zyre.web.traffic import Traffic
 
 
@@ -33,15 +35,27 @@ def test_the_result_has_all_votes_and_the_code_stays_on_the_screen(port):
         assert [line for line in command.lines[link + 1 :] if line] == ["Yes: 4, No: 0"]
 
 
-def test_a_vote_that_is_still_unread_at_the_end_counts(port, monkeypatch):
-    def get_a_vote(node, *arguments, **site):
-        with zyre.Node("voter", interface="lo", port=port) as voter:
-            until(lambda: voter.peers_in("VOTE Q"))
-            voter.shout("VOTE Q", {"vote": "No"}, codec="json", mode="reliable").wait(PATIENCE)
+def test_a_vote_counts_if_ctrl_c_comes_while_it_is_read(port, monkeypatch):
+    count = Poll.on_event
 
-    monkeypatch.setattr("zyre.cli.web._run", get_a_vote)
-    result = CliRunner().invoke(vote, ["Q", "Yes", "No", "--interface", "lo", "--port", str(port)])
+    def interrupt_and_count(poll, event):
+        if isinstance(event, zyre.Shout):
+            signal.raise_signal(signal.SIGINT)
+        count(poll, event)
+
+    def give_a_vote(site, output):
+        until(lambda: voter.peers_in("VOTE Q"))
+        voter.shout("VOTE Q", {"vote": "No"}, codec="json")
+
+    monkeypatch.setattr(Poll, "on_event", interrupt_and_count)
+    monkeypatch.setattr("zyre.cli.web._show_link", give_a_vote)
+    with ExitStack() as stack:
+        stack.callback(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        voter = stack.enter_context(zyre.Node("voter", interface="lo", port=port))
+        place = ["--interface", "lo", "--port", str(port), "--http", "0", "--for", str(PATIENCE)]
+        result = CliRunner().invoke(vote, ["Q", "Yes", "No", *place])
     assert "Yes: 0, No: 1" in result.output
+    assert "Aborted" in result.output
 
 
 @pytest.mark.parametrize(("options", "joined"), [({}, set()), ({"extensions": ()}, {"LAB"})])

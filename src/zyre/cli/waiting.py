@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 import zyre
+from zyre.support.signals import ShieldedLock
 
 __all__ = [
     "check_reader",
     "deadline_after",
     "events_to_print",
     "events_until",
+    "handled_events",
     "let_it_leave",
     "let_others_answer",
     "skip_events",
@@ -32,6 +34,8 @@ _FAREWELL_DELAY = 0.25
 _SETTLE = 0.3
 #: Seconds between two checks whether the output of a command is still read.
 _LOOK = 0.5
+#: Seconds for which ``handled_events`` lets Ctrl-C wait if no event arrives.
+_SHIELDED = 0.2
 
 
 def deadline_after(seconds: float | None) -> float | None:
@@ -65,6 +69,22 @@ def events_until(node: zyre.Node, deadline: float | None) -> Iterator[zyre.Event
         except zyre.RecvTimeout:
             return
         yield event
+
+
+def handled_events(
+    node: zyre.Node, deadline: float | None, handle: Callable[[zyre.Event], object]
+) -> Iterator[zyre.Event]:
+    """Like ``events_until``, but call ``handle`` with each event first. Ctrl-C waits until it has returned, so that no
+    event is taken from the node and then lost."""
+    shield = ShieldedLock()
+    while deadline is None or time.monotonic() < deadline:
+        end = time.monotonic() + _SHIELDED
+        with shield:
+            event = next(events_until(node, end if deadline is None else min(end, deadline)), None)
+            if event is not None:
+                handle(event)
+        if event is not None:
+            yield event
 
 
 def events_to_print(node: zyre.Node, deadline: float | None) -> Iterator[zyre.Event]:

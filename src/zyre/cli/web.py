@@ -15,7 +15,7 @@ import click
 import zyre
 from zyre.cli.options import NodeSettings, UserPath, combined, node_options, seconds_option
 from zyre.cli.output import JsonOutput, Output, make_output, safe
-from zyre.cli.waiting import deadline_after, events_until
+from zyre.cli.waiting import deadline_after, handled_events
 from zyre.support.event_json import timestamp
 
 try:
@@ -37,7 +37,7 @@ _HISTORY: Final = 100
 _PATIENCE: Final = 2.0
 #: Number of computers that are asked for their votes at the same time. Those that only watch do not answer.
 _MERGES: Final = 16
-#: Largest number of events that are still read at the end of a vote, so that a busy peer cannot delay the result.
+#: Largest number of events that are still read at the end, so that a busy peer cannot delay it.
 _MOST_UNREAD: Final = 100_000
 
 
@@ -141,9 +141,6 @@ def vote(settings: NodeSettings, question: str, options: tuple[str, ...], as_jso
             _run(node, PAGES / "vote", [poll.group], output, on_event, **site)
         finally:  # print the result after Ctrl-C, too
             merging.shutdown(cancel_futures=True)
-            with suppress(zyre.WouldBlock, zyre.NodeStopped):  # on a busy computer, the last votes are still unread
-                for _ in range(_MOST_UNREAD):
-                    poll.on_event(node.recv_nowait())
             result = poll.result()
             sentence = ", ".join(f"{safe(option)}: {count}" for option, count in result.items())
             output.result("votes", sentence, question=question, votes=result)
@@ -194,13 +191,12 @@ def _run(
     try:
         with serve(node, folder, groups=groups, seconds=seconds, port=http, hosts=hosts, **rights) as site:
             _show_link(site, output)
-            for event in events_until(node, deadline_after(seconds)):
-                on_event(event)
+            for event in handled_events(node, deadline_after(seconds), on_event):
                 if isinstance(output, JsonOutput) and not is_internal(getattr(event, "content", ())):
                     output.event(event)
     finally:  # the last messages of the pages have arrived, but were not read
         with suppress(zyre.WouldBlock):
-            while True:
+            for _ in range(_MOST_UNREAD):
                 on_event(node.recv_nowait())
 
 
