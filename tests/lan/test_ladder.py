@@ -54,7 +54,9 @@ def five_meet_and_lose_the_first(hosts, seed, member, late, running):
     until(lambda: all_see([dying, *peers], 4), "a mesh of five")
     dying.kill()
     newcomer = running.enter_context(late(first))
-    until(lambda: all_see([newcomer, *peers], 4), "the late one meets those who are left, and they forget the first")
+    for peer in peers:
+        peer.wait_for("EXIT", peer=dying)  # otherwise, one of its four peers can be the dead one
+    until(lambda: all_see([newcomer, *peers], 4), "the late one meets those who are left")
     for peer in peers:
         assert {event["peer"] for event in peer.events if event["type"] == "EXIT"} == {dying.uuid}
 
