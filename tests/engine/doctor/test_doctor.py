@@ -115,6 +115,24 @@ def test_two_nodes_with_one_identity_are_reported(port):
     assert "identity-clash" in diagnosis.result().codes
 
 
+def test_a_peer_that_the_node_has_just_given_up_is_examined(port, monkeypatch):
+    """Regression test: until the next beacon of such a peer, the diagnosis called the network healthy."""
+    with zyre.Node("a", port=port, interface="va") as a, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as bob:
+        bob.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+        bob.bind(("10.77.0.1", 0))
+        next_beacon = threading.Timer(0.2, bob.sendto, (encode_beacon(Beacon(b"u" * 16, 1)), ("10.77.0.255", port)))
+
+        def end_between_beacons(facts):
+            facts.heard.add(Heard(b"u" * 16, "10.77.0.1", 1))
+            next_beacon.start()
+
+        monkeypatch.setattr(examination, "listen", end_between_beacons)
+        monkeypatch.setattr(examination, "_NEXT_BEACON", PATIENCE)
+        codes = a.diagnose(0).codes
+        next_beacon.join()
+    assert "peer-refuses" in codes
+
+
 async def test_other_tasks_work_during_a_diagnosis(monkeypatch):
     went_on = threading.Event()
     monkeypatch.setattr(examination, "listen", lambda facts: went_on.wait(PATIENCE) and listen(facts))

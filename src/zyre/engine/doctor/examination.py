@@ -35,6 +35,9 @@ __all__ = ["examine", "survey"]
 _MOST_TRIED: Final = 64
 #: Shortest examination in seconds. The test datagrams need some time to come back.
 _SHORTEST: Final = 0.1
+#: Seconds in which each node sends another beacon, also in a large cluster.
+_NEXT_BEACON: Final = 2.5
+_POLL: Final = 0.05
 
 
 def survey(selection: Selection, port: int, seconds: float, cluster: str = "") -> Diagnosis:
@@ -65,7 +68,7 @@ def examine(host: Host, seconds: float) -> Diagnosis:
     transport = host.transport
     look_up = SeedLookUp(host.seed_addresses)
     facts = _gather_facts(transport.selection, transport.beacon_port, seconds, host.machine.cluster)
-    peers = tuple(PeerFacts(*one) for one in host.ask(lambda machine: machine.directory.acquaintances()))
+    peers = _peers_of(host, facts)
     facts.reached = reach(one.endpoint for one in peers[:_MOST_TRIED])
     fault, refused_by = _examine_certificate(host, facts)
     opened_at, opened_on = transport.opened
@@ -86,6 +89,24 @@ def examine(host: Host, seconds: float) -> Diagnosis:
         ),
         judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),
     )
+
+
+def _peers_of(host: NodeHost, facts: NetworkFacts) -> tuple[PeerFacts, ...]:
+    """The peers that the node knows. A node gives up a peer that it cannot reach, and tries again at the next beacon.
+    So this waits for that beacon if a node that was heard is missing: such a peer is the one to examine.
+    """
+    heard = {one.uuid for one in facts.heard} - {host.machine.identity.octets}
+    deadline = time.monotonic() + _NEXT_BEACON
+    peers = _known_to(host)
+    examined = heard | peers.keys()  # not nodes that start while this waits: their beacons were not heard
+    while heard - peers.keys() and time.monotonic() < deadline:
+        time.sleep(_POLL)
+        peers = _known_to(host)
+    return tuple(peer for peer in peers.values() if peer.uuid in examined)
+
+
+def _known_to(host: NodeHost) -> dict[bytes, PeerFacts]:
+    return {one[0]: PeerFacts(*one) for one in host.ask(lambda machine: machine.directory.acquaintances())}
 
 
 def _examine_certificate(host: NodeHost, facts: NetworkFacts) -> tuple[str, str]:
