@@ -44,7 +44,6 @@ def test_plain_nodes_see_no_named_cluster(nodes, port):
         ReferencePeer("libzyre", name="plain", port=port, verbose=True) as plain,
         ReferencePeer("pyre", name="pyre", port=port) as pyre,
     ):
-        pyre.peers()  # wait until it has started: before, it crashes on beacons that are not ZRE's
         one, two = nodes("one", cluster="robots"), nodes("two", cluster="robots")
         expect(one, zyre.Enter, name="two")
         expect(two, zyre.Enter, name="one")

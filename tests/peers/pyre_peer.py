@@ -1,7 +1,7 @@
 """A node of zeromq-pyre 0.3.4 that a test controls; started by `harness.ReferencePeer`.
 
-This module works around three flaws: pyre uses the first interface that it finds, its `set_port` needs bytes, and it
-drops a peer with 3,000 queued messages, so a flood needs pauses.
+This module works around four flaws: pyre uses the first interface that it finds, its `set_port` needs bytes, it filters
+datagrams only some time after its start, and it drops a peer with 3,000 queued messages, so a flood needs pauses.
 """
 
 import math
@@ -9,7 +9,7 @@ import uuid
 
 import pyre
 import zmq
-from pyre import pyre_peer, zhelper
+from pyre import pyre_peer, zbeacon, zhelper
 
 from .console import Peer, options_from_command_line
 
@@ -119,11 +119,23 @@ def _use_interface(wanted):
     zhelper.get_ifaddrs = only
 
 
+def _filter_from_the_start():
+    """Pyre sets this filter by a message to another thread. It crashes on a foreign datagram that comes earlier."""
+
+    def filtered(beacon):
+        beacon.filter = b"ZRE"
+        run(beacon)
+
+    run = zbeacon.ZBeacon.run
+    zbeacon.ZBeacon.run = filtered
+
+
 def _address(families):
     address = families.get(AF_INET, {}).get("addr", "")
     return address.decode() if isinstance(address, bytes) else str(address)
 
 
 if __name__ == "__main__":
+    _filter_from_the_start()
     peer = PyrePeer(**options_from_command_line())
     peer.serve(**peer.introduce())

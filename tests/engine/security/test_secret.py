@@ -319,7 +319,7 @@ def test_no_command_takes_the_secret_as_an_argument():
 def test_nodes_of_other_implementations_are_undisturbed_and_refused(nodes, port, kind):
     require(kind)
     with ReferencePeer(kind, port=port) as peer, ReferencePeer(kind, port=port) as other:
-        peer.wait_for("ENTER", peer=other.uuid)  # pyre dies of any foreign datagram in its first moment
+        peer.wait_for("ENTER", peer=other.uuid)
         one = nodes("one")
         assert expect(one, zyre.Refused, address="10.77.0.1").code == "open peer"
         two = nodes("two")
