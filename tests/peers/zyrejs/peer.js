@@ -8,11 +8,21 @@
 
 const fs = require('fs');
 const readline = require('readline');
+const zeromq = require('zeromq');
 const Zyre = require('zyre.js');
 
 const INDEX_SIZE = 8;
 const BATCH = 500;
 const GRACE_MS = 150;
+
+// When libzmq's queue is full, the binding (zeromq 6.8.0) may miss the signal that there is room again, and then never
+// sends on this socket. A queue without a limit is never full.
+const limitedSocket = zeromq.socket;
+zeromq.socket = (type) => {
+  const socket = limitedSocket(type);
+  socket.setsockopt(zeromq.ZMQ_SNDHWM, 0);
+  return socket;
+};
 
 const options = JSON.parse(process.argv[2]);
 const node = new Zyre({
