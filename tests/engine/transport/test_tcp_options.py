@@ -10,6 +10,7 @@ import pytest
 import zmq
 
 from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 from zyre.engine.context import shared_context
 from zyre.engine.transport import tcp_options
 from zyre.engine.transport.connections import Connections
@@ -26,60 +27,57 @@ NAME = b"\x01" + bytes(16)
 @pytest.fixture
 def inbox():
     with shared_context().socket(zmq.ROUTER) as inbox:
-        inbox.linger, inbox.router_handover = 0, True
+        inbox.linger, inbox.router_handover, inbox.rcvtimeo = 0, True, round(PATIENCE * 1000)
         inbox.bind("tcp://127.0.0.1:*")
         yield inbox
 
 
-def peer(inbox):
-    dealer = shared_context().socket(zmq.DEALER)
-    dealer.linger, dealer.routing_id = 0, NAME
-    dealer.connect(inbox.get_string(zmq.LAST_ENDPOINT).rstrip("\0"))
-    dealer.send(b"hello")
-    return dealer
+@pytest.fixture
+def connect(inbox):
+    """A function that connects one peer again and again. It returns the new socket and the inbox's descriptor."""
+    with contextlib.ExitStack() as stack:
+        connections = stack.enter_context(contextlib.closing(Connections(inbox)))
 
+        def connect():
+            dealer = stack.enter_context(shared_context().socket(zmq.DEALER))
+            dealer.linger, dealer.routing_id = 0, NAME
+            dealer.connect(inbox.get_string(zmq.LAST_ENDPOINT).rstrip("\0"))
+            dealer.send(b"hello")
+            identity, frame = inbox.recv(), inbox.recv(copy=False)
+            connections.note(identity, frame)
+            connections.close_replaced()
+            return dealer, int(frame.get(zmq.SRCFD))
 
-def heard(inbox, connections):
-    """Return the descriptor by which the next message arrives."""
-    identity, frame = inbox.recv(), inbox.recv(copy=False)
-    connections.note(identity, frame)
-    connections.close_replaced()
-    return int(frame.get(zmq.SRCFD))
+        yield connect
 
 
 @pytest.mark.slow
-def test_a_replaced_connection_with_unread_data_is_closed(inbox):
+def test_a_replaced_connection_with_unread_data_is_closed(inbox, connect):
     """A regression: its descriptor stayed open as long as the inbox."""
-    connections = Connections(inbox)
-    first = peer(inbox)
-    descriptor = heard(inbox, connections)
+    first, descriptor = connect()
     inode = inode_of(descriptor)
     assert inode
-    second = peer(inbox)
-    heard(inbox, connections)
+    second, _ = connect()
     first.send(b"too late")
     first.close(1000)
     until(lambda: inode_of(descriptor) != inode)
     second.send(b"and another")
     assert inbox.recv_multipart()[1] == b"and another"
-    second.close()
-    connections.close()
 
 
 @pytest.mark.slow
-def test_a_peer_that_still_uses_a_closed_connection_reconnects(inbox):
-    connections = Connections(inbox)
-    first = peer(inbox)
-    descriptor = heard(inbox, connections)
+def test_a_peer_that_still_uses_a_closed_connection_reconnects(inbox, connect):
+    first, descriptor = connect()
     inode = inode_of(descriptor)
-    second = peer(inbox)
-    heard(inbox, connections)
+    connect()
     until(lambda: inode_of(descriptor) != inode)
-    first.send(b"here again")
+
+    def arrives():
+        first.send(b"here again")  # TCP loses what is sent before the peer has got the reset
+        return inbox.poll(100)
+
+    until(arrives, "a message on a new connection")
     assert inbox.recv_multipart()[1] == b"here again"
-    for dealer in (first, second):
-        dealer.close()
-    connections.close()
 
 
 def test_other_files_are_not_closed(listener):
