@@ -706,6 +706,8 @@ class NodeHost(Host):
     def _on_connections(self) -> bool:
         assert self.transport.connections is not None
         lost, more = self.transport.connections.take_lost(self._limits.batch)
+        if lost:
+            self.event_reader.end_lease()
         for report in lost:
             self._tell(report)
         return more

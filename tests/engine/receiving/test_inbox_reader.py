@@ -12,6 +12,8 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE, tolerance
+from zyre.core.timers import NEVER
+from zyre.engine import clock
 from zyre.engine.receiving import inbox_reader
 from zyre.engine.receiving.inbox_reader import InboxReader
 
@@ -41,6 +43,20 @@ def test_the_engine_takes_the_inbox_back_when_the_reader_does_not_return(alice, 
     bob.whisper(alice, "nobody waits for this")
     until(lambda: alice.statistics().messages_received > before)
     assert whispers(alice).content == (b"nobody waits for this",)
+
+
+def test_the_last_message_of_a_peer_is_read_while_the_program_is_busy():
+    """A regression: the peer was removed during a long lease, in which no thread read its message."""
+    timing = zyre.Timing(farewell=tolerance(0.5), verify=tolerance(0.5))
+    with meeting("alice", "bob", config=zyre.NodeConfig(timing=timing)) as (alice, bob):
+        reader = alice._host.event_reader
+        until(lambda: reader.alarm.deadline == NEVER, "the end of the first lease")
+        reader.alarm.set(clock.now() + PATIENCE)  # as after many reads
+        _drain(alice, 0.05)
+        bob.whisper(alice, "last words")
+        bob.stop()
+        until(lambda: not alice.peers)
+        assert [type(alice.recv(PATIENCE)) for _ in range(2)] == [zyre.Whisper, zyre.Exit]
 
 
 def test_the_engine_reads_too_only_while_an_object_follows_the_events(alice, bob):

@@ -8,7 +8,7 @@ So a thread that finds the event queue empty becomes the *leader*: it receives f
 and returns with the first event. During this time, and for a short time afterwards (the *lease*), the background thread
 does not watch the socket, because most programs soon wait for the next event. If no thread comes back, the background
 thread watches the socket again. So peers' signs of life wait for two leases at most. While threads come back often,
-leases become longer.
+leases become longer. A lease ends early when the connection of a peer closes.
 
     background thread reads ──a thread waits──> leader reads ──it has its event──> lease ──no thread came back──>
     (start)
@@ -178,6 +178,15 @@ class InboxReader:
         elif self._signal is not None:
             with self._event_queue.mutex:
                 self._signal.set()
+
+    def end_lease(self) -> None:
+        """Read the socket at once, because a peer may have ended. The node removes such a peer sooner than a long lease
+        ends, and would lose its unread messages.
+        """
+        if self._engine_paused:
+            self._lease = _LEASE
+            self.alarm.set(clock.now() + _LEASE)  # a thread may be reading now
+            self._return_to_engine()
 
     def _on_lease_over(self) -> None:
         visits, self._reads = self._reads, 0
