@@ -3,6 +3,7 @@
 import os
 import shutil
 import threading
+import time
 from collections import Counter
 
 import pytest
@@ -159,13 +160,22 @@ def test_a_group_gets_a_file_that_the_sender_sends_once(folder, tmp_path, monkey
 def test_receivers_finish_small_files_from_each_other(folder, tmp_path, monkeypatch):
     """One has the first pack and a part of the second one, and one has the last two packs."""
     asked, left = set(), threading.Event()
+    serve, give_up = Outgoing.serve, Outgoing.give_up
 
-    def hold_pieces(self, receiver, message):
-        asked.add(receiver.peer)
-        left.wait(PATIENCE)
-        raise LookupError("the sender has left")
+    def hold_pieces(self, peer, message):
+        if message.do == "piece":
+            asked.add(peer)
+            left.wait(PATIENCE)
+        return serve(self, peer, message)
 
-    monkeypatch.setattr(Outgoing, "_share", hold_pieces)
+    def leave_slowly(self):
+        """A regression: a request between the stop and the end of its connection made the receiver give up."""
+        give_up(self)
+        left.set()
+        time.sleep(0.2)
+
+    monkeypatch.setattr(Outgoing, "serve", hold_pieces)
+    monkeypatch.setattr(Outgoing, "give_up", leave_slowly)
     with meeting("r0", "r1", "sender", groups=["LAB"]) as (*nodes, sender):
         inboxes = []
         for node, lost in zip(nodes, (range(300, 600), range(256)), strict=True):
@@ -177,7 +187,6 @@ def test_receivers_finish_small_files_from_each_other(folder, tmp_path, monkeypa
         # Until the sender has told the receivers of each other, they cannot finish without it.
         until(lambda: len(asked) == 2 and all(node.files._incoming[0]._neighbors._others for node in nodes))
         sender.stop()
-        left.set()
         for inbox in inboxes:
             incoming = inbox.next(PATIENCE)
             assert incoming.wait(PATIENCE)

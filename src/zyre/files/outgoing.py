@@ -89,6 +89,7 @@ class Outgoing(Tracked):
         ``Source.listing``), and the number of the file in this list."""
         self._unsteady = ""
         """Name of the last file that has changed during the transfer."""
+        self._is_stopped = False
         self.sent = 0
         """Total number of bytes that were sent to all receivers."""
         self._answers = {
@@ -145,6 +146,7 @@ class Outgoing(Tracked):
 
     def give_up(self) -> None:
         """End the transfer because this node was stopped."""
+        self._is_stopped = True
         for receiver in self._receivers:
             self._end(receiver, "gone", _STOPPED)
         if missing := [safe(receiver.name) for receiver in self._receivers if receiver.why == _STOPPED]:
@@ -249,9 +251,11 @@ class Outgoing(Tracked):
     # -- requests of receivers -------------------------------------------------------------------------------------
 
     def serve(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
-        """Return the reply to a request of a receiver. Raises OSError."""
+        """Return the reply to a request of a receiver. Raises OSError, NodeStopped."""
         receiver = next((one for one in self._receivers if one.peer == peer), None)
         if receiver is None or _has_ended(receiver):
+            if self._is_stopped:  # after ENDED, the receiver would not fetch the rest from other receivers
+                raise NodeStopped("files")
             return ENDED, (b"the transfer has ended" if receiver is None else receiver.why.encode())
         receiver.heard = time.monotonic()
         if message.do == "end":
