@@ -303,6 +303,7 @@ def test_the_end_of_a_process_is_told(bench):
 def test_the_end_is_told_behind_everything_said(bench):
     one, other = bench.linked()
     one.links.send(1, (PING,))
+    bench.wait(lambda: other.messages)  # only now does the receiver know the sender on this connection
     for body in numbers(0, 100):
         one.links.send(1, (body,))
     one.links.close_link(1, flush=True)
