@@ -160,7 +160,9 @@ def test_all_tabs_of_a_phone_have_one_vote(browser, port):
     with command:
         phone, other = browser.open(url), browser.open(url)
         choose(phone, "Inside")
-        phone.run("sessionStorage.clear(), location.reload()")  # as in a new tab
+        other.until("document.querySelector('[aria-label=\"Inside: 1 votes\"]')")
+        phone.run("window.isOld = true, sessionStorage.clear(), location.reload()")  # as in a new tab
+        phone.until("!window.isOld")
         phone.until("document.querySelector('[aria-pressed=true]')?.innerText.includes('Inside')")
         choose(phone, "Outside")
         other.until("document.querySelector('[aria-label=\"Outside: 1 votes\"]')")
