@@ -22,11 +22,18 @@ STANDS = {"groups": ["G"], "contest": ["G"]}
 
 
 @contextmanager
-def candidate(identity, port, timing=HASTY, *, votes_to_all=False):
+def candidate(identity, port, timing=HASTY, *, votes_to_all=False, after=()):
     """Start a node of ours as a candidate in group "G", with a chosen UUID. ``votes_to_all`` includes libzyre members
-    that are no candidates."""
+    that are no candidates.
+
+    The node joins ``after`` it has met these peers. Two libzyre candidates that meet it at different times hold two
+    elections, and may mix up their counts: they then elect the higher one, or disagree.
+    """
     config = zyre.NodeConfig(timing=timing, votes_to_all=votes_to_all)
     with Ours(port=port, config=config, uuid=identity) as node:
+        for peer in after:
+            node.wait_for(zyre.Join, peer=peer.uuid)
+            peer.wait_for("ENTER", peer=identity)
         node.node.contest("G")
         yield node
 
@@ -76,7 +83,7 @@ def pair(port, **options):
 @pytest.mark.slow
 @pytest.mark.parametrize("identity", [LOWEST, HIGHEST], ids=["ours is the lowest", "one of theirs is"])
 def test_three_elect_the_lowest(port, identity):
-    with pair(port) as (one, two), candidate(identity, port) as node:
+    with pair(port) as (one, two), candidate(identity, port, after=(one, two)) as node:
         agree(min(node.uuid, one.uuid), node, one, two)
 
 
@@ -109,7 +116,10 @@ def test_our_member_votes_without_being_a_candidate(port):
 
 @pytest.mark.slow
 def test_a_new_leader_is_elected_when_theirs_is_killed(port):
-    with pair(port, **QUICK_TO_EXPIRE) as (leader, other), candidate(HIGHEST, port, votes_to_all=True) as node:
+    with (
+        pair(port, **QUICK_TO_EXPIRE) as (leader, other),
+        candidate(HIGHEST, port, votes_to_all=True, after=(leader, other)) as node,
+    ):
         agree(leader.uuid, node, leader, other)
         leader.kill()
         node.wait_for(zyre.Exit, peer=leader)
