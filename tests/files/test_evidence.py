@@ -166,7 +166,7 @@ def test_a_byte_that_changes_before_a_file_is_complete_is_fetched_again(a, inbox
 
     def change_first(step):
         def work(*arguments):
-            for part in (inbox.folder / "films").glob(".zyre-*.part"):
+            for part in (inbox.folder / "films").glob(f".zyre-{'?' * 16}.part"):  # not the file that replaces one
                 if part.name not in changed:
                     changed.append(part.name)
                     with open(part, "r+b") as file:
