@@ -1,7 +1,10 @@
 """Bridges between clusters and a real NATS server."""
 
+import asyncio
+import itertools
 import socket
 import threading
+from contextlib import suppress
 
 import pytest
 
@@ -34,6 +37,13 @@ def new_program(stack, server, subject="zyre.>"):
     return program
 
 
+def assert_stops(bridge):
+    stopping = threading.Thread(target=bridge.stop, daemon=True)
+    stopping.start()
+    stopping.join(PATIENCE)
+    assert not stopping.is_alive()
+
+
 def test_a_bridge_stops_while_the_server_does_not_answer(stack, monkeypatch):
     monkeypatch.setattr(connection, "_TIMEOUT", 10 * PATIENCE)
     node = new_node(stack, "gateway")
@@ -42,10 +52,27 @@ def test_a_bridge_stops_while_the_server_does_not_answer(stack, monkeypatch):
         bridge.start()
         accepted, _ = silent.accept()
         with accepted:
-            stopping = threading.Thread(target=bridge.stop, daemon=True)
-            stopping.start()
-            stopping.join(PATIENCE)
-            assert not stopping.is_alive()
+            assert_stops(bridge)
+
+
+@pytest.mark.parametrize(("step", "passes"), [("connect", 0), ("flush", 1)])
+def test_a_bridge_stops_although_the_library_ignores_a_cancellation(server, stack, monkeypatch, step, passes):
+    monkeypatch.setattr(connection, "_FAREWELL", 0.0)
+    original, calls, is_waiting = getattr(connection.Client, step), itertools.count(), threading.Event()
+
+    async def ignore_once(client, *arguments, **options):
+        if next(calls) < passes:
+            return await original(client, *arguments, **options)
+        is_waiting.set()
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(connection.Client, step, ignore_once)
+    bridge = NatsBridge(new_node(stack, "gateway"), server.url_of("bridge"), ["lab-1"])
+    bridge.start()
+    assert is_waiting.wait(PATIENCE)
+    assert_stops(bridge)
 
 
 def test_messages_wait_for_a_server_that_restarts(server, stack):

@@ -8,7 +8,7 @@ import ssl
 import threading
 from collections.abc import Callable, Collection
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from nats.aio.client import Client
 from nats.aio.msg import Msg
@@ -26,7 +26,7 @@ _log = logging.getLogger("zyre")
 #: bridge reconnects within two seconds after the server has returned.
 _FIRST_RETRY: Final = 0.1
 _LONGEST_RETRY: Final = 2.0
-#: Interval in seconds of the checks whether the connection was closed.
+#: Interval in seconds of the checks whether the connection was closed, or a task has ended.
 _LOOK: Final = 0.1
 #: Timeout in seconds for each step of connecting. It is long enough for slow mobile networks.
 _TIMEOUT: Final = 10
@@ -78,7 +78,6 @@ class Connection:
         self._error: Exception | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._end = asyncio.Event()
-        self._connecting: asyncio.Task[None] | None = None
         self._wake = asyncio.Event()
         self._is_idle = False
         """Whether the task that sends messages is waiting, and must be woken for the next message."""
@@ -96,7 +95,7 @@ class Connection:
     def stop(self) -> None:
         """Send the waiting messages if that is possible within three seconds, and disconnect."""
         if self._loop is not None and not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._stop_soon)
+            self._loop.call_soon_threadsafe(self._end.set)
             self._thread.join()
 
     def send(self, message: Message) -> bool:
@@ -123,20 +122,17 @@ class Connection:
         finally:
             self._loop.close()
 
-    def _stop_soon(self) -> None:
-        self._end.set()
-        if self._connecting is not None:
-            self._connecting.cancel()
-
     async def _keep_connected(self) -> None:
         delay = _FIRST_RETRY
         while not self._end.is_set():
             client = Client()
+            connecting, end = asyncio.create_task(self._connect(client)), asyncio.create_task(self._end.wait())
             try:
-                self._connecting = asyncio.create_task(self._connect(client))
-                await self._connecting
+                await asyncio.wait([connecting, end], return_when=asyncio.FIRST_COMPLETED)
+                await _cancel([connecting])
+                connecting.result()
                 delay = _FIRST_RETRY
-                await self._serve(client)
+                await self._serve(client, end)
                 self._was_lost = True
                 problem = "the connection to the NATS server was lost"
             # also catch unexpected exceptions, because the bridge must connect again
@@ -146,7 +142,8 @@ class Connection:
             finally:
                 with suppress(Exception):
                     await client.close()
-                await _end_other_tasks()
+                # the library leaves tasks behind after a lost connection, and asyncio would complain of each
+                await _cancel(asyncio.all_tasks() - {asyncio.current_task()})
             self.outbox.resend()
             if not self._end.is_set():
                 self._on_change(problem)
@@ -179,21 +176,18 @@ class Connection:
             await client.subscribe(subject, cb=self._receive, pending_bytes_limit=limit)
         await client.flush(_TIMEOUT)
 
-    async def _serve(self, client: Client) -> None:
-        """Send messages until the connection breaks or ends."""
+    async def _serve(self, client: Client, end: asyncio.Task[Any]) -> None:
+        """Send messages until the connection breaks or ``end`` is done."""
         self._written = 0
         self._on_change("")
         jobs = [asyncio.create_task(job) for job in (self._send(client), self._confirm(client), _closed(client))]
-        end = asyncio.create_task(self._end.wait())
         await asyncio.wait([*jobs, end], return_when=asyncio.FIRST_COMPLETED)
         if end.done():
             with suppress(TimeoutError):
                 async with asyncio.timeout(_FAREWELL):
                     while not self.outbox.is_empty and not any(job.done() for job in jobs):
                         await asyncio.sleep(0.01)
-        for job in (*jobs, end):
-            job.cancel()
-        await asyncio.gather(*jobs, end, return_exceptions=True)
+        await _cancel(jobs)
 
     async def _send(self, client: Client) -> None:
         if self._was_lost:
@@ -249,12 +243,12 @@ class Connection:
         return f"the NATS server at {place} refuses the connection: {cause}"
 
 
-async def _end_other_tasks() -> None:
-    """End the tasks that the library leaves behind after a lost connection. Otherwise, asyncio complains of each."""
-    others = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in others:
-        task.cancel()
-    await asyncio.gather(*others, return_exceptions=True)
+async def _cancel(tasks: Collection[asyncio.Task[Any]]) -> None:
+    """Cancel tasks until they have ended. Once is not enough: the library ignores a cancellation while it flushes, and
+    so does ``asyncio.wait_for`` of Python 3.11 if its result has just arrived."""
+    while running := [task for task in tasks if task.cancel()]:
+        await asyncio.wait(running, timeout=_LOOK)
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _closed(client: Client) -> None:
