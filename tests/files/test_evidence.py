@@ -164,19 +164,22 @@ def test_a_byte_that_changes_before_a_file_is_complete_is_fetched_again(a, inbox
     folder = write(tmp_path / "films", short=os.urandom(100), long=os.urandom(3 * PIECE))
     changed = []
 
-    def change_first(step):
+    def change_first(step, name):
+        """Each step damages only its own file. The other one may be between its last check and its final name."""
+        about = (folder / name).stat()
+        part = inbox.folder / "films" / landing.hidden_name((f"films/{name}", about.st_size, about.st_mtime_ns))
+
         def work(*arguments):
-            for part in (inbox.folder / "films").glob(f".zyre-{'?' * 16}.part"):  # not the file that replaces one
-                if part.name not in changed:
-                    changed.append(part.name)
-                    with open(part, "r+b") as file:
-                        file.write(b"changed")
+            if name not in changed:
+                with open(part, "r+b") as file:
+                    file.write(b"changed")
+                changed.append(name)
             return step(*arguments)
 
         return work
 
-    monkeypatch.setattr(PartialFile, "complete", change_first(PartialFile.complete))
-    monkeypatch.setattr(landing, "sync_disk", change_first(landing.sync_disk))
+    monkeypatch.setattr(PartialFile, "complete", change_first(PartialFile.complete, "long"))
+    monkeypatch.setattr(landing, "sync_disk", change_first(landing.sync_disk, "short"))
     deliver(a, target, folder)
     assert len(changed) == 2
     assert content(inbox.folder / "films") == content(folder)
