@@ -60,8 +60,9 @@ def test_peers_with_a_removed_certificate_are_disconnected(nodes, tmp_path):
     for certificate in certificates:
         zyre.save_certificate(certificate.public, tmp_path / certificate.metadata["name"])
     one, two, three = (nodes(c.metadata["name"], certificate=c, access=tmp_path) for c in certificates)
+    assert {expect(one, zyre.Enter).peer for _ in range(2)} == {two.uuid, three.uuid}  # in any order
     for peer in (two, three):
-        see_each_other(one, peer)
+        expect(peer, zyre.Enter, peer=one.uuid)
     (tmp_path / "two").unlink()
     refused = expect(one, zyre.Refused, peer=two.uuid)
     assert (refused.code, refused.name) == ("revoked", "two")
