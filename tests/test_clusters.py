@@ -45,8 +45,7 @@ def test_plain_nodes_see_no_named_cluster(nodes, port):
         ReferencePeer("pyre", name="pyre", port=port) as pyre,
     ):
         one, two = nodes("one", cluster="robots"), nodes("two", cluster="robots")
-        expect(one, zyre.Enter, name="two")
-        expect(two, zyre.Enter, name="one")
+        until(lambda: two.uuid in one.peers and one.uuid in two.peers, "the meeting")  # leaves the refusals unread
         until(lambda: refused(one) > 5 and refused(two) > 5, "strangers' beacons")
         # the plain nodes may see each other, but their HELLOs to each other are sometimes lost
         assert not {one.uuid, two.uuid}.intersection([*plain.peers(), *pyre.peers()])
