@@ -339,7 +339,8 @@ class BrokerBridge(ABC):
 
     def _send(self, topic: str, event: Shout | Whisper) -> None:
         """Pass a message of a peer of this cluster to the broker."""
-        if self._is_far(event.peer) or event.peer in self._leaving:
+        # If a node of this cluster has replaced a guest at the moment of its removal, no Exit follows.
+        if self._is_far(event.peer) or (event.peer in self._leaving and not self._is_node_here(event.peer)):
             return
         self._introduce(event.peer)
         payload, sizes = join_frames(event.content)

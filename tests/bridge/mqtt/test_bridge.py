@@ -340,13 +340,14 @@ def test_a_computer_that_moves_to_the_other_cluster_is_a_node_there(broker, stac
     laptop = new_node(stack, "laptop", east, groups=["SENSORS"])
     device = new_device(stack, broker, "zyre/group/SENSORS")
     new_bridge(stack, east, broker)
-    new_bridge(stack, west, broker)
+    bridge = new_bridge(stack, west, broker)
     until(lambda: laptop.uuid in west.peers, "the peer is a guest in the west")
     uuid = laptop.uuid
     laptop.stop()
     moved = new_node(stack, "laptop", west, groups=["SENSORS"], uuid=uuid)
     until(lambda: (peer := west.peers.get(uuid)) and peer.via is None, "it is a node in the west")
     until(lambda: moved.peers_in("SENSORS"), "the broker is a member")
+    bridge._leaving.add(uuid)  # happened by chance, if the node arrived while the bridge removed its guest
 
     def heard():
         moved.shout("SENSORS", "from the west")
