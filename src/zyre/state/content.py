@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import islice
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, Protocol, TypeVar
 from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
@@ -19,12 +19,14 @@ from zyre.services.machine import ANSWER_TIME
 from zyre.services.runner import Runner
 from zyre.state import counters
 from zyre.state.batch import batch_of, new_batch
-from zyre.state.file_format import KIND, VERSION, encode_change, encode_content, read_damaged
+from zyre.state.file_format import KIND, VERSION, encode_change, encode_content, encode_write, read_damaged
 from zyre.state.group_sync import GroupSync
+from zyre.state.guest_notes import count_values
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
 from zyre.state.values import StateError
 from zyre.state.wire import Flag
+from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Content", "Watch"]
@@ -80,6 +82,13 @@ class Watch(Generic[T]):
         return taken if self._is_counter else list(map(self._convert, taken))
 
 
+class Observer(Protocol):
+    """Follows all sections of a state; see ``GuestAccess``."""
+
+    def observe(self, sync: GroupSync, updates: Sequence[Update]) -> None:
+        """Called with the lock of the state machine held, when the state or its members may have changed."""
+
+
 class Content:
     """Reads and writes the state of one group. The section "" contains the plain keys. ``remove`` ends the exchange
     with other members, and then calls ``removed``."""
@@ -97,6 +106,7 @@ class Content:
         self._open_sync: GroupSync | None = sync
         """None after the program has closed the state."""
         self._watches: WeakSet[Watch[object]] = WeakSet()
+        self.observers: set[Observer] = set()
         self._waits: WeakSet[Feed[int]] = WeakSet()
         self._file: ContentFile | None = None
         self._file_life = 0
@@ -112,6 +122,14 @@ class Content:
 
     def _closed(self) -> ObjectClosed:
         return ObjectClosed("state", self.group)
+
+    @contextmanager
+    def locked(self) -> Iterator[GroupSync]:
+        """Lock and return the state machine of the group. Raises ObjectClosed, NodeStopped."""
+        if self._runner.over:
+            raise why_not(self._host.life, "state")
+        with self._runner.use():
+            yield self._sync
 
     @property
     def time(self) -> float:
@@ -210,9 +228,26 @@ class Content:
             self._sync.write(everything, self._host.unadjusted_time())
             # The message leaves at the end of this block (``Runner._end_use``), or some milliseconds later with others.
 
+    def write_stored(self, values: dict[Slot, bytes | None], is_urgent: bool) -> None:
+        """Write several keys, but first to the file, if there is one. Raises StoreError if the file does not accept
+        them: then nothing has changed. Urgent writes are sent at once. The caller must hold the lock of the state
+        machine."""
+        self.tell()
+        replica, file = self._sync.replica, self._file
+        time = max(round(self._clock() * SECOND), replica.latest + 1)
+        if file is not None:
+            if not file.failure:
+                file.write(encode_write(replica, values, time))
+            if file.failure:
+                raise StoreError(f"the disk of the host cannot be written ({file.failure})")
+        self._sync.write_confirmed(values, self._host.unadjusted_time(), time)
+        if is_urgent:
+            self._sync.send_now(self._host.unadjusted_time())
+        self.tell(is_stored=True)
+
     def _check_room(self, replica: Replica, values: dict[Slot, bytes | None]) -> None:
         added = [slot for slot, value in values.items() if value is not None and replica.get(slot) is None]
-        if added and replica.size + len(added) > _MOST_KEYS:
+        if added and replica.size + len(added) > _MOST_KEYS and count_values(replica) + len(added) > _MOST_KEYS:
             raise StateError(added[0][1], f"the state of {self.group!r} has {_MOST_KEYS:,} keys, which is the limit")
         if replica.bytes + sum(len(value or b"") for value in values.values()) > _MOST_BYTES and any(values.values()):
             raise StateError(
@@ -287,20 +322,25 @@ class Content:
             feed.close()
         return feed
 
+    def request_reports(self) -> None:
+        """Ask all members once which writes of this node they have."""
+        with self.locked() as sync:
+            sync.request_reports(self._host.unadjusted_time())
+
     @property
     def agreeing(self) -> int:
         """Number of members that have everything that this node wrote."""
         with self._runner.use():
             return self._sync.agreeing
 
-    def tell(self) -> None:
-        """Write changes to the file, and pass them to their readers. The caller must hold the lock of the state
-        machine."""
+    def tell(self, is_stored: bool = False) -> None:
+        """Write changes to the file, unless they are stored already, and pass them to their readers. The caller must
+        hold the lock of the state machine."""
         replica = self._sync.replica
         updates, replica.updates = replica.updates, []
         writers, replica.heard = replica.heard, set()
         if self._file is not None:
-            if updates or writers:
+            if (updates or writers) and not is_stored:
                 self._file.write(encode_change(replica, updates, writers))
             if self._file_life != replica.life:  # the clock was wrong, and the times of many items were corrected
                 self._file.rewrite()
@@ -314,6 +354,8 @@ class Content:
                 wait.put(self._sync.agreeing)
             self._waits.clear()
         self._sync.wants_reports = bool(self._waits)
+        for observer in tuple(self.observers):
+            observer.observe(self._sync, updates)
         if self._runner.over:
             self._end(partial(NodeStopped, "get"))
 

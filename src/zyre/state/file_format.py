@@ -7,15 +7,15 @@ writer 0 was removed from the replica.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from hashlib import blake2b
 from itertools import islice
 from typing import Final
 
-from zyre.state.replica import Replica, Update
+from zyre.state.replica import Replica, Slot, Update
 from zyre.state.wire import Changes, Item, Writer, decode_changes, encode_body
 
-__all__ = ["KIND", "VERSION", "encode_change", "encode_content", "read_content", "read_damaged"]
+__all__ = ["KIND", "VERSION", "encode_change", "encode_content", "encode_write", "read_content", "read_damaged"]
 
 KIND: Final = "zyre state"
 VERSION: Final = 1
@@ -32,6 +32,15 @@ def encode_change(replica: Replica, updates: Iterable[Update], writers: Iterable
         lives.add(item.life)
     known = [Writer(life, 0, replica.known.get(life, 0), replica.names.get(life, "")) for life in lives]
     return encode_body(Changes(0, known, list(sections.items())))
+
+
+def encode_write(replica: Replica, values: Mapping[Slot, bytes | None], time: int) -> bytes:
+    """Encode a write of this node for the file, before it is made."""
+    sections: dict[str, dict[str, Item]] = {}
+    for (section, key), value in values.items():
+        sections.setdefault(section, {})[key] = Item(time, replica.life, value)
+    writer = Writer(replica.life, 0, time, replica.names[replica.life])
+    return encode_body(Changes(0, [writer], list(sections.items())))
 
 
 def encode_content(changes: Changes) -> list[bytes]:

@@ -61,6 +61,8 @@ class GroupSync(DigestExchange[StatePartner]):
         self._send_frames = send
         self._time = time
         self._unsent: dict[Slot, None] = {}
+        self._flags = Flag(0)
+        """Flags of the next message with writes."""
         self._sent_upto = 0
         self._flush_at = NEVER
         self._flushed_at = -NEVER
@@ -125,6 +127,15 @@ class GroupSync(DigestExchange[StatePartner]):
     def write(self, values: dict[Slot, bytes | None], now: float) -> None:
         """Write several keys at once; the value None deletes a key."""
         self.replica.write(values, self._time())
+        self._plan(values, now)
+
+    def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
+        """Like ``write``, with this ``time`` of the cluster. Partners confirm the write when they have it."""
+        self.replica.write(values, time)
+        self._flags = Flag.RECEIPT
+        self._plan(values, now)
+
+    def _plan(self, values: dict[Slot, bytes | None], now: float) -> None:
         self._unsent.update(dict.fromkeys(values))
         self._flush_at = max(now, self._flushed_at + _FLUSH_INTERVAL)
         if self._flush_at <= now:
@@ -146,6 +157,10 @@ class GroupSync(DigestExchange[StatePartner]):
         for peer in self.members:
             self.greet(peer, now)
 
+    def send_now(self, now: float) -> None:
+        """Send the writes that wait to be sent together with later ones."""
+        self._flush(now)
+
     def request_reports(self, now: float) -> None:
         """Ask all partners which writes of this node they have."""
         self._flush(now)
@@ -164,8 +179,9 @@ class GroupSync(DigestExchange[StatePartner]):
         if not self._unsent:
             return
         self._flushed_at = now
-        body = encode_body(self.replica.own_changes(self._unsent, self._sent_upto))
+        body = encode_body(self.replica.own_changes(self._unsent, self._sent_upto)._replace(flags=self._flags))
         self._unsent.clear()
+        self._flags = Flag(0)
         self._sent_upto = self.replica.known[self.replica.life]
         for peer in self.partners:
             self._send_encoded(peer, Changes, body)
@@ -203,6 +219,8 @@ class GroupSync(DigestExchange[StatePartner]):
         replica = self.replica
         partner.life = have.life
         partner.confirmed = have.known.get(replica.life, 0)
+        if have.flags & Flag.RECEIPT:
+            return
         partner.has_stored = all(have.known.get(life, 0) >= upto for life, upto in self.stored.items())
         is_ahead = replica.lacks(have.known)
         if is_ahead:
@@ -220,6 +238,8 @@ class GroupSync(DigestExchange[StatePartner]):
         is_complete = self.replica.merge(changes, seen)
         if not is_complete:
             partner.has_more()
+        elif changes.flags & Flag.RECEIPT and changes.writers:
+            self._send(peer, Have(self.replica.life, {partner.life: changes.writers[0].upto}, Flag.RECEIPT))
         if not changes.flags & Flag.ANSWER:
             return
         self.answered(peer, is_complete)

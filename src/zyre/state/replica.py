@@ -16,6 +16,7 @@ history.
 from __future__ import annotations
 
 import struct
+from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from functools import reduce
 from hashlib import blake2b
@@ -25,7 +26,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.state.wire import Changes, Flag, Item, Writer
 
-__all__ = ["COUNTER", "Replica", "Slot", "Update"]
+__all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update"]
 
 Slot: TypeAlias = tuple[str, str]
 """The section (the plain keys, a map or a counter) and the key of an item."""
@@ -33,6 +34,8 @@ Slot: TypeAlias = tuple[str, str]
 COUNTER: Final = "+"
 """First character in the names of sections that are counters. (Sections divide the keys of a state.) Such a section has
 one item for each node: the sum of the node's increments."""
+MAP: Final = "="
+"""First character in the names of sections that are maps."""
 #: Number of deletions that can always be stored. If the replica has more items than this, the limit is the number of
 #: items.
 _LEAST_DELETED: Final = 1000
@@ -59,7 +62,7 @@ class Replica:
     def __init__(self, life: int, name: str) -> None:
         self.life = life
         self.sections: dict[str, dict[str, Item]] = {}
-        self.deleted: dict[Slot, Item] = {}
+        self.deleted: OrderedDict[Slot, Item] = OrderedDict()  # a dict needs ever longer to find its first key
         self.known: dict[int, int] = {}
         """For each writer (one run of a node), the time up to which this replica has all its writes."""
         self.names: dict[int, str] = {life: name}
@@ -106,7 +109,7 @@ class Replica:
         if item.value is None:
             self.deleted[slot] = item  # added at the end, because the oldest deletion is forgotten first
             if len(self.deleted) > max(_LEAST_DELETED, self.size):
-                del self.deleted[next(iter(self.deleted))]
+                self.deleted.popitem(last=False)
         else:
             self._add(slot, item, item.value)
         self.updates.append(Update(slot, item, lost))

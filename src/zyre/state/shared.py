@@ -11,14 +11,12 @@ from zyre.services.closing import Closable
 from zyre.services.feed import Feed
 from zyre.state import counters
 from zyre.state.content import Content
-from zyre.state.replica import COUNTER, Replica, Update
-from zyre.state.values import Change, MapClosed, StateError, check_key, decode_value, encode_value
-from zyre.state.wire import LONGEST_NAME
+from zyre.state.guest_notes import author_of
+from zyre.state.replica import COUNTER, MAP, Replica, Update
+from zyre.state.values import Change, MapClosed, StateError, check_key, check_name, decode_value, encode_value
 
 __all__ = ["Counter", "State", "StateMap"]
 
-#: First character of the name of a section that is a map.
-_MAP: Final = "="
 #: Default of an argument for which None is a valid value.
 _MISSING: Final[Any] = object()
 #: Number of keys up to which ``repr`` shows the content.
@@ -130,7 +128,7 @@ class State(_Section, Closable):
     def counter(self, name: str) -> Counter:
         """Return a counter to which all nodes can add. Increments are also counted if they were made while the network
         was divided."""
-        return Counter(self._content, _check_name(name))
+        return Counter(self._content, check_name(name))
 
     @property
     def counters(self) -> dict[str, float]:
@@ -140,7 +138,7 @@ class State(_Section, Closable):
     @property
     def maps(self) -> dict[str, StateMap]:
         """All maps with content."""
-        return {name: StateMap(self._content, name, None) for name in self._content.names(_MAP)}
+        return {name: StateMap(self._content, name, None) for name in self._content.names(MAP)}
 
     def map(self, name: str, until: float | None = None) -> StateMap:
         """Return a separate dict within this state, for instance for the votes on a question.
@@ -151,7 +149,7 @@ class State(_Section, Closable):
         """
         if until is not None and (isinstance(until, bool) or not isinstance(until, (int, float))):
             raise StateError(name, f"until= is a time of node.clock in seconds, not {until!r}")
-        return StateMap(self._content, _check_name(name), until)
+        return StateMap(self._content, check_name(name), until)
 
     def batch(self) -> AbstractContextManager[None]:
         """Make all writes of a ``with`` block together at its end, or none if the block raises an exception."""
@@ -200,7 +198,7 @@ class StateMap(_Section):
     """A dict within a state: see ``State.map``."""
 
     def __init__(self, content: Content, name: str, until: float | None) -> None:
-        super().__init__(content, _MAP + name)
+        super().__init__(content, MAP + name)
         self.name = name
         self.until = until
 
@@ -227,9 +225,7 @@ class Counter:
 
     def add(self, amount: float = 1) -> None:
         """Add a number, which may be negative. Raises StateError."""
-        if isinstance(amount, bool) or not isinstance(amount, (int, float)) or amount != amount or abs(amount) > 1e300:
-            raise StateError(self.name, f"{amount!r} cannot be added: give a number")
-        self._content.add(self.name, amount)
+        self._content.add(self.name, counters.check_amount(self.name, amount))
 
     @property
     def value(self) -> float:
@@ -252,10 +248,6 @@ class Counter:
 
 def _change(replica: Replica, update: Update) -> Change:
     (_, key), (_, life, value), lost = update
-    return Change(key, decode_value(value), replica.names.get(life, ""), lost and decode_value(lost), value is None)
-
-
-def _check_name(name: str) -> str:
-    if not name or len(check_key(name).encode()) >= LONGEST_NAME:
-        raise StateError(name, f"the name of a map or counter has 1 to {LONGEST_NAME - 1} bytes")
-    return name
+    author = author_of(replica, update.slot, update.item)
+    name = replica.names.get(life, "") if author is None else author.name
+    return Change(key, decode_value(value), name, lost and decode_value(lost), value is None)

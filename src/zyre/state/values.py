@@ -7,8 +7,9 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import InvalidPayload, UsageError
 from zyre.payload import codec_of
+from zyre.state.wire import LONGEST_NAME
 
-__all__ = ["Change", "MapClosed", "StateError", "check_key", "decode_value", "encode_value"]
+__all__ = ["Change", "MapClosed", "StateError", "check_key", "check_name", "decode_value", "encode_value"]
 
 #: Size limits of a value and of a key in bytes. Programs should store larger data in files, and only the names of these
 #: files in the state.
@@ -39,9 +40,9 @@ class MapClosed(StateError):
 class Change(NamedTuple):
     """A key that has changed, and its new value.
 
-    ``name`` is the name of the node that wrote the value, or "" if it is not known. If two nodes write to a key at the
-    same time, all nodes keep the same one of the two values. If the value of this node was replaced in this way, it is
-    in ``lost``.
+    ``name`` is the name of the node or guest that wrote the value, or "" if it is not known. If two nodes write to a
+    key at the same time, all nodes keep the same one of the two values. If the value of this node was replaced in this
+    way, it is in ``lost``.
     """
 
     key: str
@@ -62,6 +63,13 @@ def check_key(key: object) -> str:
     if length > _LONGEST_KEY:
         raise StateError(key[:60], f"the key has {length:,} bytes; the limit is {_LONGEST_KEY:,}")
     return key
+
+
+def check_name(name: str) -> str:
+    """Return ``name`` if it is a valid name of a map or counter. Raises StateError."""
+    if not name or len(check_key(name).encode()) >= LONGEST_NAME:
+        raise StateError(name, f"the name of a map or counter has 1 to {LONGEST_NAME - 1} bytes")
+    return name
 
 
 def encode_value(key: str, value: object) -> bytes:

@@ -80,6 +80,9 @@ class Flag(IntFlag):
     has added these changes."""
     PACKED = 8
     """In CHANGES: the rest of the message is compressed. Only this module uses the flag."""
+    RECEIPT = 16
+    """In CHANGES: the receiver should answer with HAVE, and name only the sender in it. In HAVE: the message is this
+    answer. Unlike REPORT, this starts no comparison of the copies. Earlier versions ignore the flag."""
 
 
 class Item(NamedTuple):

@@ -1,0 +1,176 @@
+"""Lets a gateway follow all sections of a shared state, and write to it in the name of its guests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, Final, NamedTuple
+
+from zyre.errors import StoreError
+from zyre.state import counters
+from zyre.state.group_sync import GroupSync
+from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
+from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Room, judge
+from zyre.state.replica import COUNTER, Replica, Slot, Update
+from zyre.state.shared import State
+from zyre.state.values import decode_value
+from zyre.state.wrong_clocks import SECOND
+
+__all__ = ["Entry", "GuestAccess", "Mark"]
+
+#: Outdated notes are deleted each time the state has grown by this number of items, and by a quarter.
+_SWEEP: Final = 1000
+_ALL: Final = float("inf")
+
+
+class Entry(NamedTuple):
+    """The present value of a key, or DELETED. In a counter, it is the sum of one writer."""
+
+    section: str
+    key: str
+    value: Any
+    time: int
+    name: str = ""
+    guest: str = ""
+    """The uuid of the guest that has written the value; empty if a program has written it."""
+    was_unseen: bool = False
+    """Whether the value has replaced one from this node that its writer had not seen."""
+
+
+class Mark(NamedTuple):
+    """All writes of one writer up to a time."""
+
+    life: int
+    time: int
+
+
+class GuestAccess:
+    """The access of a gateway to a state. ``wake`` is called in any thread when the state has changed, and when
+    ``copied`` has risen. The methods raise ObjectClosed if the program has closed the state, and NodeStopped."""
+
+    def __init__(self, state: State, room: Room, wake: Callable[[], None]) -> None:
+        self._content = state._content
+        self._room, self._wake = room, wake
+        self._changed: dict[Slot, bool] = {}
+        """The keys that ``take`` has not returned yet, each with ``Entry.was_unseen``."""
+        self._life: int | None = None
+        self._sweep_at = 0
+        self._awaited = 0
+        """Time of the latest write for which the gateway waits until another member has it; 0 if there is none."""
+        self._copied = _ALL
+        with self._content.locked():
+            self._content.observers.add(self)
+
+    def close(self) -> None:
+        """Stop following the state. It stays open."""
+        self._content.observers.discard(self)
+
+    # -- called by the state, with its lock held ---------------------------------------------------------------------
+
+    def observe(self, sync: GroupSync, updates: Sequence[Update]) -> None:
+        """Record changed keys, and wake the gateway if it has work."""
+        for slot, _, lost in updates:
+            if not is_note(slot[0]):
+                self._changed[slot] = lost is not None
+            elif slot[0].startswith(AUTHORS):  # after a damaged store, a note can arrive without its value
+                self._changed.setdefault((slot[0].removeprefix(AUTHORS), slot[1]), False)
+        before, self._copied = self._copied, self._copied_by(sync)
+        if self._copied == _ALL:
+            self._awaited = 0
+        if updates or self._copied > before:
+            self._wake()
+
+    def _copied_by(self, sync: GroupSync) -> float:
+        if not (self._awaited and sync.partners):
+            return _ALL
+        upto = max(partner.confirmed for partner in sync.partners.values())
+        return upto if upto < min(self._awaited, _own_mark(sync).time) else _ALL
+
+    # -- reading -----------------------------------------------------------------------------------------------------
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all members of the group have answered, and this node has their writes."""
+        with self._content.locked() as sync:
+            return sync.is_settled and len(sync.partners) == len(sync.members)
+
+    @property
+    def is_fetching(self) -> bool:
+        """Whether a member has writes that are on their way to this node."""
+        with self._content.locked() as sync:
+            return not sync.is_settled
+
+    def take(self) -> list[Entry]:
+        """Return the keys that have changed since the last call; at first, all of them."""
+        with self._content.locked() as sync:
+            self._content.tell()
+            replica = sync.replica
+            if self._life != replica.life:  # the first call, or the times of items were corrected
+                self._life = replica.life
+                self._changed |= {slot: False for slot, _ in replica.items() if not is_note(slot[0])}
+            changed, self._changed = self._changed, {}
+            return [_entry(replica, slot, was_unseen) for slot, was_unseen in changed.items()]
+
+    # -- writing -----------------------------------------------------------------------------------------------------
+
+    def write(self, batch: GuestBatch) -> tuple[list[Outcome], int]:
+        """Make the writes of a batch that the rules permit. Returns their outcomes, and the time of the items, which
+        ``copied`` reaches when another member has them. They are in the store when this returns."""
+        with self._content.locked() as sync:
+            replica = sync.replica
+            items, outcomes = judge(replica, batch, self._room, round(self._content.time * SECOND))
+            if items:
+                try:
+                    self._content.write_stored(self._sweep(replica) | items, batch.has_condition)
+                except StoreError as error:
+                    return [Outcome("disk", f"Not saved: {error}.")] * len(outcomes), 0
+                self._awaited = replica.latest
+                self._copied = self._copied_by(sync)
+            receipt = replica.get((RECEIPTS, f"{batch.uuid} {batch.page}"))
+            return outcomes, 0 if receipt is None else receipt.time
+
+    def _sweep(self, replica: Replica) -> dict[Slot, bytes | None]:
+        if replica.size < self._sweep_at:
+            return {}
+        notes = outdated(replica)
+        self._sweep_at = (replica.size - len(notes)) * 5 // 4 + _SWEEP
+        return dict.fromkeys(notes)
+
+    @property
+    def copied(self) -> float:
+        """The time up to which another member has the writes of guests. It is infinite if a member has all of them, or
+        if there is no other member."""
+        return self._copied
+
+    def remind(self) -> None:
+        """Ask the members which writes they have. This is needed if a confirmation was lost, and for members of earlier
+        versions, which send none."""
+        self._content.request_reports()
+
+    @property
+    def mark(self) -> Mark:
+        """All writes of this node so far."""
+        with self._content.locked() as sync:
+            return _own_mark(sync)
+
+    def has(self, mark: Mark) -> bool:
+        """Whether this node has these writes of another node."""
+        with self._content.locked() as sync:
+            return sync.replica.known.get(mark.life, 0) >= mark.time
+
+
+def _own_mark(sync: GroupSync) -> Mark:
+    return Mark(sync.replica.life, sync.replica.known.get(sync.replica.life, 0))
+
+
+def _entry(replica: Replica, slot: Slot, was_unseen: bool) -> Entry:
+    item = replica.get(slot) or replica.deleted.get(slot)
+    if item is None:
+        return Entry(*slot, DELETED, 0)
+    name = replica.names.get(item.life, "")
+    if item.value is None:
+        return Entry(*slot, DELETED, item.time, was_unseen=was_unseen)
+    if slot[0].startswith(COUNTER):
+        return Entry(*slot, counters.decode_part(item.value)[1], item.time)
+    author = author_of(replica, slot, item)
+    guest, name = ("", name) if author is None else author[:2]
+    return Entry(*slot, decode_value(item.value), item.time, name, guest, was_unseen)
