@@ -35,7 +35,7 @@ class Stage:
             self.leave(host)
 
     def leave(self, host):
-        host.service.barriers.leave(KEY, self.time(host))
+        host.service.barriers.leave(KEY, self.waits[host], self.time(host))
 
     def kill_while_sending(self, host):
         """End a node. Some of its last messages do not arrive."""
@@ -125,10 +125,10 @@ def test_a_waiting_node_reminds_the_members_in_turn(barriers):
 
 @pytest.mark.parametrize(("size", "answer"), [(2, Start), (3, Broken)])
 def test_a_node_that_has_missed_the_result_gets_it_for_a_minute(barriers, size, answer):
-    barriers.enter(KEY, size, 100)
+    wait = barriers.enter(KEY, size, 100)
     barriers.receive(B, Ready(0, *KEY, {B: 101}), 101)
     barriers.handle_time(101.25)
-    barriers.leave(KEY, 101.25)
+    barriers.leave(KEY, wait, 101.25)
     for time, kinds in [(160, [answer]), (230, [])]:
         barriers.sent.clear()
         assert barriers.next_moment < NEVER
@@ -147,12 +147,12 @@ def test_the_arrival_of_a_node_that_has_died_counts_only_if_the_start_was_decide
 
 
 def test_arrivals_at_an_earlier_use_do_not_count_even_if_the_clock_stands_still(barriers):
-    barriers.enter(KEY, 2, 100)
+    wait = barriers.enter(KEY, 2, 100)
     barriers.receive(B, Ready(0, *KEY, {B: 100}), 100)
-    barriers.leave(KEY, 100)
+    barriers.leave(KEY, wait, 100)
     wait = barriers.enter(KEY, 3, 100)
     barriers.receive(C, Ready(0, *KEY, {B: 100, C: 101}), 101)
-    assert (wait.arrived > 100, wait.arrivals.keys()) == (True, {A, C})
+    assert (wait.arrivals[A] > 100, wait.arrivals.keys()) == (True, {A, C})
 
 
 def history(seed):
@@ -174,3 +174,21 @@ def history(seed):
 def test_deaths_leave_one_start_or_none(first):
     for seed in range(first, first + 50):
         history(seed)
+
+
+def test_guests_count_like_nodes_as_long_as_they_are_in_the_group():
+    mia, tom, far = (PeerId(digit * 32) for digit in "123")
+    guests, sent = [mia, tom, far], []
+    barriers = Barriers(A, lambda peer, frame: sent.append(CODEC.decode(frame)), lambda group: [B], lambda _: guests)
+    wait = barriers.enter(KEY, 3, 100, mia)
+    assert (barriers.enter(KEY, 3, 101, tom), barriers.enter(KEY, 3, 101, tom)) == (wait, None)
+    guests.remove(mia)
+    barriers.leave(KEY, wait, 102, mia)
+    barriers.receive(B, Ready(0, *KEY, {far: 103}), 103)
+    assert (wait.is_over, wait.start, {type(message) for message in sent}) == (False, NEVER, {Ready})
+    assert barriers.enter(KEY, 3, 104).start == wait.start == 104.5
+
+    barriers.receive(B, Ready(0, *KEY, {far: 103}), 104)  # its node has missed the last arrival
+    assert (type(sent[-1]), sent[-1].start) == (Start, 104.5)
+    barriers.leave(KEY, wait, 104.1, tom)
+    assert barriers.enter(KEY, 3, 104.1, tom).arrivals == {tom: 104.1}

@@ -4,6 +4,9 @@ No node coordinates the others, so there is no single point of failure. Each nod
 of its arrival to all members of the group. A node that knows of enough arrivals calculates the start from the latest
 arrival, so all nodes get the same result. The call returns a moment after this decision. Until then, the nodes correct
 each other, because one of them may have died before its message reached all others.
+
+A node also waits in the name of its guests, such as pages in a browser. Each of them is a *party* with an arrival of
+its own.
 """
 
 from __future__ import annotations
@@ -33,11 +36,12 @@ Key: TypeAlias = tuple[str, str]
 
 
 class Wait:
-    """One call of ``barrier``."""
+    """The wait of one node at a barrier."""
 
-    def __init__(self, size: int, arrived: float) -> None:
+    def __init__(self, size: int) -> None:
         self.size = size
-        self.arrived = arrived
+        self.parties: dict[PeerId, float] = {}
+        """The arrivals of this node and of its guests, as long as their calls of ``barrier`` have not returned."""
         self.arrivals: dict[PeerId, float] = {}
         self.start = NEVER
         self.returns_at = NEVER
@@ -59,12 +63,17 @@ class _Result(NamedTuple):
 
 
 class Barriers:
-    """The barriers at which one node waits. All times are those of the cluster's clock."""
+    """The barriers at which one node waits. All times are those of the cluster's clock. ``members`` returns the other
+    nodes in a group, and ``guests`` the guests of all nodes in it."""
 
     def __init__(
-        self, me: PeerId, send: Callable[[PeerId, bytes], None], members: Callable[[str], Collection[PeerId]]
+        self,
+        me: PeerId,
+        send: Callable[[PeerId, bytes], None],
+        members: Callable[[str], Collection[PeerId]],
+        guests: Callable[[str], Collection[PeerId]] = lambda group: (),
     ) -> None:
-        self._me, self._send, self._members = me, send, members
+        self._me, self._send, self._members, self._guests = me, send, members, guests
         self._waits: dict[Key, Wait] = {}
         self._results: dict[Key, _Result] = {}
         self._next_reminder = NEVER
@@ -72,13 +81,17 @@ class Barriers:
 
     # -- for programs --------------------------------------------------------------------------------------------------
 
-    def enter(self, key: Key, size: int, time: float) -> Wait | None:
-        """Begin to wait at a barrier. Returns None if another thread or task of this node already waits there."""
-        if key in self._waits:
+    def enter(self, key: Key, size: int, time: float, guest: PeerId | None = None) -> Wait | None:
+        """Let this node, or one of its guests, begin to wait at a barrier. Returns None if it already waits there."""
+        party, wait = guest or self._me, self._waits.get(key)
+        if wait is not None and party in wait.parties:
             return None
+        if wait is not None and (wait.is_over or wait.start != NEVER):  # this party waits for the next start
+            wait.is_over, wait = True, None
+        if wait is None:
+            wait = self._waits[key] = Wait(size)
         before = self._results.get(key)
-        wait = self._waits[key] = Wait(size, time if before is None else max(time, before.last + 1e-6))
-        wait.arrivals[self._me] = wait.arrived
+        wait.parties[party] = wait.arrivals[party] = time if before is None else max(time, before.last + 1e-6)
         for peer in self._members(key[0]):
             self._tell(peer, Ready, key, wait.arrivals)
         self._next_reminder = min(self._next_reminder, time + _REMIND)
@@ -87,19 +100,20 @@ class Barriers:
 
     def alone(self, size: int) -> Wait:
         """Return a ``Wait`` with only this node, for the error message of a call that failed before the barrier."""
-        wait = Wait(size, 0.0)
+        wait = Wait(size)
         wait.arrivals[self._me] = 0.0
         return wait
 
-    def leave(self, key: Key, time: float) -> None:
-        """End the wait of this node. If the start was not decided yet, the barrier is broken: the calls on all other
-        nodes fail, too."""
-        wait = self._waits[key]
-        if not wait.is_over:
-            self._end(key, wait, NEVER, time)
+    def leave(self, key: Key, wait: Wait, time: float, guest: PeerId | None = None) -> None:
+        """End the wait of this node, or of one of its guests. If the start was not decided yet, the barrier is broken:
+        all other calls fail, too. But the others go on waiting if the guest has left the group."""
+        del wait.parties[guest or self._me]
+        if not wait.is_over and (guest is None or guest in self._guests(key[0])):
+            self._break(key, wait, time)
             for peer in self._members(key[0]):
                 self._tell(peer, Broken, key, wait.arrivals)
-        del self._waits[key]
+        if not wait.parties and self._waits.get(key) is wait:
+            del self._waits[key]
 
     # -- messages ------------------------------------------------------------------------------------------------------
 
@@ -107,7 +121,8 @@ class Barriers:
         """Process a message of another node about a barrier."""
         key = message.group, message.name
         wait, result = self._waits.get(key), self._results.get(key)
-        if isinstance(message, Ready) and result is not None and message.arrivals.get(peer, NEVER) <= result.last:
+        arrived = message.arrivals.get(peer, max(message.arrivals.values(), default=NEVER))  # or that of its guests
+        if isinstance(message, Ready) and result is not None and arrived <= result.last:
             if result.start == NEVER:
                 self._tell(peer, Broken, key, result.arrivals)
             else:
@@ -118,14 +133,14 @@ class Barriers:
             if wait.start == NEVER:
                 self._on_ready(peer, key, wait, message.arrivals, time)
         elif isinstance(message, Start):
-            if message.arrivals.get(self._me) == wait.arrived:
+            if message.arrivals.items() & wait.parties.items():
                 wait.arrivals |= message.arrivals
                 self._end(key, wait, min(wait.start, message.start), time)
         elif wait.arrivals.items() & message.arrivals.items():  # another node has stopped waiting for the same start
             self._break(key, wait, time)
 
     def _on_ready(self, peer: PeerId, key: Key, wait: Wait, arrivals: dict[PeerId, float], time: float) -> None:
-        here = self._members(key[0])
+        here = self._present(key[0])
         before = self._results.get(key)
         for one, at in arrivals.items():
             if one not in here or (before is not None and at <= before.last):
@@ -137,7 +152,13 @@ class Barriers:
             self._tell(peer, Ready, key, wait.arrivals)
         self._decide(key, wait, time)
 
+    def _present(self, group: str) -> set[PeerId]:
+        return {*self._members(group), *self._guests(group)}
+
     def _decide(self, key: Key, wait: Wait, time: float) -> None:
+        if len(wait.arrivals) >= wait.size:  # guests that are gone do not count
+            here = self._present(key[0]) | {self._me}
+            wait.arrivals = {party: at for party, at in wait.arrivals.items() if party in here}
         if len(wait.arrivals) >= wait.size:
             self._end(key, wait, sorted(wait.arrivals.values())[wait.size - 1] + LEAD, time)
 

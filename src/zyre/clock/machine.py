@@ -80,11 +80,19 @@ class Reading(NamedTuple):
 
 class ClockMachine(ServiceMachine):
     """The cluster clock of one node. ``read`` returns the time of the local clock. It is needed for exact answers,
-    because a request may have waited before ``receive`` is called."""
+    because a request may have waited before ``receive`` is called. ``guests`` returns the guests in a group."""
 
     service = CLOCK
 
-    def __init__(self, me: PeerId, timescale: bytes, time: float, now: float, read: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        me: PeerId,
+        timescale: bytes,
+        time: float,
+        now: float,
+        read: Callable[[], float],
+        guests: Callable[[str], Collection[PeerId]] = lambda group: (),
+    ) -> None:
         super().__init__()
         self.me = me
         self.members: dict[PeerId, set[str]] = {}
@@ -111,7 +119,7 @@ class ClockMachine(ServiceMachine):
         """Local time at which ``Clock`` wants to be called, even if the machine has nothing to do."""
         self.due: list[Timed] = []
         """Messages that are due. ``Clock`` passes them to the program, or sends them."""
-        self.barriers = Barriers(me, self.send, self._clocks_in)
+        self.barriers = Barriers(me, self.send, self._clocks_in, guests)
         self.timescale, self.born, self.reference, self.term, self.hops = timescale, time, me, 0, 0
         self.reading = Reading(jump(now, time, 1.0), Bounds(now, time - now, time - now, 0.0, 0.0))
         self._read = read

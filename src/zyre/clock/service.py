@@ -86,7 +86,7 @@ class Clock:
         # here.
         self._sleep: Callable[[float], object] = time.sleep if is_real else self._park
         me = node.uuid
-        self._machine = ClockMachine(me, me.octets[:8], born, self._local(), self._local)
+        self._machine = ClockMachine(me, me.octets[:8], born, self._local(), self._local, self._guests_in)
         self._event_queue: EventQueue | None = None
         """The event queue of the node, in which messages can wait for their moments; None in simulations."""
         if isinstance(host, NodeHost):
@@ -108,6 +108,9 @@ class Clock:
         node._last_messages.add(self._send_rest)
         with self._runner.use() as machine:
             machine.open()
+
+    def _guests_in(self, group: str) -> list[PeerId]:
+        return [peer.uuid for peer in self._host.roster.in_group(group) if peer.via is not None]
 
     def _send_rest(self, timeout: float) -> None:
         """Wait up to ``timeout`` seconds until this node has no waiting messages, because it has sent them or has
@@ -296,13 +299,19 @@ class Clock:
 
     async def barrier_async(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
         """Like ``barrier``, for a task of asyncio or trio."""
+        return await self._barrier_for(None, group, name, size, timeout)
+
+    async def _barrier_for(
+        self, guest: PeerId | None, group: str, name: str, size: int, timeout: float | None
+    ) -> float:
+        """Wait at a barrier as this node, or in the name of one of its guests."""
         deadline = deadline_of(self._host.now, timeout)
         key = self._approach(group, name, size)
         try:
             await self.wait_async(timeout)
         except RecvTimeout:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
-        with self._barrier(key, size) as (place, wait):
+        with self._barrier(key, size, guest) as (place, wait):
             try:
                 return await take_in_task(place.take, place, self._host.now, self._until(deadline))
             except RecvTimeout:
@@ -323,9 +332,11 @@ class Clock:
         return None if deadline is None else max(0.0, deadline - self._host.now())
 
     @contextmanager
-    def _barrier(self, key: tuple[str, str], size: int) -> Iterator[tuple[_Place[float], Wait]]:
+    def _barrier(
+        self, key: tuple[str, str], size: int, guest: PeerId | None = None
+    ) -> Iterator[tuple[_Place[float], Wait]]:
         with self._runner.use() as machine:
-            wait = machine.barriers.enter(key, size, self.now())
+            wait = machine.barriers.enter(key, size, self.now(), guest)
         if wait is None:
             raise UsageError(f"this node waits at the barrier {key[1]!r} already")
         try:
@@ -335,7 +346,7 @@ class Clock:
             raise self._broken(key, wait) from None
         finally:
             with self._runner.use() as machine:
-                machine.barriers.leave(key, self.now())
+                machine.barriers.leave(key, wait, self.now(), guest)
         if wait.start == NEVER:
             raise self._broken(key, wait)
 
