@@ -5,13 +5,14 @@ PYTHON ?= python3
 VENV   ?= .venv
 BIN    := $(VENV)/bin
 
-.PHONY: demo test docs install-check lab lint types check bench scale swarm presence order fuzz clean help
+.PHONY: demo test docs npm install-check lab lint types check bench scale swarm presence order fuzz clean help
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
 	@echo "make test    the quick tests, in a few minutes"
 	@echo "make lab     the slow ones, many of them on networks with faults (Linux); ZYRE_TEST_SEEDS=all plays more histories"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
+	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
 	@echo "make install-check  wheel, source package and git URL, with all Pythons from 3.11 to 3.14 that are here"
 	@echo "make check   lint and types"
 	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq (BENCH=--quick)"
@@ -35,6 +36,11 @@ test: $(VENV)/.test
 docs: $(VENV)/.docs
 	$(BIN)/python docs/site/build.py
 
+# The JavaScript module as a package for Node.js, Deno and Bun.
+npm:
+	mkdir -p dist
+	npm pack --silent --pack-destination dist ./src/zyre/web/pages/shared
+
 # Builds and installs the package as users do, with every Python that is here.
 install-check: $(BIN)/python
 	$(BIN)/python -m tests.installation
@@ -42,7 +48,7 @@ install-check: $(BIN)/python
 # Pulled cables, resets, partitions and other tests that take long, many with libzyre in networks made for them.
 lab: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
-	@-$(BIN)/python -m tests.web.notes_setup
+	@-$(BIN)/python -m tests.web.npm_setup
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
 	$(PYTEST) -m "slow or hypothesis" --hypothesis-profile=thorough
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) tests/test_node.py tests/engine/storage tests/engine/transport/test_probing.py

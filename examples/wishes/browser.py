@@ -128,6 +128,18 @@ class Page:
         self.until(f"!!{button}")
         self.run(f"{button}.click()")
 
+    def touch(self, selector: str, *points: tuple[float, float]) -> None:
+        """Tap the middle of an element, or move a finger over it. Points are parts of its width and height."""
+        element = f"document.querySelector({selector!r})"
+        self.until(f"{element}?.checkVisibility()")
+        box = self.run(f"{element}.scrollIntoView({{ block: 'nearest' }}), {element}.getBoundingClientRect().toJSON()")
+        for number, (x, y) in enumerate(points or [(0.5, 0.5)]):
+            finger = {"x": box["x"] + x * box["width"], "y": box["y"] + y * box["height"]}
+            self.call("Input.dispatchTouchEvent", type="touchMove" if number else "touchStart", touchPoints=[finger])
+        if len(points) > 1:
+            time.sleep(0.3)  # after a finger that has not stopped, Chromium ignores the next tap
+        self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
+
     def call(self, method: str, **parameters: Any) -> dict[str, Any]:
         """Call a DevTools method."""
         return self._tools.call(method, **parameters)
@@ -148,7 +160,7 @@ class Browser:
         self._profile = tempfile.TemporaryDirectory(prefix="zyre-browser-", ignore_cleanup_errors=True)
         command = [CHROMIUM, *_OPTIONS, f"--user-data-dir={self._profile.name}", *options, "about:blank"]
         self._process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self._pages: list[Page] = []
+        self._pages: dict[Page, str] = {}
         self._place = self._find_tools()
         self._tools = _Tools(f"ws://{self._place}")
 
@@ -161,12 +173,12 @@ class Browser:
             time.sleep(0.05)
         return f"127.0.0.1:{lines[0]}{lines[1]}"
 
-    def open(self, url: str, size: tuple[int, int] = PHONE, scheme: str = "light") -> Page:
-        """Open a page as a new phone."""
-        context = self._tools.call("Target.createBrowserContext")["browserContextId"]
+    def open(self, url: str, size: tuple[int, int] = PHONE, scheme: str = "light", beside: Page | None = None) -> Page:
+        """Open a page as a new phone, or as another tab ``beside`` a page."""
+        context = self._pages[beside] if beside else self._tools.call("Target.createBrowserContext")["browserContextId"]
         target = self._tools.call("Target.createTarget", url="about:blank", browserContextId=context)["targetId"]
         page = Page(_Tools(f"ws://{self._place.split('/')[0]}/devtools/page/{target}"), size, scheme)
-        self._pages.append(page)
+        self._pages[page] = context
         page.go(url)
         return page
 

@@ -11,6 +11,15 @@ from tests.web.browser import CHROMIUM, Browser
 PARTY = "party.test"
 
 
+@pytest.fixture(autouse=True)
+def home(tmp_path_factory, monkeypatch):
+    """``zyre web`` keeps the data of sites in the home folder."""
+    folder = tmp_path_factory.mktemp("home")
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(folder))
+    return folder
+
+
 @pytest.fixture
 def node(port):
     with zyre.Node("teacher", interface="lo", port=port, groups=["CLASS"]) as node:

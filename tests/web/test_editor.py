@@ -4,7 +4,7 @@ import pytest
 
 import zyre
 from tests.support.nodes import until
-from tests.web.notes_setup import TARGET, build
+from tests.web.npm_setup import TARGET, build
 from zyre.web import serve
 
 pytest.importorskip("pycrdt", reason="the extra documents is not installed")
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 def page():
     """The folder with the built page."""
     if not TARGET.exists():
-        pytest.skip("Yjs is not installed: python -m tests.web.notes_setup")
+        pytest.skip("Yjs is not installed: python -m tests.web.npm_setup")
     return build()
 
 

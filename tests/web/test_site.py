@@ -2,6 +2,7 @@
 
 import asyncio
 import ipaddress
+import re
 import socket
 import ssl
 import threading
@@ -241,7 +242,10 @@ def test_a_site_may_outlive_its_node(port):
 
 
 def test_the_javascript_module_is_small():
-    assert len((PAGES / "shared" / "zyre.js").read_bytes()) <= 7 * 1024
+    """Each phone loads it without a build step, with all modules that it imports."""
+    folder = PAGES / "shared"
+    names = ["zyre.js", *re.findall(r'from "\./(.*?)"', (folder / "zyre.js").read_text())]
+    assert sum(len((folder / name).read_bytes()) for name in names) <= 56 * 1024
 
 
 def test_pages_are_encrypted_with_a_certificate(node, tmp_path):

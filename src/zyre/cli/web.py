@@ -19,11 +19,13 @@ from zyre.cli.waiting import deadline_after, handled_events
 from zyre.support.event_json import timestamp
 
 try:
+    from zyre.cli.site_store import open_site_store
     from zyre.web import Site, serve
     from zyre.web.app import PAGES
     from zyre.web.arrivals import Arrivals
     from zyre.web.frames import is_internal
     from zyre.web.invitation import EVERY_GROUP
+    from zyre.web.page_sources import PAGE_TYPES
     from zyre.web.poll import Poll
     from zyre.web.traffic import Traffic
 except ImportError as error:
@@ -42,7 +44,7 @@ _MOST_UNREAD: Final = 100_000
 
 
 class _PagesOrFolder(click.Group):
-    """Each ready page, such as ``chat``, is a subcommand. Any other first argument is the folder of a page."""
+    """Each ready page, such as ``chat``, is a subcommand. Any other first argument is a page, or a folder of pages."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -51,9 +53,11 @@ class _PagesOrFolder(click.Group):
             return super().resolve_command(ctx, args)
         pages = [name for name in self.commands if name != _FOLDER]
         if not Path(args[0]).exists():
-            near = get_close_matches(args[0], pages, n=1)
+            near = get_close_matches(args[0], [*pages, *map(str, Path(args[0]).parent.glob("*.htm*"))], n=1)
             hint = f"Did you mean {near[0]!r}?" if near else f"The ready pages are: {', '.join(sorted(pages))}"
-            raise click.UsageError(f"there is no folder {args[0]!r}. {hint}", ctx)
+            raise click.UsageError(
+                f"there is no {'file' if '.' in Path(args[0]).name else 'folder'} {args[0]!r}. {hint}", ctx
+            )
         return _FOLDER, self.commands[_FOLDER], args
 
 
@@ -75,27 +79,67 @@ _site_options = combined(
 )
 
 
-@click.group(cls=_PagesOrFolder, subcommand_metavar="FOLDER|PAGE [ARGS]...")
+@click.group(cls=_PagesOrFolder, subcommand_metavar="FILE|FOLDER|PAGE [ARGS]...")
 def web() -> None:
     """Serve a page to phones and browsers, which join the cluster as peers.
 
-    'zyre web my-page/ --group CLASS' serves your own page. The commands below are ready pages.
+    'zyre web game.html' and 'zyre web my-pages/ --group CLASS' serve your own pages; 'zyre web game.html --help' lists
+    their options. The commands below are ready pages.
     """
 
 
 @web.command(_FOLDER, hidden=True)
-@click.argument("folder", type=click.Path(exists=True, file_okay=False))
-@click.option("--group", "groups", multiple=True, metavar="GROUP", help="Group that guests may join; may be repeated.")
+@click.argument("folder", type=click.Path(exists=True), metavar="FILE|FOLDER")
+@click.option(
+    "--group",
+    "groups",
+    multiple=True,
+    metavar="GROUP",
+    help="Group that guests may join; may be repeated.  [default for a FILE: those that it names]",
+)
 @click.option("--files", type=click.Path(file_okay=False), metavar="DIR", help="Share this folder with the pages.")
 @click.option(
     "--document", "documents", multiple=True, metavar="NAME", help="Document that guests may edit; repeatable."
 )
 @click.option("--read-only", is_flag=True, help="Guests only listen.")
+@click.option(
+    "--rights",
+    type=click.Choice(["all", "own", "nothing"]),
+    default="all",
+    show_default=True,
+    help="Values that guests may write. Unless they may write all, the host gets a link of its own.",
+)
+@click.option(
+    "--store",
+    type=UserPath(file_okay=False),
+    metavar="DIR",
+    help="Folder for shared states and event logs.  [default: one in ~/.zyre-pages]",
+)
+@click.option("--fresh", is_flag=True, help="Delete the stored states and event logs of this site first.")
+@click.option("--no-reload", is_flag=True, help="Neither reload saved pages on the phones, nor print their errors.")
 @_site_options
-def serve_folder(settings: NodeSettings, folder: str, groups: tuple[str, ...], as_json: bool, **options: Any) -> None:
-    """Serve the pages in FOLDER. They import zyre.js to join the cluster."""
-    with settings.node("web", groups) as node:
-        _run(node, folder, groups, make_output(as_json), **options)
+def serve_folder(
+    settings: NodeSettings,
+    folder: str,
+    groups: tuple[str, ...],
+    store: str | None,
+    fresh: bool,
+    no_reload: bool,
+    as_json: bool,
+    **options: Any,
+) -> None:
+    """Serve an HTML file, or the pages in a folder. They import zyre.js to join the cluster.
+
+    When you save a page, all phones show the new one. Errors in its script are printed here.
+    """
+    if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
+        raise click.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html")
+    with open_site_store(folder, store, fresh) as (data, guest_key, host_key):
+        if options["key"] is None and options["seconds"] is None and Path(folder).is_file():
+            options["key"] = guest_key  # open pages go on after a restart
+        options |= {"store": data, "develop": not no_reload, "host_key": "" if options["rights"] == "all" else host_key}
+        with settings.node("web", groups, store=None if data is None else str(data / "node.db")) as node:
+            _run(node, folder, groups, make_output(as_json), **options)
 
 
 @web.command()
@@ -184,6 +228,7 @@ def _run(
     seconds: float | None,
     http: int | None,
     hosts: tuple[str, ...],
+    host_key: str = "",
     **rights: Any,
 ) -> None:
     """Serve a page until Ctrl-C or for ``seconds``. Programs get the events of the node, but people do not, because the
@@ -191,6 +236,11 @@ def _run(
     try:
         with serve(node, folder, groups=groups, seconds=seconds, port=http, hosts=hosts, **rights) as site:
             _show_link(site, output)
+            if host_key:
+                host = site.invite(groups, documents=rights["documents"], key=host_key, private=True)
+                output.result("host", f"Only for you, with all rights: {host.url}\n", url=host.url)
+            if rights.get("develop"):
+                output.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
             for event in handled_events(node, deadline_after(seconds), on_event):
                 if isinstance(output, JsonOutput) and not is_internal(getattr(event, "content", ())):
                     output.event(event)

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final
-from urllib.parse import urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 from starlette.applications import Starlette
 from starlette.requests import Request
@@ -20,13 +20,16 @@ from zyre.node.base import BaseNode
 from zyre.support.textfiles import user_path
 from zyre.valid_names import check_collection
 from zyre.web.cross_site import Guard
+from zyre.web.development import Development
 from zyre.web.documents import Documents
 from zyre.web.gateway import Gateway
 from zyre.web.invitation import Invitation
 from zyre.web.limit_settings import WebLimits
 from zyre.web.page_files import SharedFolder
 from zyre.web.page_socket import serve_page
+from zyre.web.page_sources import Sources
 from zyre.web.qr import qr_svg
+from zyre.web.single_page import SinglePage
 from zyre.web.site_files import SiteFiles
 
 __all__ = ["PAGES", "WebApp"]
@@ -34,7 +37,7 @@ __all__ = ["PAGES", "WebApp"]
 #: Folder with the JavaScript module zyre.js and the web pages that come with this package.
 PAGES: Final = Path(__file__).parent / "pages"
 #: Files in this folder that every site serves in addition to its own files.
-_SHARED: Final = ("zyre.js", "zyre.css", "page.js", "files.js", "zyre-photos.js", "zyre-metadata.js")
+_SHARED: Final = tuple(path.name for path in (PAGES / "shared").iterdir() if path.suffix in (".js", ".css", ".ts"))
 #: Largest number of characters in the address of a page for which a QR code is made. A code cannot contain many more.
 _LONGEST_LINK: Final = 1000
 
@@ -52,11 +55,13 @@ class WebApp:
         limits: WebLimits | None = None,
         latest: Iterable[str] = (),
         files: str | os.PathLike[str] | None = None,
+        store: str | os.PathLike[str] | None = None,
+        develop: bool = False,
     ) -> None:
         limits = limits or WebLimits()
         shared_folder = None if files is None else SharedFolder(files, limits)
-        places = {} if shared_folder is None else shared_folder.places
-        self.gateway = Gateway(node, invitations, limits, frozenset(check_collection("latest", latest)), places)
+        newest, kept = frozenset(check_collection("latest", latest)), None if store is None else Path(user_path(store))
+        self.gateway = Gateway(node, invitations, limits, newest, shared_folder, kept)
         shared = SiteFiles(PAGES / "shared")
         found: list[BaseRoute] = [
             WebSocketRoute("/zyre.ws", partial(serve_page, self.gateway)),
@@ -66,11 +71,29 @@ class WebApp:
             *(() if shared_folder is None else shared_folder.routes),
         ]
         if folder is not None:
-            found.append(Mount("/", SiteFiles(user_path(folder), None if files is None else user_path(files))))
+            found += self._page_routes(Path(user_path(folder)), None if files is None else user_path(files), develop)
         self.host = ""
         """Address and port that QR codes on pages contain, so that phones can reach them. If it is empty, the codes
         contain the address that the page itself uses."""
+        self.public_keys: dict[str, str] = {}
+        """For the keys of private links: the key that QR codes on their pages contain instead."""
         self._app = Guard(Starlette(routes=found), check_collection("hosts", hosts), lambda: self.gateway.site.origins)
+
+    def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
+        """Return the routes for a folder with pages, or for a single one."""
+        sessions, first = self.gateway.sessions, "index.html"
+        if path.is_file():
+            page = path.resolve()
+            sources, first = Sources(page.parent), page.name
+            sessions.set_groups(sources.groups(page))
+            pages: SiteFiles = SinglePage(page, sources, uploads, sessions.set_groups)
+        else:
+            sources, pages = Sources(path), SiteFiles(path, uploads)
+        if not develop:
+            return [Mount("/", pages)]
+        development = Development(sources, sessions, first)
+        pages.edit_page = development.with_script
+        return [WebSocketRoute("/zyre.develop", development.serve), Mount("/", pages)]
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
@@ -82,6 +105,7 @@ class WebApp:
             link = urlsplit((await request.body()).decode("utf-8", "replace")[:_LONGEST_LINK])
         except ValueError:
             return PlainTextResponse("This is not the address of a page.\n", 400)
+        link = link._replace(fragment=quote(self.public_keys.get(key := unquote(link.fragment), key)))
         url = link._replace(scheme=request.url.scheme, netloc=self.host or request.url.netloc).geturl()
         return JSONResponse({"url": url, "svg": qr_svg(url)})
 

@@ -8,14 +8,14 @@ from typing import Final, NamedTuple
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
-from zyre.guests import Guest
 from zyre.identity import PeerId
 from zyre.valid_names import check_service
 from zyre.web.frames import Record, encode_frame, text_field
 from zyre.web.limit_settings import WebLimits
 from zyre.web.outbox import Outbox
+from zyre.web.tabs import Tab
 
-__all__ = ["PageCalls"]
+__all__ = ["PageCalls", "is_request"]
 
 #: Default timeout of a request, and the largest possible one, in seconds.
 _USUAL_TIME: Final = 10.0
@@ -43,10 +43,22 @@ class _Asking(NamedTuple):
     id: int
 
 
+def is_request(event: Whisper | Shout) -> bool:
+    """Whether a message from a peer is a request."""
+    try:
+        return (
+            bool(event.content)
+            and event.content[0][: len(MAGIC)] == MAGIC
+            and isinstance(decode(event.content[0]), Ask)
+        )
+    except DecodeError:
+        return False
+
+
 class PageCalls:
     """The unanswered requests of one page: those that it has sent to peers, and those that peers have sent to it."""
 
-    def __init__(self, guest: Guest, outbox: Outbox, limits: WebLimits) -> None:
+    def __init__(self, guest: Tab, outbox: Outbox, limits: WebLimits) -> None:
         self._guest = guest
         self._outbox = outbox
         self._limits = limits

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 
 from zyre.errors import DecodeError
 
-__all__ = ["Frame", "Record", "decode_frame", "encode_frame", "is_internal", "text_field"]
+__all__ = ["Frame", "Record", "decode_frame", "encode_frame", "is_internal", "json_text", "number_field", "text_field"]
 
 Frame: TypeAlias = str | bytes
 Record: TypeAlias = dict[str, Any]
@@ -25,6 +25,7 @@ _LENGTH: Final = struct.Struct(">I")
 _MOST_FRAMES: Final = 64
 
 _write = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+_write_strictly = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
 
 def encode_frame(record: Record, content: Sequence[bytes] | None = None) -> Frame:
@@ -103,3 +104,22 @@ def text_field(record: Record, name: str, default: str | None = None) -> str:
     if not isinstance(value, str):
         raise DecodeError(f"a frame has no text {name!r}")
     return value
+
+
+def number_field(record: Record, name: str, default: float | None = None) -> float:
+    """Return the field ``name`` of an object, or the default. Raises DecodeError if the result is not a number that
+    JavaScript can count with."""
+    value = record.get(name, default)
+    if isinstance(value, bool) or not isinstance(value, (int, float)) or not abs(value) < 1 << 53:
+        raise DecodeError(f"a frame has no number {name!r}")
+    return value
+
+
+def json_text(value: object) -> str:
+    """Return a value as JSON that browsers can read. Raises TypeError, ValueError, RecursionError."""
+    text = _write_strictly(value)
+    try:
+        text.encode()
+    except UnicodeEncodeError:  # half of a character, as after a cut through an emoji
+        return json.dumps(value)
+    return text

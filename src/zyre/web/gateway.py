@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
-from types import MappingProxyType
+from pathlib import Path
 from typing import Final
 
 from zyre.errors import ZyreError
@@ -15,21 +15,25 @@ from zyre.events import Collision, Event
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.web.encoder import Encoder
-from zyre.web.frames import Frame
+from zyre.web.frames import Frame, decode_frame
 from zyre.web.invitation import Invitation, steady_time
 from zyre.web.limit_settings import WebLimits
 from zyre.web.other_gateways import ServedSite
+from zyre.web.page_files import SharedFolder
 from zyre.web.page_session import Session
+from zyre.web.page_stores import PageStores, is_store_frame
 from zyre.web.sessions import Hello, NotAdmitted, Sessions
+from zyre.web.stores import Stores
+from zyre.web.visitor import Connection, Visit, Visitor
 
-__all__ = ["Connection", "Gateway", "Visit"]
+__all__ = ["Gateway"]
 
 #: Close codes of a WebSocket. The page reads them.
 REPLACED: Final = 4000
 """The page has opened a newer connection, or is now connected through another node."""
 SECOND_TAB: Final = 4001
-"""A copy of the page in another browser tab has joined with the same identity. The page that gets this code then joins
-with a new identity."""
+"""A copy of the page in another browser tab has joined as the same tab. The page that gets this code then joins as a
+new one."""
 NOT_ADMITTED: Final = 4003
 """The key in the page's link is invalid or has expired, or too many pages have joined. The reason in the close frame is
 a sentence for the user."""
@@ -38,49 +42,13 @@ ENDED: Final = 4002
 PROTOCOL_ERROR: Final = 1002
 
 _SECOND_TAB_REASON: Final = "This page is open in another tab."
-_ENDED_REASON: Final = "This page has ended: its host has stopped it."
+_ENDED_REASON: Final = "This page has ended: its host has stopped it. It goes on if the host starts it again."
 #: Seconds to wait until all pages know that the server stops. A phone that sleeps does not answer.
 _FAREWELL: Final = 1.0
 
 _TICK: Final = 1.0
-
-
-class Connection:
-    """The WebSocket of a page. The task that writes to it waits for the event ``wake``. After ``end`` was called, that
-    task closes the WebSocket."""
-
-    def __init__(self, page: str) -> None:
-        self.page = page
-        self.wake = asyncio.Event()
-        self.code = 0
-        self.reason = ""
-        self.is_closed = asyncio.Event()
-
-    def end(self, code: int, reason: str = "") -> None:
-        """Let the task that writes to the WebSocket close it."""
-        if not self.code:
-            self.code, self.reason = code, reason
-            self.wake.set()
-
-
-class Visit:
-    """A page that has joined the cluster: its session, the lock for the session, and its connection. ``connection`` is
-    None while the page is disconnected."""
-
-    session: Session
-
-    def __init__(self, hello: Hello) -> None:
-        self.lock = threading.Lock()
-        self.connection: Connection | None = None
-        self.is_woken = False
-        self._hello = hello
-
-    def differs_from(self, hello: Hello) -> bool:
-        """Whether the page was loaded again, and now joins with another name, other groups or other headers. If so, it
-        must become a new guest."""
-        before = self._hello
-        is_equal = (hello.name, hello.groups) == (before.name, before.groups)
-        return hello.page != before.page and not (is_equal and hello.headers == self.session.guest.headers)
+#: Number of tabs of one guest. Each has limits of its own, so their number must be limited, too.
+_MOST_TABS: Final = 16
 
 
 class Gateway:
@@ -96,21 +64,29 @@ class Gateway:
         invitations: Iterable[Invitation],
         limits: WebLimits,
         latest: frozenset[str] = frozenset(),
-        places: Mapping[str, str] = MappingProxyType({}),
+        files: SharedFolder | None = None,
+        store: Path | None = None,
     ) -> None:
         self.node = node
         self.limits = limits
         self.sessions = Sessions(invitations)
+        self.stores = Stores(node, limits, files, store)
         self._latest = latest
-        self._places = places
+        self._places = {} if files is None else files.places
         self._encode = Encoder()
-        self._visits: dict[PeerId, Visit] = {}
+        self._visitors: dict[PeerId, Visitor] = {}
         self._loop: asyncio.AbstractEventLoop | None = None
         self._guard = threading.Lock()
+        self._admitting = threading.Lock()
+        """Held while a page gets its session. Events of a new guest must wait until it exists."""
         self._woken: list[Visit] = []
         self._ticker: asyncio.Task[None] | None = None
         self.site = ServedSite("", (), self.sessions.invitations)
         """The site that this node serves, and the other nodes that serve it."""
+
+    @property
+    def _visits(self) -> list[Visit]:
+        return [visit for visitor in tuple(self._visitors.values()) for visit in tuple(visitor.visits.values())]
 
     # -- pages -----------------------------------------------------------------------------------------------------
 
@@ -119,38 +95,53 @@ class Gateway:
         connection, and the first frame to send to it. Raises NotAdmitted."""
         self._start_ticking()
         invitation = self.sessions.invited(hello.key, steady_time())
-        known = self._visits.get(hello.uuid)
-        if known is not None and (known.session.invitation.key != invitation.key or known.differs_from(hello)):
-            self._end(known, SECOND_TAB, _SECOND_TAB_REASON)
-            known = None
-        visit = known or self._admit(hello, invitation)
-        connection = Connection(hello.page)
-        earlier, visit.connection = visit.connection, connection
+        visit = self._find(hello, invitation) or self._admit(hello, invitation)
+        wake = asyncio.Event()
+        connection = Connection(hello.page, wake, PageStores(self.node, self.stores, visit, self.limits, wake.set))
+        earlier, visit.connection, visit.is_hidden = visit.connection, connection, False
         if earlier is not None:
             is_same = earlier.page == hello.page
             earlier.end(REPLACED if is_same else SECOND_TAB, "" if is_same else _SECOND_TAB_REASON)
+        visit.visitor.publish()
         with visit.lock:
             return visit, connection, visit.session.connect(hello.page, hello.seen, time.monotonic())
+
+    def _find(self, hello: Hello, invitation: Invitation) -> Visit | None:
+        """Return the visit that a page continues, if any, and end the visits that it replaces."""
+        visitor = self._visitors.get(hello.uuid)
+        if visitor is None:
+            return None
+        known = visitor.visits.get(hello.tab)
+        if known is not None and known.session.invitation == invitation and not known.differs_from(hello):
+            return known
+        if known is not None:
+            self._end(known, SECOND_TAB, _SECOND_TAB_REASON)
+        others = sorted(visitor.visits.values(), key=lambda visit: visit.connection is not None)
+        for visit in others if visitor.is_replaced_by(hello) else others[: 1 - _MOST_TABS]:
+            self._end(visit, NOT_ADMITTED, "This page is open in too many tabs.")
+        return None
 
     def _admit(self, hello: Hello, invitation: Invitation) -> Visit:
         own = hello.uuid
         taken = [self.node.name, *(peer.name for peer in self.node.peers if peer.uuid != own)]
-        visit = Visit(hello)
-        with visit.lock:  # events of the cluster must wait until the session exists
-            make = partial(self._make_session, visit, hello, invitation)
-            visit.session = self.sessions.enter(hello, invitation, taken, make)
-        self._visits[hello.uuid] = visit
+        taken += [name for uuid, name in self.stores.authors().items() if uuid != own]
+        with self._admitting:
+            session = self.sessions.enter(hello, invitation, taken, partial(self._make_session, hello, invitation))
+            visitor = self._visitors[own]
+            with visitor.lock:
+                visit = visitor.visits[hello.tab] = Visit(visitor, hello, session)
+        session.guest.hear = partial(self._pass_on, visit)
         return visit
 
-    def _make_session(
-        self, visit: Visit, hello: Hello, invitation: Invitation, name: str, groups: frozenset[str]
-    ) -> Session:
+    def _make_session(self, hello: Hello, invitation: Invitation, name: str, groups: frozenset[str]) -> Session:
         try:
-            guest = self.node.guests.add(name, hello.uuid, hello.headers, groups, partial(self._on_event, visit))
+            visitor = self._visitors.get(hello.uuid) or Visitor(self.node, hello, name, groups, self._on_event)
+            tab = visitor.new_tab(hello, groups)
         except ZyreError as error:
             raise NotAdmitted(str(error)) from None
+        self._visitors[hello.uuid] = visitor
         others = list if invitation.once else self._sockets  # other nodes do not know a key that works once
-        return Session(guest, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, self._places)
+        return Session(tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, self._places)
 
     def _sockets(self) -> list[str]:
         """Return the WebSocket addresses of other nodes, at which pages can continue when this node dies."""
@@ -162,11 +153,15 @@ class Gateway:
             visit.connection = None
             with visit.lock:
                 visit.session.disconnect(time.monotonic())
+            if self._visitors.get(visit.visitor.uuid) is visit.visitor:
+                visit.visitor.publish()
 
     def next_frame(self, visit: Visit, connection: Connection) -> Frame | None:
         """Return the next frame to send to a page, or None if there is none now."""
         if visit.connection is not connection:  # the page has opened a newer connection, which gets the frames
             return None
+        if (frame := connection.stores.next_frame()) is not None:
+            return frame
         with visit.lock:
             if not visit.session.is_overrun:
                 return visit.session.next_frame(time.monotonic())
@@ -175,23 +170,39 @@ class Gateway:
 
     def receive(self, visit: Visit, connection: Connection, frame: Frame) -> float:
         """Process a frame of a page, and return the seconds until the next one may be read. Raises DecodeError."""
-        if visit.connection is not connection:  # the page has a newer connection, and sends the frame again there
+        if visit.connection is not connection or connection.code:  # the page sends it again on its next connection
             return 0.0
         now = time.monotonic()
-        with visit.lock:
-            visit.session.receive(frame, now)
-            pause = visit.session.pause(now)
+        record, content = decode_frame(frame)
+        if is_store_frame(record):
+            pause = connection.stores.receive(record, len(frame), now)
+        else:
+            with visit.lock:
+                visit.session.process(record, content, len(frame), now)
+                pause = visit.session.pause(now)
         connection.wake.set()
         return pause
 
     # -- events of the cluster, in a background thread -------------------------------------------------------------
 
-    def _on_event(self, visit: Visit, event: Event) -> None:
+    def _on_event(self, visitor: Visitor, event: Event) -> None:
         if isinstance(event, Collision):
-            self._in_loop(partial(self._end, visit, REPLACED, "another gateway serves this page now"))
+            self._in_loop(partial(self._on_moved, visitor))
             return
-        with visit.lock:
-            visit.session.on_event(event)
+        if not visitor.visits:
+            with self._admitting:
+                pass
+        with visitor.lock:
+            for visit in visitor.receivers(event):
+                self._pass_on(visit, event)
+
+    def _on_moved(self, visitor: Visitor) -> None:
+        for visit in tuple(visitor.visits.values()):
+            self._end(visit, REPLACED, "another gateway serves this page now")
+
+    def _pass_on(self, visit: Visit, event: Event) -> None:
+        """Tell a page about an event. The caller must hold the lock of the visit."""
+        visit.session.on_event(event)
         self._wake(visit)
 
     def _wake(self, visit: Visit) -> None:
@@ -207,7 +218,7 @@ class Gateway:
 
     def on_gateways(self) -> None:
         """Tell all pages that other nodes have started or stopped to serve the site. Called in a background thread."""
-        for visit in tuple(self._visits.values()):
+        for visit in self._visits:
             with visit.lock:
                 visit.session.on_gateways()
             self._wake(visit)
@@ -239,13 +250,13 @@ class Gateway:
         while True:
             await asyncio.sleep(_TICK)
             self.look_after(time.monotonic(), steady_time())
-            if not self._visits:
+            if not self._visitors:
                 return
 
     def look_after(self, now: float, unix_time: float) -> None:
         """Remove each page that has been disconnected for too long, or that has joined with a link that has expired.
         Wake the tasks that write to all other pages: some must send a keep-alive frame."""
-        for visit in tuple(self._visits.values()):
+        for visit in self._visits:
             session = visit.session
             with visit.lock:
                 session.on_time(now)
@@ -258,17 +269,23 @@ class Gateway:
                 visit.connection.wake.set()
 
     def _end(self, visit: Visit, code: int, reason: str = "") -> None:
-        """Remove a page from the cluster, and close its connection."""
-        self.sessions.remove(visit.session)
-        if self._visits.get(visit.session.guest.uuid) is visit:
-            del self._visits[visit.session.guest.uuid]
-        visit.session.guest.remove()
+        """End the session of a page, and close its connection. After its last tab, a guest leaves the cluster."""
+        visitor = visit.visitor
+        if visitor.visits.get(visit.tab) is visit:
+            self.sessions.remove(visit.session)
+            with visitor.lock:
+                del visitor.visits[visit.tab]
+            visit.session.guest.close()
+            visitor.publish()
+            if not visitor.visits:
+                del self._visitors[visitor.uuid]
+                visitor.barriers.close()
         if visit.connection is not None:
             visit.connection.end(code, reason)
 
     async def farewell(self) -> None:
         """Remove all pages from the cluster, and tell their users that the program stops the web server."""
-        connections = [visit.connection for visit in self._visits.values() if visit.connection is not None]
+        connections = [visit.connection for visit in self._visits if visit.connection is not None]
         self.close()
         try:
             async with asyncio.timeout(_FAREWELL):
@@ -279,5 +296,6 @@ class Gateway:
 
     def close(self) -> None:
         """Remove all pages from the cluster."""
-        for visit in tuple(self._visits.values()):
+        for visit in self._visits:
             self._end(visit, ENDED, _ENDED_REASON)
+        self.stores.close()

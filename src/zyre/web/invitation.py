@@ -6,9 +6,9 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, Literal, TypeAlias
 
-__all__ = ["EVERY_DOCUMENT", "EVERY_GROUP", "Invitation", "drop_expired", "steady_time"]
+__all__ = ["EVERY_DOCUMENT", "EVERY_GROUP", "Invitation", "Rights", "drop_expired", "steady_time"]
 
 _BEGAN: Final = time.time() - time.monotonic()
 
@@ -23,6 +23,9 @@ def steady_time() -> float:
 EVERY_GROUP: Final = "*"
 #: Stands for all documents of the cluster.
 EVERY_DOCUMENT: Final = "*"
+
+Rights: TypeAlias = Literal["all", "own", "nothing"]
+"""The values of a shared state that guests may write: all of them, only free keys and their own values, or none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +51,15 @@ class Invitation:
     once: bool = False
     """Whether only the first page that uses this key may join. Such a key is valid only at the node that has made it,
     because two nodes cannot agree in time which page was first."""
+    only_own: bool = False
+    """Whether pages with this key may not change the values that others have written to a shared state."""
+    main: str = ""
+    """For a site of one file that names its groups itself: the group that its page uses if it names none."""
+
+    @property
+    def rights(self) -> Rights:
+        """The values of a shared state that pages with this key may write."""
+        return "nothing" if self.read_only else "own" if self.only_own else "all"
 
     def permits_document(self, name: str) -> bool:
         """Whether pages with this key may open a document."""
@@ -72,13 +84,15 @@ class Invitation:
             "left": None if expires is None else self.expires - steady_time(),  # clocks of two computers differ
             "guests": self.guests,
             "documents": sorted(self.documents),
+            "only_own": self.only_own,
+            "main": self.main,
         }
 
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Invitation:
         """Create an invitation from the JSON object that ``record`` returns. Raises KeyError, TypeError, ValueError."""
         expires = record["expires"]
-        if record.get("left") is not None:  # earlier versions do not send it
+        if record.get("left") is not None:  # earlier versions send neither this field, nor the last three
             expires = steady_time() + float(record["left"])
         return cls(
             str(record["key"]),
@@ -86,7 +100,9 @@ class Invitation:
             bool(record["read_only"]),
             float("inf") if expires is None else float(expires),
             int(record["guests"]),
-            frozenset(map(str, record.get("documents", ()))),  # earlier versions do not send it
+            frozenset(map(str, record.get("documents", ()))),
+            only_own=bool(record.get("only_own")),
+            main=str(record.get("main", "")),
         )
 
 

@@ -35,5 +35,13 @@ class WebLimits:
     """Number of groups that one page may join."""
     requests: int = 64
     """Number of requests of a page that may wait for their answers at the same time."""
+    keys: int = 50_000
+    """Number of keys in a shared state, including those of its maps, up to which pages may add further ones."""
+    state: int = 16 << 20
+    """Size of a shared state in bytes up to which pages may add to it. Each phone loads all of it."""
+    records: int = 10_000
+    """Number of the latest records of an event log that pages can read."""
+    shown: int = 4096
+    """Size limit in bytes of the fields that a page shows with its name. All other pages get each change of them."""
     upload: int = 16 << 30
     """Size limit of an uploaded file in bytes."""

@@ -22,7 +22,7 @@ import re
 import secrets
 import time
 from collections import OrderedDict
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
@@ -83,6 +83,8 @@ class SharedFolder:
         self._partial = self._folder / _PARTIAL
         self._writers: dict[str, _Writer] = {}
         self._done: OrderedDict[str, str] = OrderedDict()
+        self.on_upload: Callable[[], None] = lambda: None
+        """Called in the event loop when a file is complete."""
         self._naming = asyncio.Lock()
         self._look, self._add = secrets.token_hex(8), secrets.token_hex(8)
         try:
@@ -102,6 +104,10 @@ class SharedFolder:
         """Addresses for downloads and uploads, as fields of the first frame to a page."""
         return {"files": f"files/{self._look}/", "upload": f"files/{self._add}/"}
 
+    def files(self) -> list[dict[str, Any]]:
+        """Return the files; see ``list_files``."""
+        return list_files(self._folder)
+
     @property
     def routes(self) -> list[Route]:
         """The routes of this folder."""
@@ -115,9 +121,7 @@ class SharedFolder:
 
     async def _list(self, request: Request) -> Response:
         try:
-            return JSONResponse(
-                await asyncio.to_thread(list_files, self._folder), headers={"Cache-Control": "no-store"}
-            )
+            return JSONResponse(await asyncio.to_thread(self.files), headers={"Cache-Control": "no-store"})
         except OSError as error:  # for example, its drive was taken out
             return PlainTextResponse(f"The shared folder cannot be read: {error.strerror}.\n", 503)
 
@@ -195,6 +199,7 @@ class SharedFolder:
         self._writers.pop(id, None)
         if len(self._done) > _REMEMBERED:
             self._done.popitem(last=False)
+        self.on_upload()
         return name
 
 

@@ -8,6 +8,8 @@ cluster, and sends the frames that ``next_frame`` returns.
 
 Both sides count the frames that they receive. ``ack`` reports this count. After a disconnection, ``hello`` and
 ``welcome`` report it, so that each side resends exactly the frames that did not arrive.
+
+Shared state, people and the clock use other frames, which are not counted; see ``page_stores``.
 """
 
 from __future__ import annotations
@@ -18,7 +20,6 @@ from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
-from zyre.guests import Guest
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.valid_names import RESERVED_PREFIX
@@ -28,6 +29,8 @@ from zyre.web.frames import Frame, Record, decode_frame, encode_frame, is_intern
 from zyre.web.invitation import Invitation
 from zyre.web.limit_settings import WebLimits
 from zyre.web.outbox import Outbox
+from zyre.web.tabs import Tab
+from zyre.web.token_bucket import TokenBucket
 
 __all__ = ["Session"]
 
@@ -53,7 +56,7 @@ class Session:
 
     def __init__(
         self,
-        guest: Guest,
+        guest: Tab,
         invitation: Invitation,
         gateway: PeerId,
         encode: Encoder,
@@ -76,8 +79,7 @@ class Session:
         self._visible: dict[PeerId, _Shown] = {}
         """The peers that the page knows."""
         self._received = 0
-        self._tokens = float(limits.burst)
-        self._refilled = 0.0
+        self._bucket = TokenBucket(limits.rate, limits.burst)
         self._quiet_since = 0.0
         self._ends_at: float | None = None
         self._must_confirm = False
@@ -101,14 +103,16 @@ class Session:
                 "type": "welcome",
                 "uuid": self.guest.uuid,
                 "name": self.guest.name,
-                "groups": sorted(self.guest.groups),
+                "groups": sorted(self.guest.groups, key=lambda group: (group != self.invitation.main, group)),
                 "read_only": self.invitation.read_only,
+                "rights": self.invitation.rights,
                 "gateway": self._gateway,
                 "gateways": self._gateways(),
                 **self._places,
                 "fresh": is_fresh,
                 "got": self._received,
                 "longest": self._limits.frame,
+                "shown": self._limits.shown,
             }
         )
 
@@ -158,24 +162,24 @@ class Session:
 
     def pause(self, now: float) -> float:
         """Return the seconds until the next frame of the page may be read, which limits the rate of its messages."""
-        earned = (now - self._refilled) * self._limits.rate
-        self._tokens = min(float(self._limits.burst), self._tokens + earned)
-        self._refilled = now
-        return 0.0 if self._tokens >= 1 else (1 - self._tokens) / self._limits.rate
+        return self._bucket.pause(now)
 
     def receive(self, frame: Frame, now: float) -> None:
         """Process a frame of the page. Raises DecodeError if it violates the protocol."""
-        record, content = decode_frame(frame)
+        self.process(*decode_frame(frame), len(frame), now)
+
+    def process(self, record: Record, content: tuple[bytes, ...], size: int, now: float) -> None:
+        """Like ``receive``, for a decoded frame that had ``size`` bytes."""
         kind = text_field(record, "type")
         if kind == "ack":
             self._on_ack(record)
         elif kind == "bye":
             self._ends_at = now + _FAREWELL
         elif (handler := _HANDLERS.get(kind)) is not None:
-            self._tokens -= 1
+            self._bucket.take()
             self._received += 1
             self._must_confirm = True
-            self._handle(handler, record, content if len(frame) <= self._limits.frame else None, now)
+            self._handle(handler, record, content if size <= self._limits.frame else None, now)
         else:
             raise DecodeError(f"a page sent the unknown frame {kind!r}")
 

@@ -9,13 +9,14 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
 from zyre.web.frames import Frame, decode_frame
-from zyre.web.gateway import NOT_ADMITTED, PROTOCOL_ERROR, Connection, Gateway, Visit
+from zyre.web.gateway import NOT_ADMITTED, PROTOCOL_ERROR, Gateway
 from zyre.web.sessions import NotAdmitted, read_hello
+from zyre.web.visitor import Connection, Visit
 
-__all__ = ["close_socket", "read_frame", "serve_page", "write_frame"]
+__all__ = ["HELLO_TIME", "close_socket", "read_frame", "serve_page", "write_frame"]
 
 #: Seconds after connecting in which a page must send its first frame.
-_HELLO_TIME: Final = 10.0
+HELLO_TIME: Final = 10.0
 #: Size limit of the reason in a close frame, in bytes (RFC 6455, section 5.5).
 _LONGEST_REASON: Final = 120
 
@@ -24,7 +25,7 @@ async def serve_page(gateway: Gateway, websocket: WebSocket) -> None:
     """Exchange frames with one page until its connection ends."""
     await websocket.accept()
     try:
-        async with asyncio.timeout(_HELLO_TIME):
+        async with asyncio.timeout(HELLO_TIME):
             record, _ = decode_frame(await read_frame(websocket))
         visit, connection, welcome = gateway.connect(read_hello(record))
     except (DecodeError, TimeoutError) as error:

@@ -8,18 +8,22 @@ import logging
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from itertools import chain, count
 from typing import Final, NamedTuple
 from urllib.parse import unquote
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.web.frames import Record, text_field
+from zyre.web.frames import Record, number_field, text_field
 from zyre.web.invitation import EVERY_GROUP, Invitation, drop_expired
 from zyre.web.page_session import Session
 from zyre.wire.extensions import application_headers
 
-__all__ = ["Hello", "NotAdmitted", "Sessions", "read_hello"]
+__all__ = ["NO_NAME", "Hello", "NotAdmitted", "Sessions", "read_hello"]
 
+#: The name of a page that gives none.
+NO_NAME: Final = "guest"
 _SECRET: Final = re.compile(r"[0-9a-f]{32}\Z")
 #: Largest number of characters in the name under which a page joins. Longer names would break the layout of pages that
 #: show them.
@@ -49,6 +53,12 @@ class Hello(NamedTuple):
     """Groups to join. If there are none, the page joins all groups that its link permits."""
     headers: dict[str, str]
     seen: int
+    tab: str = ""
+    """Tells the tabs of one browser apart. They are one guest, but each has a session of its own."""
+    color: int = -1
+    """The number of the colour that the guest had before, or -1."""
+    since: float = 0.0
+    """The cluster's time at which this page has first joined, at any node; 0 for a new page."""
 
     @property
     def uuid(self) -> PeerId:
@@ -71,14 +81,16 @@ def read_hello(record: Record) -> Hello:
         raise DecodeError(f"a guest has at most {_MOST_HEADERS} headers")
     name = tidy_name(text_field(record, "name", ""))
     page, key = text_field(record, "page", ""), text_field(record, "key", "")
-    return Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)
+    hello = Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)
+    color, since = number_field(record, "color", -1), number_field(record, "since", 0)
+    return hello._replace(tab=text_field(record, "tab", ""), color=int(color), since=since)
 
 
 def tidy_name(name: str) -> str:
     """Return the name under which a page joins: ``name`` without control characters and repeated spaces, cut to 40
     characters."""
     kept = "".join(" " if char.isspace() else char for char in name if char.isspace() or _is_shown(char))
-    return " ".join(kept.split())[:_LONGEST_NAME].strip() or "guest"
+    return " ".join(kept.split())[:_LONGEST_NAME].strip() or NO_NAME
 
 
 def _is_shown(char: str) -> bool:
@@ -93,17 +105,18 @@ class Sessions:
 
     def __init__(self, invitations: Iterable[Invitation]) -> None:
         self.invitations = {invitation.key: invitation for invitation in invitations}
-        self._by_guest: dict[PeerId, Session] = {}
+        self._sessions: dict[Session, None] = {}
         self._has_warned = False
         self._first: dict[str, PeerId] = {}
         """For each key that works only once and was used: the identity of the page that has used it. Only this page may
         join again."""
 
     def __iter__(self) -> Iterator[Session]:
-        return iter(tuple(self._by_guest.values()))
+        return iter(tuple(self._sessions))
 
     def __len__(self) -> int:
-        return len(self._by_guest)
+        """Return the number of guests."""
+        return len({session.guest.uuid for session in self})
 
     def add(self, invitation: Invitation) -> None:
         """Accept the key of an invitation from now on."""
@@ -111,6 +124,12 @@ class Sessions:
             drop_expired(self.invitations)
             self._first = {key: guest for key, guest in self._first.items() if key in self.invitations}
         self.invitations[invitation.key] = invitation
+
+    def set_groups(self, groups: frozenset[str]) -> None:
+        """Let the links to a site of one file include the groups that the file names now."""
+        for key, invitation in tuple(self.invitations.items()):
+            if invitation.main:
+                self.invitations[key] = replace(invitation, groups=groups | {invitation.main})
 
     def invited(self, key: str, unix_time: float) -> Invitation:
         """Return the invitation for the key in a link. Raises NotAdmitted if the key is unknown or has expired."""
@@ -132,11 +151,12 @@ class Sessions:
                 raise NotAdmitted(f"This link does not include the group {group}.")
         if invitation.once and self._first.get(invitation.key, hello.uuid) != hello.uuid:
             raise NotAdmitted("This link works once, and was used already. Ask for a new one.")
-        present = sum(session.invitation.key == invitation.key for session in self._by_guest.values())
-        if present >= invitation.guests:
+        present = {session.guest.uuid for session in self._sessions if session.invitation.key == invitation.key}
+        if len(present - {hello.uuid}) >= invitation.guests:
             raise NotAdmitted(f"All {invitation.guests} places are taken. Try again when another guest has left.")
         groups = frozenset(hello.groups) or invitation.groups - {EVERY_GROUP}
-        session = self._by_guest[hello.uuid] = make(free_name(hello.name, set(taken)), groups)
+        session = make(free_name(hello.name, set(taken)), groups)
+        self._sessions[session] = None
         if invitation.once:
             self._first[invitation.key] = hello.uuid
         return session
@@ -152,12 +172,11 @@ class Sessions:
 
     def remove(self, session: Session) -> None:
         """Forget a session."""
-        if self._by_guest.get(session.guest.uuid) is session:
-            del self._by_guest[session.guest.uuid]
+        self._sessions.pop(session, None)
 
 
 def free_name(name: str, taken: set[str]) -> str:
-    """Return ``name`` if no peer has it. Otherwise add a number, as in "Mia 2"."""
-    if name not in taken:
-        return name
-    return next(other for number in range(2, len(taken) + 3) if (other := f"{name} {number}") not in taken)
+    """Return ``name`` if no peer has it, in any case of its letters. Otherwise add a number, as in "Mia 2"."""
+    folded = {other.casefold() for other in taken}
+    wishes = chain([name], (f"{name} {number}" for number in count(2)))
+    return next(wish for wish in wishes if wish.casefold() not in folded)

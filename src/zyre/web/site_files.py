@@ -5,23 +5,27 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+from collections.abc import Callable
 from html import escape
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
 from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Response
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from zyre.web.media_types import content_type
+from zyre.web.page_sources import PAGE_TYPES
 from zyre.web.private_files import has_private_content, has_private_name
 
 __all__ = ["SiteFiles"]
 
 #: Largest number of files in a list. Phones show longer ones slowly.
 _MOST_LISTED: Final = 5000
+_CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
 _LIST: Final = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -46,6 +50,8 @@ class SiteFiles(StaticFiles):
 
     def __init__(self, folder: str | os.PathLike[str], uploads: str | os.PathLike[str] | None = None) -> None:
         super().__init__(directory=folder, html=True)
+        self.edit_page: Callable[[Path], bytes] | None = None
+        """Returns the content that a browser gets in place of an HTML file."""
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
         self._has_warned = False
@@ -53,10 +59,16 @@ class SiteFiles(StaticFiles):
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a file, or a list of the files in a folder. Browsers must ask each time whether the file has changed,
         so that a changed page appears at once."""
+        edit = self.edit_page if "text/html" in Headers(scope=scope).get("accept", "") else None
         try:
-            response = await super().get_response(path, scope)
+            # An edited page can change although its file does not, so the browser's copy is never good enough.
+            headers = [pair for pair in scope["headers"] if not (edit and pair[0] in _CONDITIONS)]
+            response = await super().get_response(path, {**scope, "headers": headers})
             if isinstance(response, FileResponse):
-                response.headers["Content-Type"] = await asyncio.to_thread(content_type, response.path)
+                file, kind = Path(response.path), await asyncio.to_thread(content_type, response.path)
+                if edit and file.suffix.lower() in PAGE_TYPES:
+                    response = Response(await asyncio.to_thread(edit, file), response.status_code)
+                response.headers["Content-Type"] = kind
         except HTTPException as error:
             if error.status_code != 404:
                 raise

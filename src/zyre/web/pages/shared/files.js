@@ -1,4 +1,6 @@
 // Files of a site with a shared folder: see docs/web.md.
+import { random } from "./zyre-connection.js";
+
 export { upright, withoutPlace } from "./zyre-photos.js";
 
 const PIECE = 8 << 20;
@@ -6,10 +8,10 @@ const wait = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds *
 
 /** Returns the files: [{name, size, time, url}], the oldest first. */
 export async function list(room) {
-  const answer = await fetch(room.files);
+  const answer = await fetch(room.download);
   if (!answer.ok) throw new Error(await answer.text());
   const files = await answer.json();
-  return files.map((file) => ({ ...file, url: room.files + encodeURIComponent(file.name) }));
+  return files.map((file) => ({ ...file, url: room.download + encodeURIComponent(file.name) }));
 }
 
 // The id of an incomplete upload stays in the browser, so that the file can be chosen again after the page was closed.
@@ -26,8 +28,8 @@ const remembered = (place, id) => {
  * the page was closed and the same file is chosen again. */
 export async function upload(room, file, { name = file.name, progress = () => {} } = {}) {
   const place = `zyre-upload ${file.size} ${file.lastModified} ${name}`;
-  if (running.has(place)) return send(room, file, name, progress, random()); // an equal file at the same time
-  const known = remembered(place), id = known || random();
+  if (running.has(place)) return send(room, file, name, progress, random(16)); // an equal file at the same time
+  const known = remembered(place), id = known || random(16);
   running.add(place);
   remembered(place, id);
   try {
@@ -38,9 +40,6 @@ export async function upload(room, file, { name = file.name, progress = () => {}
     running.delete(place);
   }
 }
-
-const random = () =>
-  [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
 async function send(room, file, name, progress, id, isKnown = false) {
   let have = 0, failures = isKnown ? 1 : 0, strays = 0;

@@ -1,5 +1,5 @@
-// What the ready pages share: a name for the guest, the state of the connection, and the code for further guests.
-import { join } from "./zyre.js";
+// What most pages need: a name for the guest, the state of the connection, and the code for further guests.
+import { join, RoomError } from "./zyre.js";
 
 /** Makes an element. Children are elements or texts; a text is never read as markup. */
 export const make = (tag, properties = {}, ...children) => {
@@ -9,6 +9,28 @@ export const make = (tag, properties = {}, ...children) => {
 };
 
 export const find = (selector) => document.querySelector(selector);
+
+const kept = new WeakMap();
+
+/** Shows one element for each item, and keeps the element of an item that stays, so that no tap on it is lost. An item
+ * is a text, a number, or an object with an `id` or a `uuid`. `create` makes its element; `update` is called each time. */
+export const each = (parent, items, create, update = () => {}) => {
+  const before = kept.get(parent) ?? new Map(), now = new Map();
+  kept.set(parent, now);
+  for (const item of items) {
+    let key = item?.id ?? item?.uuid ?? item;
+    while (now.has(key)) key = `${key}\0`; // equal items
+    now.set(key, before.get(key) ?? create(item));
+    before.delete(key);
+    update(now.get(key), item);
+  }
+  before.forEach((element) => element.remove());
+  let next = parent.firstElementChild;
+  for (const element of now.values()) {
+    if (element === next) next = next.nextElementSibling;
+    else parent.insertBefore(element, next);
+  }
+};
 
 /** Returns a text that all tabs of this phone share, and changes it if there is a new value. */
 export const remembered = (name, value) => {
@@ -22,7 +44,10 @@ export const remembered = (name, value) => {
 
 const notice = make("p", { className: "notice", role: "status", hidden: true });
 
-const say = (text) => {
+let fading;
+const say = (text, seconds) => {
+  clearTimeout(fading);
+  if (seconds) fading = setTimeout(say, seconds * 1000, "");
   notice.textContent = text;
   notice.hidden = !text;
 };
@@ -62,10 +87,11 @@ const askName = () =>
     form.onsubmit = (event) => {
       event.preventDefault();
       remembered("zyre-name", input.value);
+      remembered("zyre-entered", location.hash);
       form.remove();
       resolve(input.value);
     };
-    find("main").prepend(form);
+    (find("main") ?? document.body).prepend(form);
     input.focus();
   });
 
@@ -81,22 +107,50 @@ const ENDED = 4002;
 const CONNECTING = "Connecting …";
 const FAR = "Still connecting. Is this device in the Wi-Fi of the host?";
 
-/** Joins the groups of the link. ``#room`` is shown from then on. */
-export async function enter({ asks = true, ...options } = {}) {
-  find("header").append(make("button", { textContent: "Invite", onclick: invite }));
+/** Returns a button with the name and the colour of the guest. A tap on it asks for another name. */
+const nameButton = (room) => {
+  const onclick = () => (remembered("zyre-entered", ""), location.reload());
+  const button = make("button", { className: "me", title: "Change the name", onclick }, make("i"), make("bdi"));
+  room.people.subscribe(() => {
+    button.firstChild.style.background = room.me.color;
+    if (button.lastChild.textContent !== room.me.name) button.lastChild.textContent = room.me.name;
+  });
+  return button;
+};
+
+/** Asks for a name, once for each phone and link, and joins the groups of the link. Until then, the rest of `main` is
+ * hidden. Interruptions and refused writes are shown below the header. */
+export async function enter({ asks = true, groups = [], ...options } = {}) {
+  if (!find("header")) document.body.prepend(make("header", {}, make("h1", {}, document.title)));
+  const inviting = make("button", { textContent: "Invite", onclick: invite });
+  find("header").append(inviting);
   find("header").after(notice);
-  const name = asks ? await askName() : "guest";
+  document.body.classList.add("entering");
+  const isKnown = remembered("zyre-name") && remembered("zyre-entered") === location.hash;
+  const name = !asks ? "guest" : isKnown ? remembered("zyre-name") : await askName();
   say(CONNECTING);
   const timer = setTimeout(say, 8000, FAR);
   try {
-    const room = await join([], { name, ...options });
+    const room = await join(groups, { name, ...options });
     say("");
-    room.on("offline", ({ code, why }) => say(code === ENDED ? why : "Connection lost. Trying again …")).on("welcome", () => say(""));
-    room.on("refused", ({ what, why }) => say(what ? `Not sent: ${why}` : why));
+    if (asks) inviting.before(nameButton(room));
+    const sayRefusal = (error) => error instanceof RoomError && say(error.message, error.why !== "store" && 8);
+    addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
+    addEventListener("error", ({ error }) => sayRefusal(error));
+    let lost = ""; // why there is no connection
+    const sayLost = () => {
+      const { unsent } = room, text = unsent ? `${lost} ${unsent} ${unsent > 1 ? "changes are" : "change is"} not sent yet.` : lost;
+      if (lost && text !== notice.textContent) say(text);
+    };
+    setInterval(sayLost, 300);
+    room.on("offline", ({ code, why }) => ((lost = code === ENDED ? why : "Connection lost. Trying again …"), sayLost()));
+    room.on("welcome", () => say((lost = "")));
+    room.on("refused", ({ what, why }) => (what ? say(`Not sent: ${why}`) : ((lost = why), sayLost())));
     room.on("gap", ({ missed }) => say(`${missed} messages did not arrive in time.`));
     watch();
-    find("#room").hidden = false;
-    if (isOpen && !asks) find("main").append(make("p", { className: "soft" }, OPEN));
+    document.body.classList.remove("entering");
+    if (find("#room")) find("#room").hidden = false;
+    if (isOpen && !asks) (find("main") ?? document.body).append(make("p", { className: "soft" }, OPEN));
     return room;
   } catch (error) {
     say(error.message);

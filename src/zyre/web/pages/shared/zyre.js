@@ -1,166 +1,107 @@
-// Joins a zyre cluster from a page: see docs/web.md.
+// Joins a zyre cluster from a page: see docs/first-page.md, and zyre.d.ts for all calls.
+import { makeClock } from "./zyre-clock.js";
+import { connect } from "./zyre-connection.js";
+import { openFiles, openLog, openPeople } from "./zyre-lists.js";
+import { addMessages } from "./zyre-messages.js";
+import { openState } from "./zyre-state.js";
+import { makeStore, RoomError, safely } from "./zyre-store.js";
 
-const random = (bytes) =>
-  [...crypto.getRandomValues(new Uint8Array(bytes))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+export { RoomError };
 
-const attempt = (action) => {
-  try {
-    return action();
-  } catch {}
-};
+const PATIENCE = 15; // seconds for which a program tries a link; a page tries for ever
 
-const encode = (text) => new TextEncoder().encode(text);
-const decode = (bytes) => new TextDecoder().decode(bytes);
-const isBinary = (value) => value?.byteLength >= 0;
-// The text of a frame, or its bytes if they are not text.
-const textOrBytes = (frame) =>
-  isBinary(frame) ? (attempt(() => new TextDecoder("utf-8", { fatal: true }).decode(frame)) ?? frame) : frame;
+export async function join(groups = [], options = {}) {
+  const { url, single, WebSocket = globalThis.WebSocket } = options;
+  if (!/^https?:\/\//.test(url ?? import.meta.url)) {
+    throw new Error('join() needs the link that "zyre web" prints, as in join("GAME", { url: "http://192.168.1.20:8080/#w7hq3mzk" })');
+  }
+  const site = new URL(url ?? import.meta.url), key = options.key ?? (url ? site : location).hash.slice(1);
+  const headers = Object.fromEntries(Object.entries(options.headers ?? {}).map(([name, value]) => [name, `${value ?? ""}`]));
+  const listeners = {}, mirrors = new Map(), opened = new Map(), wanted = [].concat(groups);
+  let { name } = options, people, files, onMeasured, onWelcome, onRefused;
 
-// A frame is JSON. If a message is not text: a length, the JSON, and the parts of the message.
-const read = (data) => {
-  if (typeof data === "string") return JSON.parse(data);
-  let at = 4 + new DataView(data).getUint32(0);
-  const message = JSON.parse(decode(data.slice(4, at)));
-  message.content = message.sizes.map((size) => new Uint8Array(data.slice(at, (at += size))));
-  return message;
-};
+  const emit = (type, message) => listeners[type]?.forEach((listener) => safely(() => listener({ type, ...message })));
+  const [everything, onChange] = makeStore(() => ({}));
+  const firstGroup = () => wanted[0] ?? room.groups[0];
 
-const write = (record, values) => {
-  const content = values.map((value) =>
-    typeof value === "string" || isBinary(value) ? value : JSON.stringify(value ?? null));
-  if (!content.some(isBinary)) return JSON.stringify({ ...record, content });
-  const parts = content.map((value) => (isBinary(value) ? value : encode(value)));
-  const head = encode(JSON.stringify({ ...record, sizes: parts.map((part) => part.byteLength) }));
-  const size = head.length;
-  return new Blob([new Uint8Array([0, size >> 16, size >> 8, size]), head, ...parts]);
-};
-
-export function join(groups = [], { name, headers = {}, key = location.hash.slice(1), single } = {}) {
-  const page = random(8), peers = new Map(), listeners = {}, calls = {}, unsent = [];
-  for (const header in headers) headers = { ...headers, [header]: `${headers[header] ?? ""}` };
-  const store = attempt(() => (single ? localStorage : sessionStorage));
-  const renew = () => attempt(() => (store.zyre = random(16))) || random(16);
-  let guest = store?.zyre || renew();
-  let urls = [import.meta.url.replace("http", "ws").replace(/js$/, "ws")];
-  let got = 0, seen = 0, acked = 0, tries = 0, calling = 0, isOpen, socket, timer, end;
-
-  // An error of the page must not prevent a new connection.
-  const emit = (type, message) =>
-    (listeners[type] || []).forEach((listener) => new Promise(() => listener({ type, ...message })));
-  const later = (seconds) => {
-    clearTimeout(timer);
-    timer = setTimeout(connect, seconds * 1000);
-  };
-
-  const disconnect = () => {
-    if (socket) {
-      socket.onmessage = socket.onclose = null;
-      socket.close();
-    }
-    if (isOpen) emit("offline", end);
-    isOpen = false;
-  };
-
-  const connect = () => {
-    disconnect();
-    socket = new WebSocket(urls[tries++ % urls.length]);
-    socket.binaryType = "arraybuffer";
-    socket.onopen = () =>
-      socket.send(JSON.stringify({ type: "hello", guest, page, key, name: `${name ?? ""}`, headers, groups: [].concat(groups), seen }));
-    socket.onmessage = ({ data }) => receive(read(data), data.length || data.byteLength);
-    socket.onclose = ({ code, reason: why }) => {
-      end = { code, why };
-      if (code === 4001 && !single) guest = renew(); // a copied tab
-      if (code === 4003 || (single && code === 4001) || (code === 1002 && !room.uuid)) clearTimeout(timer), emit("refused", { why });
-      else later(Math.min(5, 0.1 * 2 ** tries) * (0.5 + Math.random())); // not all phones at once
-    };
-    later(8);
-  };
-
-  const send = (type, fields, values = []) => {
-    if (values.length > 64) throw new RangeError("a message has at most 64 values");
-    const frame = write({ type, ...fields }, values);
-    const most = room.longest || 65536;
-    if ((frame.size || encode(frame).length) > most) throw new RangeError(`over ${most >> 10} KiB: use an upload`);
-    unsent.push(frame);
-    if (isOpen) socket.send(frame), unsent[1] || later(8); // confirmed at once
-  };
-
-  const receive = (message, bytes) => {
-    const { type, peer, id, group } = message;
-    later(25); // a gateway is never silent for over 10 s
-    if (message.gateways) urls = [socket.url, ...message.gateways];
-    if ("got" in message) {
-      unsent.splice(0, message.got - got);
-      got = message.got;
-      if (type === "ack") return;
-      if (message.fresh) peers.clear(), (seen = acked = 0);
-      Object.assign(room, message);
-      name = message.name;
-      if (!isOpen) unsent.forEach((frame) => socket.send(frame));
-      isOpen = true;
-      tries = end = 0;
-      return emit(type, message);
-    }
-    if (++seen - acked > 31 || bytes > 8000) socket.send(JSON.stringify({ type: "ack", seen: (acked = seen) }));
-    const known = peers.get(peer);
-    if (type === "enter") peers.set(peer, { ...message, groups: new Set(message.groups) });
-    if (type === "exit") peers.delete(peer);
-    if (type === "join") known.groups.add(group);
-    if (type === "leave") known.groups.delete(group);
-    if (type === "updated") {
-      Object.assign(known.headers, message.changed);
-      message.removed.forEach((header) => delete known.headers[header]);
-    }
-    if (message.content) {
-      const [first] = message.content;
-      message.text = isBinary(first) ? decode(first) : first;
-      message.json = attempt(() => JSON.parse(message.text));
-    }
-    if (type === "request") answer(message);
-    else if (type !== "answer") emit(type, message);
-    else settle(message);
-  };
-
-  const settle = ({ id, error, content, json }) => {
-    const [resolve, reject] = calls[id];
-    delete calls[id];
-    if (content) resolve(json === undefined ? textOrBytes(content[0]) : json);
-    else reject(new Error(error));
-  };
-
-  const answer = async (request) => {
-    const { id } = request;
-    try {
-      if (!listeners.request) return send("answer", { id, error: "" });
-      send("answer", { id }, [await listeners.request[0](request)]);
-    } catch (error) {
-      send("answer", { id, error: `${error}` });
-    }
+  // Each store is opened once. After a refusal, it can be tried again.
+  const once = async (kind, group = firstGroup(), open) => {
+    if (!room.rights) throw new RoomError("store", "The host runs an earlier version of zyre, without shared state for pages.");
+    if (typeof group !== "string") throw new RoomError("store", `${kind}() needs the name of a group. Serve the page with --group NAME.`);
+    const place = `${kind} ${group}`;
+    if (!opened.has(place)) opened.set(place, open(group));
+    return opened.get(place).catch(({ why, message }) => {
+      opened.delete(place);
+      throw new RoomError(why, message);
+    });
   };
 
   const room = {
-    peers,
+    get online() { return link.isOpen; },
+    get unsent() { return [...mirrors.values()].reduce((sum, { writes }) => sum + (writes?.size ?? 0), 0); },
+    get people() { return people.store; },
+    get me() { return people.me(); },
+    get files() { return (files ??= openFiles(context)); },
     on: (type, listener) => ((listeners[type] ||= []).push(listener), room),
-    shout: (...values) => room.shoutTo([].concat(groups)[0] ?? room.groups[0], ...values),
-    shoutTo: (group, ...values) => send("shout", { group }, values),
-    whisper: (peer, ...values) => send("whisper", { peer }, values),
-    request: (peer, service, ...values) =>
-      new Promise((...settle) => {
-        calls[++calling] = settle;
-        setTimeout(settle[1], 15000, new Error("no answer"));
-        send("request", { id: calling, peer, service }, values);
-      }),
-    set: (header, value) => send("header", { name: header, value: (headers[header] = `${value}`) }),
+    subscribe: (listener) => everything.subscribe(() => listener()),
+    show: (fields) => people.show(fields),
+    state: (group) => once("state", group, (group) => openState(context, group)),
+    log: (group, { latest = 1000 } = {}) =>
+      once("log", group, (group) => openLog(context, group, Math.max(1, Math.min(1e9, Math.floor(latest) || 1)))),
+    close() {
+      link.close();
+      time.close();
+      mirrors.forEach(({ timer }) => clearTimeout(timer));
+    },
   };
 
-  // After a sleep, the connection may be dead.
-  addEventListener("online", connect);
-  addEventListener("offline", () => (disconnect(), later(1)));
-  document.addEventListener("visibilitychange", () => document.hidden || connect());
-  addEventListener("pagehide", () => isOpen && socket.send('{"type":"bye"}'));
-  connect();
-  return new Promise((resolve, reject) => {
-    room.on("welcome", () => resolve(room)).on("refused", ({ why }) => reject(new Error(why)));
-  });
+  const welcome = ({ files, upload, ...message }) => {
+    const at = (place) => place && new URL(place, site).href;
+    if (message.fresh) room.peers.clear();
+    Object.assign(room, message, { places: { files }, download: at(files), upload: at(upload) });
+    name = message.name;
+    time.onWelcome();
+    mirrors.forEach((mirror) => mirror.open());
+    people ??= openPeople(context, room.rights && firstGroup());
+    people.onWelcome();
+    onWelcome();
+    onChange();
+    emit("welcome", message);
+  };
+
+  const on = (frame) => {
+    const { type, store } = frame;
+    if (type === "welcome") return welcome(frame);
+    if (type === "time" || type === "barrier") return time.receive(frame);
+    if (store !== undefined) return mirrors.get(store)?.receive(frame);
+    if (type === "refusal") return emit("refused", { what: frame.what, why: frame.error });
+    if (type === "offline") mirrors.forEach((mirror) => (mirror.isCurrent = false)), onChange();
+    if (type === "refused" && !frame.what) onRefused(new Error(frame.why));
+    receiveMessage(frame);
+  };
+
+  const hello = () => {
+    const color = Number(link.identity.phone["zyre-color"] ?? -1) | 0;
+    return { name: `${name ?? ""}`, headers, groups: wanted, color, ...people?.hello };
+  };
+  const link = connect({ home: new URL("zyre.ws", site).href.replace("http", "ws"), key, single, WebSocket, hello, on });
+  const context = { room, link, emit, listeners, mirrors, onChange };
+  const time = makeClock(context, firstGroup, () => onMeasured());
+  const receiveMessage = addMessages(context, firstGroup, headers);
+  room.clock = time.clock;
+
+  const measured = new Promise((resolve) => (onMeasured = resolve));
+  const welcomed = new Promise((resolve) => (onWelcome = resolve));
+  const refused = new Promise((_, reject) => (onRefused = reject));
+  const timer = url && setTimeout(onRefused, PATIENCE * 1000, new Error(`No answer from ${site.origin}. Does "zyre web" run there?`));
+  try {
+    await Promise.race([refused, welcomed.then(() => room.rights && Promise.all([measured, people.loaded]))]);
+  } catch (error) {
+    if (url) room.close();
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+  setTimeout(link.release); // the page must first get the chance to add its listeners
+  return room;
 }

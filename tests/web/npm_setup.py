@@ -1,6 +1,7 @@
-"""Install the packages of ``examples/web/notes`` once, from npm into ``.cache/notes`` under the repository's root.
+"""Install the packages of ``examples/web/notes`` and ``tests/web/javascript`` once, from npm into ``.cache`` under the
+repository's root.
 
-Tests run in a private network, so `make lab` runs ``python -m tests.web.notes_setup`` before them.
+Tests run in a private network, so `make lab` runs ``python -m tests.web.npm_setup`` before them.
 """
 
 import os
@@ -14,24 +15,28 @@ from tests.peers.zyrejs_setup import NPM, PATIENCE
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE = ROOT / "examples" / "web" / "notes"
 TARGET = ROOT / ".cache" / "notes"
+TOOLS_SOURCE = Path(__file__).resolve().parent / "javascript"
+TOOLS = ROOT / ".cache" / "javascript"
 
 
-def install():
+def install(source, target):
     """Install the packages unless they are there. Returns the reason of a failure, or an empty text."""
-    if TARGET.exists():
+    if target.exists():
         return ""
     if not shutil.which("npm"):
-        return "Yjs needs npm."
-    draft = TARGET.with_name(f"notes.{os.getpid()}")  # renamed at the end, because two test runs may do this at once
+        return "npm is not installed."
+    draft = target.with_name(
+        f"{target.name}.{os.getpid()}"
+    )  # renamed at the end, because two test runs may do this at once
     draft.mkdir(parents=True)
     try:
-        shutil.copy(SOURCE / "package.json", draft)
+        shutil.copy(source / "package.json", draft)
         result = subprocess.run(NPM, cwd=draft, capture_output=True, text=True, timeout=PATIENCE, check=False)
         if result.returncode:
             return result.stderr
-        draft.rename(TARGET)
+        draft.rename(target)
     except (OSError, subprocess.TimeoutExpired) as error:
-        return "" if TARGET.exists() else str(error)
+        return "" if target.exists() else str(error)
     finally:
         shutil.rmtree(draft, ignore_errors=True)
     return ""
@@ -45,4 +50,4 @@ def build():
 
 
 if __name__ == "__main__":
-    sys.exit(install() or None)
+    sys.exit(install(SOURCE, TARGET) + install(TOOLS_SOURCE, TOOLS) or None)

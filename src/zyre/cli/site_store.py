@@ -1,0 +1,84 @@
+"""The folder in which ``zyre web`` keeps the data of a site, so that a restart loses nothing.
+
+FOLDER/zyre-links.secret     the keys of the links for guests and for the host
+FOLDER/zyre-data/            the store of the node with its event logs, and one file for each shared state
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from hashlib import blake2b
+from itertools import count
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import click
+
+from zyre.errors import StoreError
+from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.filelock import lock
+from zyre.support.textfiles import user_path
+from zyre.web.server import new_key
+
+__all__ = ["SiteStore", "open_site_store"]
+
+_HOME: Final = "~/.zyre-pages"
+_TITLE: Final = "zyre links 1"
+
+
+class SiteStore(NamedTuple):
+    """The data of a site. ``data`` is None if nothing can be stored."""
+
+    data: Path | None
+    guest_key: str
+    host_key: str
+
+
+@contextmanager
+def open_site_store(site: str, given: str | None, is_fresh: bool) -> Iterator[SiteStore]:
+    """Lock the folder ``given``, or the default one for the file or folder ``site``. With ``is_fresh``, delete the data
+    in it, but not the keys. Raises StoreError."""
+    with ExitStack() as stack:
+        try:
+            folder = _lock_default(site, stack) if given is None else _lock(Path(given), stack)
+            data = folder / "zyre-data"
+            if is_fresh and data.exists():
+                shutil.rmtree(data)
+            store = SiteStore(data, *_keys(folder / "zyre-links.secret"))
+        except BlockingIOError:
+            raise StoreError(f"the store {given} is in use by another 'zyre web'") from None
+        except OSError as error:
+            if given is not None:
+                raise StoreError(f"the store {given} cannot be used: {error.strerror}") from None
+            click.echo(f"zyre: {_HOME} cannot be used ({error.strerror}), so the shared state is not stored", err=True)
+            store = SiteStore(None, new_key(), new_key())
+        yield store
+
+
+def _lock_default(site: str, stack: ExitStack) -> Path:
+    """Lock the first free folder for a site. A second server of the same site on this computer needs one of its own."""
+    path = Path(site).resolve()
+    name = f"{path.stem[:30]}-{blake2b(os.fsencode(path), digest_size=4).hexdigest()}"
+    for number in count(1):
+        with suppress(BlockingIOError):
+            return _lock(Path(user_path(_HOME), name if number == 1 else f"{name}-{number}"), stack)
+    raise AssertionError("the numbers have no end")
+
+
+def _lock(folder: Path, stack: ExitStack) -> Path:
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    lock(stack.enter_context((folder / ".lock").open("ab")).fileno())
+    return folder
+
+
+def _keys(path: Path) -> tuple[str, str]:
+    """Return the keys of the last run, or new ones. Raises OSError."""
+    try:
+        guest, host = read_checked(path, _TITLE).split()
+    except (FileNotFoundError, ValueError):
+        guest, host = new_key(), new_key()
+        write_checked(path, _TITLE, f"{guest} {host}")
+    return guest, host

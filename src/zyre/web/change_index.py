@@ -1,0 +1,76 @@
+"""Tells each page which items of a store it lacks. One index serves all pages."""
+
+from __future__ import annotations
+
+import secrets
+from collections import OrderedDict
+from collections.abc import Hashable
+from typing import Final
+
+__all__ = ["ChangeIndex"]
+
+#: Number of deletions that are always remembered. With more items than this, the limit is the number of items.
+_LEAST_DELETED: Final = 1000
+
+
+class ChangeIndex:
+    """The last change of each key, as JSON, in the order of the changes. Each change has a number. A page remembers
+    ``life`` and the last number that it has got, and later asks for the changes after it."""
+
+    def __init__(self) -> None:
+        self.life = secrets.token_hex(8)
+        self.number = 0
+        """Number of the latest change."""
+        self.size = 0
+        """Characters of all remembered changes."""
+        self._changes: OrderedDict[Hashable, tuple[int, str]] = OrderedDict()
+        self._deleted: OrderedDict[Hashable, None] = OrderedDict()
+        self._forgotten = 0
+        """Number of the latest change that was forgotten. Pages that lack it must get all items again."""
+
+    def __len__(self) -> int:
+        return len(self._changes) - len(self._deleted)
+
+    def __contains__(self, key: Hashable) -> bool:
+        return key in self._changes and key not in self._deleted
+
+    def put(self, key: Hashable, text: str) -> None:
+        """Set the item of a key."""
+        before = self._changes.get(key)
+        if before is not None and before[1] == text:
+            return
+        self.number += 1
+        self.size += len(text) - (0 if before is None else len(before[1]))
+        self._changes[key] = self.number, text
+        self._changes.move_to_end(key)
+        self._deleted.pop(key, None)
+
+    def delete(self, key: Hashable, text: str) -> None:
+        """Delete the item of a key, if there is one. ``text`` tells pages of the deletion."""
+        if key in self:
+            self.put(key, text)
+            self._deleted[key] = None
+            while len(self._deleted) > max(_LEAST_DELETED, len(self)):
+                self._forget(next(iter(self._deleted)))
+
+    def forget_oldest(self) -> None:
+        """Remove the oldest item. Pages that have it may keep it."""
+        self._forget(next(iter(self._changes)))
+
+    def _forget(self, key: Hashable) -> None:
+        number, text = self._changes.pop(key)
+        self._deleted.pop(key, None)
+        self._forgotten = max(self._forgotten, number)
+        self.size -= len(text)
+
+    def since(self, seen: int | None) -> tuple[list[str], bool]:
+        """Return the changes after the number ``seen``, the oldest first, and False. If that is not possible, or
+        without ``seen``, return all items, and True."""
+        if seen is None or not self._forgotten <= seen <= self.number:
+            return [text for key, (_, text) in self._changes.items() if key not in self._deleted], True
+        found = []
+        for number, text in reversed(self._changes.values()):
+            if number <= seen:
+                break
+            found.append(text)
+        return found[::-1], False

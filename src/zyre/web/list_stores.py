@@ -1,0 +1,81 @@
+"""The stores that pages only read: the people in a group, and the files in the shared folder."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+from typing import Final
+
+from zyre.node.base import BaseNode
+from zyre.web.frames import json_text
+from zyre.web.machine import runner_of
+from zyre.web.page_files import SharedFolder
+from zyre.web.store import Store
+
+__all__ = ["FilesStore", "PeopleStore"]
+
+#: Seconds between two looks at the shared folder, because other programs can change it.
+_LOOK: Final = 1.0
+
+
+class PeopleStore(Store):
+    """The guests in a group, at all gateways. The fields that a guest shows are an item of their own, because they
+    change far more often than its name."""
+
+    def __init__(self, name: str, node: BaseNode, group: str) -> None:
+        super().__init__(name)
+        self._group = group
+        self._runner = runner_of(node)
+        self._changed: deque[str] = deque()
+
+    async def serve(self) -> None:
+        """Pass changes of people to the pages."""
+        with self._runner.use() as machine:
+            people = machine.people
+            people.listeners.add(self._on_change)
+            self._changed.extend(people.present)
+        try:
+            while True:
+                for uuid in {self._changed.popleft() for _ in range(len(self._changed))}:
+                    person = people.present.get(uuid)
+                    if person is None or self._group not in person.groups:
+                        self.index.delete((uuid, "is"), json_text([uuid, "is"]))
+                        self.index.delete((uuid, "shows"), json_text([uuid, "shows"]))
+                        continue
+                    about = {"name": person.name, "color": person.color, "since": person.since, "away": person.away}
+                    self.index.put((uuid, "is"), json_text([uuid, "is", about]))
+                    self.index.put((uuid, "shows"), f'[{json_text(uuid)},"shows",{person.shown}]')
+                self.publish()
+                await self.wait(None)
+        finally:
+            with self._runner.use():
+                people.listeners.discard(self._on_change)
+
+    def _on_change(self, uuid: str) -> None:
+        self._changed.append(uuid)
+        self.wake()
+
+
+class FilesStore(Store):
+    """The files in the shared folder."""
+
+    def __init__(self, name: str, folder: SharedFolder) -> None:
+        super().__init__(name)
+        self._folder = folder
+        folder.on_upload = self.wake
+
+    async def serve(self) -> None:
+        """Pass changes of the folder to the pages."""
+        before: set[str] = set()
+        while True:
+            with suppress(OSError):  # its drive is not there at the moment, which does not delete the files
+                if self.followers:
+                    files = {file["name"]: file for file in await asyncio.to_thread(self._folder.files)}
+                    for name in before - files.keys():
+                        self.index.delete(name, json_text([name]))
+                    for name, file in files.items():
+                        self.index.put(name, json_text([name, file]))
+                    before = set(files)
+            self.publish()
+            await self.wait(_LOOK)

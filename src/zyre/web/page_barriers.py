@@ -1,0 +1,51 @@
+"""Lets a guest wait at the barriers of ``node.clock``, together with other guests and nodes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from typing import Final
+
+from zyre.errors import UsageError, ZyreError
+from zyre.identity import PeerId
+from zyre.node.base import BaseNode
+from zyre.web.frames import Record
+
+__all__ = ["PageBarriers"]
+
+#: Number of barriers at which a guest can wait, and of results that are kept for pages that connect again.
+_MOST: Final = 16
+
+
+class PageBarriers:
+    """The waits of one guest. They go on while its pages are disconnected."""
+
+    def __init__(self, node: BaseNode, guest: PeerId) -> None:
+        self._node, self._guest = node, guest
+        self._waiting: dict[tuple[str, str], asyncio.Task[Record]] = {}
+        self._calls: OrderedDict[str, asyncio.Task[Record]] = OrderedDict()
+
+    def wait(self, call: str, group: str, name: str, size: int, timeout: float | None) -> asyncio.Task[Record]:
+        """Return a task that ends with ``start`` or ``error``. A repeated ``call``, and the calls of other tabs for the
+        same barrier, get the same task. Raises UsageError."""
+        self._waiting = {key: task for key, task in self._waiting.items() if not task.done()}
+        task = self._calls.get(call) or self._waiting.get((group, name))
+        if task is None:
+            if len(self._waiting) >= _MOST:
+                raise UsageError(f"a guest waits at {_MOST} barriers at most")
+            task = self._waiting[group, name] = asyncio.create_task(self._wait(group, name, size, timeout))
+        self._calls[call] = task
+        if len(self._calls) > _MOST:
+            self._calls.popitem(last=False)
+        return task
+
+    async def _wait(self, group: str, name: str, size: int, timeout: float | None) -> Record:
+        try:
+            return {"start": await self._node.clock._barrier_for(self._guest, group, name, size, timeout)}
+        except ZyreError as error:
+            return {"error": str(error)}
+
+    def close(self) -> None:
+        """End all waits, because the guest has left."""
+        for task in self._waiting.values():
+            task.cancel()

@@ -1,0 +1,180 @@
+// The WebSocket to the gateway, which is opened again after each interruption: see docs/page-protocol.md.
+
+export const random = (bytes) =>
+  [...crypto.getRandomValues(new Uint8Array(bytes))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+
+/** Returns the result of a function, or undefined if it throws: storage, for example, can be missing or forbidden. */
+export const attempt = (action) => {
+  try {
+    return action();
+  } catch {}
+};
+
+export const encode = (text) => new TextEncoder().encode(text);
+export const decode = (bytes) => new TextDecoder().decode(bytes);
+export const isBinary = (value) => value?.byteLength >= 0;
+
+// A frame is JSON. If a message is not text: a length, the JSON, and the parts of the message.
+const read = (data) => {
+  if (typeof data === "string") return JSON.parse(data);
+  let at = 4 + new DataView(data).getUint32(0);
+  const message = JSON.parse(decode(data.slice(4, at)));
+  message.content = message.sizes.map((size) => new Uint8Array(data.slice(at, (at += size))));
+  return message;
+};
+
+const write = (record, values) => {
+  const content = values.map((value) =>
+    typeof value === "string" || isBinary(value) ? value : JSON.stringify(value ?? null));
+  if (!content.some(isBinary)) return JSON.stringify({ ...record, content });
+  const parts = content.map((value) =>
+    isBinary(value) ? new Uint8Array(value.buffer ?? value, value.byteOffset, value.byteLength) : encode(value));
+  const head = encode(JSON.stringify({ ...record, sizes: parts.map((part) => part.length) }));
+  const frame = new Uint8Array(parts.reduce((size, part) => size + part.length, 4 + head.length));
+  new DataView(frame.buffer).setUint32(0, head.length);
+  [head, ...parts].reduce((at, part) => (frame.set(part, at), at + part.length), 4);
+  return frame;
+};
+
+const UNCOUNTED = ["store", "written", "closed", "refusal", "time", "barrier"];
+let joins = 0;
+
+/** Returns the secret of the guest and the name of this tab. Outside browsers, each call is a new guest. */
+const identify = (single) => {
+  const storage = (name) => (globalThis.document && attempt(() => globalThis[name])) || {};
+  const phone = storage(single === false ? "sessionStorage" : "localStorage"), tab = storage("sessionStorage");
+  const place = `zyre-tab ${joins++}`;
+  const renewed = (store, key, bytes) => attempt(() => (store[key] = random(bytes))) || random(bytes);
+  const identity = {
+    phone,
+    guest: phone.zyre || renewed(phone, "zyre", 16),
+    name: single === undefined ? tab[place] || renewed(tab, place, 8) : "",
+    renew() { // a copied tab has the storage of its original
+      if (single === false) identity.guest = renewed(phone, "zyre", 16);
+      else identity.name = renewed(tab, place, 8);
+    },
+  };
+  return identity;
+};
+
+/** Connects to a gateway. `hello` returns further fields for the first frame. `on` gets each frame, and "offline" and
+ * "refused". Counted frames wait until `release` is called. */
+export function connect({ home, key, single, WebSocket, hello, on }) {
+  const page = random(8), identity = identify(single), unsent = [], events = new AbortController();
+  let urls = [home], held = [], longest = 65536, rights;
+  let got = 0, seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
+
+  const later = (seconds) => {
+    clearTimeout(timer);
+    timer = setTimeout(open, seconds * 1000);
+  };
+  const expectAnswer = () => isExpecting || ((isExpecting = true), later(8));
+
+  const disconnect = () => {
+    if (socket) {
+      socket.onopen = socket.onmessage = socket.onclose = null;
+      socket.close();
+    }
+    held &&= [];
+    if (!link.isOpen) return;
+    link.isOpen = false;
+    on({ type: "offline", ...end });
+  };
+
+  const open = () => {
+    disconnect();
+    // All tabs of a guest must use one gateway: otherwise, the gateways take the guest from each other for ever.
+    const shared = identity.phone["zyre-gateway"], isShared = wasOpen && !tries && [home, ...urls].includes(shared);
+    socket = new WebSocket((link.url = isShared ? shared : urls[tries % urls.length]));
+    tries++;
+    socket.binaryType = "arraybuffer";
+    socket.onopen = () =>
+      socket.send(JSON.stringify({ type: "hello", guest: identity.guest, tab: identity.name, key, page, seen, ...hello() }));
+    socket.onmessage = ({ data }) => receive(read(data), data.length || data.byteLength);
+    socket.onerror = () => {}; // without this, Node.js ends the program
+    socket.onclose = ({ code, reason: why }) => {
+      end = { code, why };
+      if (code === 4001 && !single) identity.renew();
+      disconnect();
+      if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), on({ type: "refused", why });
+      else if (!events.signal.aborted) later(Math.min(5, 0.1 * 2 ** tries) * (0.5 + Math.random())); // not all phones at once
+    };
+    later(8);
+  };
+
+  const receive = (message, size) => {
+    const { type } = message;
+    isExpecting = false;
+    later(25); // a gateway is never silent for over 10 s
+    if (message.gateways) urls = [link.url, ...message.gateways];
+    if (UNCOUNTED.includes(type)) return take(message, size);
+    if (!("got" in message)) return held ? held.push([message, size]) : count(message, size);
+    unsent.splice(0, message.got - got);
+    got = message.got;
+    if (type === "ack") return;
+    if (message.fresh) seen = acked = 0;
+    unsent.forEach((frame) => socket.send(frame));
+    attempt(() => (identity.phone["zyre-gateway"] = link.url));
+    ({ longest, rights } = message);
+    link.isOpen = wasOpen = true;
+    tries = taken = takenSize = 0;
+    end = undefined;
+    on(message);
+  };
+
+  const count = (message, size) => {
+    if (++seen - acked > 31 || size > 8000) socket.send(JSON.stringify({ type: "ack", seen: (acked = seen) }));
+    on(message);
+  };
+
+  const take = (message, size) => {
+    if (["store", "written", "closed"].includes(message.type)) taken++, (takenSize += size);
+    if (takenSize > 32768) link.tell("took", { count: taken }), (taken = takenSize = 0);
+    on(message);
+  };
+
+  const link = {
+    key,
+    page,
+    identity,
+    isOpen: false,
+    /** Sends a message exactly once: now, or after the next connection. */
+    send(type, fields, values = []) {
+      if (values.length > 64) throw new RangeError("a message has at most 64 values");
+      const frame = write({ type, ...fields }, values);
+      if ((frame.byteLength ?? encode(frame).length) > longest) throw new RangeError(`over ${longest >> 10} KiB: use an upload`);
+      unsent.push(frame);
+      if (link.isOpen) socket.send(frame), expectAnswer();
+    },
+    /** Sends a frame only if there is a connection. The caller repeats it after the next "welcome". */
+    tell(type, fields) {
+      if (!link.isOpen || !(rights || type === "bye")) return; // earlier gateways name no rights, and have no stores
+      socket.send(JSON.stringify({ type, ...fields }));
+      if (["open", "write", "time"].includes(type)) expectAnswer();
+    },
+    release() {
+      const frames = held ?? [];
+      held = null;
+      frames.forEach((frame) => count(...frame));
+    },
+    /** Listens to the browser until `close`. */
+    listen(type, listener) {
+      if (!globalThis.document) return;
+      (type === "visibilitychange" ? document : window).addEventListener(type, listener, { signal: events.signal });
+    },
+    close() {
+      link.tell("bye");
+      events.abort();
+      clearTimeout(timer);
+      disconnect();
+    },
+  };
+
+  // After a sleep, the connection may be dead.
+  link.listen("online", open);
+  link.listen("offline", () => (disconnect(), later(1)));
+  link.listen("visibilitychange", () => document.hidden || open());
+  link.listen("pagehide", () => link.tell("bye"));
+  open();
+  return link;
+}

@@ -1,0 +1,192 @@
+// Types of zyre.js. Editors use this file if it lies beside the page, or in the npm package.
+
+/** Everything that is shared is a store. */
+export interface Store<Data, Entry = never> {
+  /** The present content. It is frozen, and stays the same object until something changes. */
+  readonly data: Data;
+  /** Calls `listener` at once, and after changes. Returns a function that ends this. */
+  readonly subscribe: (listener: (data: Data, changes: Entry[]) => void) => () => void;
+}
+
+export interface Change<Value> {
+  key: string;
+  /** Undefined if the key was deleted. */
+  value: Value | undefined;
+  /** The guest or the node that has written the value. */
+  name?: string;
+  /** The uuid of that guest. Undefined if a program has written the value. */
+  uuid?: string;
+  /** This guest's own value, if it was refused, or replaced by a writer that had not seen it. */
+  lost?: Value;
+}
+
+/** New values. `undefined` deletes a key. */
+export type Patch<Data> = { [Key in keyof Data]?: Data[Key] | undefined };
+
+export interface Section<Data> extends Store<Readonly<Partial<Data>>, Change<Data[keyof Data]>> {
+  /** Decides from the newest values: `decide` runs again if a value that it has read has changed. Resolves to false if
+   * it has returned nothing. Waits while the page is offline. */
+  set(decide: (now: Readonly<Partial<Data>>) => Patch<Data> | false | null | undefined | void): Promise<boolean>;
+  /** Shows the values at once, and resolves when they are safe: to false if a later value of another writer stays. */
+  set(patch: Patch<Data>): Promise<boolean>;
+  /** Deletes all keys that this page knows. */
+  clear(): Promise<boolean>;
+}
+
+export interface StateMap<Value> extends Section<Record<string, Value>> {
+  /** Whether `until` has passed. */
+  readonly closed: boolean;
+}
+
+export interface Counter extends Store<number> {
+  add(amount?: number): Promise<boolean>;
+}
+
+export interface State<Data> extends Section<Data> {
+  /** A separate set of keys. After `until`, a time of `room.clock`, this page cannot write to it. */
+  map<Value = any>(name: string, options?: { until?: number }): StateMap<Value>;
+  /** A number to which all pages and nodes add, also offline. */
+  counter(name: string): Counter;
+}
+
+/** The reason why a call was refused. `message` is a sentence for people. */
+export class RoomError extends Error {
+  why: "value" | "size" | "rights" | "closed" | "disk" | "store" | "barrier";
+  key?: string;
+}
+
+export interface Clock {
+  /** The cluster's time in seconds since 1970, as `node.clock.now()` in Python. */
+  now(): number;
+  /** The largest possible difference from it, in seconds. Infinite while it is not known. */
+  readonly error: number;
+  /** Calls `act` at a moment, never before, with the seconds by which it is late. Returns a function that cancels. */
+  at(moment: number, act: (late: number) => void): () => void;
+  /** Waits until `size` guests and nodes wait at this barrier, and resolves to their common start time. */
+  barrier(name: string, size: number, options?: { timeout?: number; group?: string }): Promise<number>;
+}
+
+export type Person<Shown> = Readonly<Partial<Shown>> & {
+  readonly uuid: string;
+  /** No other guest has this name: the second Mia is "Mia 2". */
+  readonly name: string;
+  /** Such as "#1875d3". White text can be read on it. */
+  readonly color: string;
+  /** Whether the page is hidden or disconnected. */
+  readonly away: boolean;
+};
+
+export interface LogRecord<Value> {
+  readonly id: string;
+  readonly value: Value;
+  /** The guest or the node that has appended it. */
+  readonly name: string;
+  readonly uuid: string;
+  /** A time of `room.clock`. */
+  readonly time: number;
+}
+
+export interface Log<Value> extends Store<readonly LogRecord<Value>[], LogRecord<Value>> {
+  append(value: Value): Promise<boolean>;
+}
+
+export interface SharedFile {
+  readonly id: string;
+  readonly name: string;
+  readonly size: number;
+  readonly time: number;
+  readonly url: string;
+}
+
+export interface Files extends Store<readonly SharedFile[], Change<SharedFile>> {
+  /** Resolves when `data` has the list. */
+  readonly loaded: Promise<Files>;
+  /** Uploads a file, and resolves to its final name. */
+  add(file: File, options?: { name?: string; progress?: (part: number) => void }): Promise<string>;
+}
+
+export interface Peer {
+  peer: string;
+  name: string;
+  headers: Record<string, string>;
+  groups: Set<string>;
+  /** For a guest, the uuid of its gateway. */
+  via?: string;
+}
+
+export interface Message {
+  peer: string;
+  name: string;
+  content: (string | Uint8Array)[];
+  /** The first frame as text, and as JSON if it is that. */
+  text: string;
+  json: any;
+}
+
+export interface Events {
+  shout: Message & { group: string };
+  whisper: Message;
+  request: Message & { service: string };
+  enter: Omit<Peer, "groups"> & { groups: string[] };
+  exit: { peer: string; name: string };
+  join: { peer: string; name: string; group: string };
+  leave: { peer: string; name: string; group: string };
+  updated: { peer: string; name: string; changed: Record<string, string>; removed: string[] };
+  welcome: { fresh: boolean };
+  offline: { code?: number; why?: string };
+  gap: { missed: number };
+  refused: { what?: string; why: string };
+}
+
+export interface Room<Shown = Record<string, any>> {
+  /** The same in all tabs of a browser, and after a reload. */
+  readonly uuid: string;
+  readonly name: string;
+  readonly groups: readonly string[];
+  /** The values that this link may write: all, only free keys and its own values, or none. */
+  readonly rights: "all" | "own" | "nothing";
+  readonly online: boolean;
+  /** The number of writes that are not confirmed yet. */
+  readonly unsent: number;
+  readonly me: Person<Shown>;
+  /** The guests in the first group, in the order of their arrival. */
+  readonly people: Store<readonly Person<Shown>[], Change<Person<Shown>>>;
+  /** Shows fields with the own name, such as a position. Only the newest count, and they go when the guest goes. */
+  show(fields: Partial<Shown>): void;
+  readonly clock: Clock;
+  /** The shared folder of a site with `--files`. */
+  readonly files: Files;
+  /** The shared state of a group, by default the first one: the same as `node.state(group)` in Python. */
+  state<Data = Record<string, any>>(group?: string): Promise<State<Data>>;
+  /** The `latest` records in the event log of a group, by default 1,000. */
+  log<Value = any>(group?: string, options?: { latest?: number }): Promise<Log<Value>>;
+  /** Calls `listener` at once, and after each change of a store or of `online`. Returns a function that ends this. */
+  subscribe(listener: () => void): () => void;
+
+  readonly peers: Map<string, Peer>;
+  /** The uuid of the node that serves the page. */
+  readonly gateway: string;
+  on<Type extends keyof Events>(type: Type, listener: (event: Events[Type] & { type: Type }) => unknown): this;
+  shout(...values: unknown[]): void;
+  shoutTo(group: string, ...values: unknown[]): void;
+  whisper(peer: string, ...values: unknown[]): void;
+  request<Answer = any>(peer: string, service: string, ...values: unknown[]): Promise<Answer>;
+  /** Sets a header, which all peers see. */
+  set(header: string, value: unknown): void;
+  /** Leaves the cluster, so that a program can end. Await the last write first. */
+  close(): void;
+}
+
+export interface JoinOptions {
+  name?: string | null;
+  headers?: Record<string, unknown>;
+  /** The link that `zyre web` prints. Only programs outside a browser need it. */
+  url?: string;
+  /** The text behind # in the link. */
+  key?: string;
+  /** With true, only the last opened tab is connected. With false, each tab is a guest of its own. */
+  single?: boolean;
+}
+
+/** Joins groups of the link, by default all of them. */
+export function join<Shown = Record<string, any>>(groups?: string | string[], options?: JoinOptions): Promise<Room<Shown>>;

@@ -1,0 +1,149 @@
+"""The frames of stores, from pages that do not use zyre.js and may break its rules."""
+
+import pytest
+from websockets.exceptions import ConnectionClosed
+
+import zyre
+from tests.support.nodes import until
+from tests.web.page_client import PageClient
+from zyre.errors import InvalidConfig
+from zyre.state.wire import Flag
+from zyre.web import serve
+
+STATE = "state CLASS"
+
+
+@pytest.fixture(autouse=True)
+def quick_clock(monkeypatch):
+    monkeypatch.setattr("zyre.clock.machine._SETTLING", 0.05)
+
+
+@pytest.fixture
+def site(node):
+    with serve(node, groups=["CLASS"]) as site:
+        yield site
+
+
+def follow(page, store=STATE, **fields):
+    page.send("open", store=store, **fields)
+    return page.read("store")
+
+
+def write(page, number, *values, store=STATE):
+    page.send("write", store=store, page="1", id=number, writes=[{"at": 10**15 * 4, "values": values, "value": 1}])
+    return [failure[0] for failure in page.read("written")["failures"].values()]
+
+
+def key_of(link):
+    return link.url.partition("#")[2]
+
+
+def test_the_gateway_keeps_the_rights_of_links_whatever_pages_send(node, site):
+    node.state("CLASS")["title"] = "Trip"
+    node.state("SECRET")["answer"] = 42
+    with PageClient(site, key=key_of(site.invite(["CLASS"], rights="nothing"))) as page:
+        for store in ("state SECRET", "log SECRET", "people SECRET", "files", "nonsense CLASS", "state"):
+            page.send("open", store=store)
+            assert page.read("refusal")["store"] == store
+        assert [item[1] for item in follow(page)["items"]] == ["title"]
+        assert write(page, 1, ["free", 1]) == ["rights"]
+        page.send("show", fields={"x": 1})
+        assert "read-only" in page.read("refusal")["error"]
+        page.send("barrier", id="1", group="CLASS", name="go", size=1)
+        assert "cannot wait" in page.read("barrier")["error"]
+    with PageClient(site, key=key_of(site.invite(["CLASS"], rights="own"))) as page:
+        follow(page)
+        assert [write(page, 1, ["title"]), write(page, 2, ["free", 1])] == [["rights"], []]
+        for fields in ([1], {"x": float("nan")}, {"x": "x" * 5000}):
+            page.send("show", fields=fields)
+            assert "an object of at most" in page.read("refusal")["error"]
+    assert node.state("CLASS").copy() == {"title": "Trip", "free": 1}
+    with pytest.raises(InvalidConfig, match="'all', 'own' or 'nothing'"):
+        site.invite(rights="read")
+
+
+@pytest.mark.parametrize(
+    "frame",
+    [
+        {"type": "open", "store": 1},
+        {"type": "open", "store": STATE, "seen": "1"},
+        {"type": "time", "sent": float("inf")},
+        {"type": "barrier", "id": "1", "group": "CLASS", "name": "go", "size": None},
+        {"type": "write", "store": STATE, "page": "not hexadecimal", "id": 1, "writes": []},
+        *(
+            {"type": "write", "store": STATE, "page": "1", "id": 1, "writes": [{"at": 1, **wrong}]}
+            for wrong in ({"values": [[1, 1]]}, {"values": [["a", "ä", "base64"]]}, {"reads": [["a"]]}, {"after": []})
+        ),
+    ],
+)
+def test_a_malformed_frame_ends_only_its_connection(node, site, frame):
+    with PageClient(site) as page, PageClient(site) as other:
+        follow(page)
+        page.send(**frame)
+        with pytest.raises(ConnectionClosed, match="1002"):
+            page.read("written")
+        follow(other)
+        assert write(other, 1, ["a", 1]) == []
+
+
+def test_a_page_that_does_not_read_gets_only_the_last_values(node, site):
+    state = node.state("CLASS")
+    with PageClient(site) as slow, PageClient(site) as quick:
+        for page in (slow, quick):
+            follow(page)
+        for number in range(30):
+            state["picture"] = [number, "x" * 60_000]
+            assert quick.read("store")["items"][0][-1][0] == number
+            quick.send("took", count=1)
+        numbers = []
+        while 29 not in numbers:
+            numbers.append(slow.read("store")["items"][0][-1][0])
+            slow.send("took", count=1)
+        assert len(numbers) <= 6
+
+
+def test_a_write_is_confirmed_when_a_member_of_an_earlier_version_has_it(node, site, port, monkeypatch):
+    """Such members send no receipts, so the gateway asks for their reports."""
+    monkeypatch.setattr("zyre.state.group_sync.Flag", _WithoutReceipts())
+    with zyre.Node("old", interface="lo", port=port) as old, PageClient(site) as page:
+        state = old.state("CLASS")
+        state["first"] = 1
+        until(lambda: node.state("CLASS").get("first"))
+        follow(page)
+        assert write(page, 1, ["a", 1]) == []
+        assert state.copy() == {"first": 1, "a": 1}
+
+
+class _WithoutReceipts:
+    RECEIPT = Flag(0)
+
+    def __call__(self, number):
+        return Flag(number)
+
+    def __getattr__(self, name):
+        return getattr(Flag, name)
+
+
+def test_a_stored_state_is_offered_to_programs_before_any_page_returns(node, port, tmp_path):
+    with zyre.Node("first", interface="lo", port=0) as first, serve(first, groups=["CLASS"], store=tmp_path) as site:
+        with PageClient(site, "Mia") as page:
+            follow(page)
+            write(page, 1, ["seat", 1])
+        first.state("CLASS").close()
+    with zyre.Node("second", interface="lo", port=port) as second, serve(second, groups=["CLASS"], store=tmp_path):
+        changes = node.state("CLASS").changes()
+        until(lambda: node.state("CLASS").get("seat"))
+        assert changes.get_nowait()[:3] == ("seat", 1, "Mia")
+
+
+def test_pages_are_told_when_the_node_of_their_site_has_stopped(node, site, caplog):
+    with PageClient(site) as page:
+        for store in (STATE, "log CLASS"):
+            follow(page, store)
+        node.stop()
+        assert [page.read("closed")["error"] for _ in range(2)] == ["", ""]
+        page.send("open", store=STATE)
+        assert "stopped" in page.read("closed")["error"]
+        page.send("show", fields={"x": 1})
+    site.close()
+    assert caplog.text == ""
