@@ -89,3 +89,22 @@ def test_a_task_follows_changes():
                 show["scene"] += 1
 
     assert asyncio.run(main()) == 0
+
+
+def test_a_crash_just_after_opening_an_old_store_deletes_nothing(tmp_path, monkeypatch):
+    """The file lacked the keys that had arrived before it was opened, but its next entry said that it had all writes
+    of their node. After the restart, the other members deleted these keys."""
+    path = tmp_path / "show.state"
+    with meeting("stage", "hall") as (stage, hall):
+        show = stage.state("SHOW")
+        with hall.state("SHOW", store=path) as old:
+            old["first"] = 1
+            until(lambda: "first" in show)
+        show["early"] = 2
+        until(lambda: "early" in hall.state("SHOW"))
+        monkeypatch.setattr("zyre.services.content_file.ContentFile.rewrite", lambda file: None)  # the crash is sooner
+        with hall.state("SHOW", store=path) as state:
+            show["late"] = 3
+            until(lambda: "late" in state)
+    with zyre.Node("hall", interface="lo", port=0) as alone:
+        assert alone.state("SHOW", store=path).copy() == {"first": 1, "early": 2, "late": 3}

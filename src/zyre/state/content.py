@@ -25,7 +25,7 @@ from zyre.state.guest_notes import count_values
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
 from zyre.state.values import StateError
-from zyre.state.wire import Flag
+from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
 
@@ -274,6 +274,10 @@ class Content:
                     is_new = not self._sync.replica.known
                     self._sync.restore(stored, self._host.unadjusted_time(), rescued)
                     self.tell()  # before ``_file`` is set, because the file already has this content
+                    if not is_new:
+                        # Later entries say up to which time the file has all writes. If it then lacked earlier ones
+                        # after a crash, all members would take them for deleted.
+                        file.write(encode_body(self._sync.replica.changes_since(stored.known, Flag(0))))
                     self._file, self._file_life = file, self._sync.replica.life
                 if not is_new:
                     file.rewrite()
