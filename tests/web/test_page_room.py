@@ -98,7 +98,7 @@ def test_two_tabs_are_one_guest_and_both_work(browser, node, site):
 
 
 def test_tabs_at_two_gateways_settle_on_one(browser, node, page, port):
-    """Otherwise, the gateways take the guest from each other for ever."""
+    """Otherwise, the gateways take the guest from each other without end."""
     with zyre.Node("b", interface="lo", port=port) as other, serve(other, page):
         with serve(node, page, key="same") as site:
             first = open_phone(browser, site.url)

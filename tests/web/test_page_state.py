@@ -1,6 +1,7 @@
 """``room.state()`` in Chromium, beside Python nodes."""
 
 import json
+import sys
 import time
 from contextlib import ExitStack
 
@@ -231,8 +232,10 @@ def test_a_killed_gateway_loses_nothing_that_was_confirmed(browser, page, port):
         shows(mia, "game", {})
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a limit for the size of files of another process")
 def test_a_full_disk_refuses_writes_until_there_is_room(browser, page, port):
-    resource = pytest.importorskip("resource", reason="a limit for the size of files stands for a full disk")
+    import resource
+
     command, url = start(page, "--http", port, port=0)
     with command:
         mia = open_phone(browser, url)

@@ -67,6 +67,8 @@ def test_the_gateway_keeps_the_rights_of_links_whatever_pages_send(node, site):
     [
         {"type": "open", "store": 1},
         {"type": "open", "store": STATE, "seen": "1"},
+        {"type": "open", "store": "x" * 10_000},
+        {"type": "write", "store": STATE, "page": "1", "id": 1, "writes": [{"at": 1, "reads": []}] * 2},
         {"type": "time", "sent": float("inf")},
         {"type": "barrier", "id": "1", "group": "CLASS", "name": "go", "size": None},
         {"type": "write", "store": STATE, "page": "not hexadecimal", "id": 1, "writes": []},

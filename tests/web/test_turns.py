@@ -87,8 +87,11 @@ def test_a_gateway_keeps_its_turn_without_messages_and_does_not_wait_for_dead_on
 
 
 def test_a_new_gateway_waits_until_the_others_could_have_answered():
-    turns = GatewayMachine(IDS[0], 100.0).turns
-    assert [turns.begin("GAME", now, lambda: None) for now in (100.0, 101.0)] == [None, []]
+    machine = GatewayMachine(IDS[0], 100.0)
+    assert [machine.turns.begin("GAME", now, lambda: None) for now in (100.0, 101.0)] == [None, []]
+    for now, expected in ((102.0, None), (110.0, [])):
+        machine.peer_entered(IDS[1], "perhaps a gateway", (), now)
+        assert machine.turns.begin("GAME", now + 0.9, lambda: None) == expected
 
 
 def test_the_guests_of_a_dead_gateway_are_away_until_they_return_or_are_forgotten():

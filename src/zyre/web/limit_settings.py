@@ -25,7 +25,8 @@ class WebLimits:
     """Size limit in bytes of a message from a page. Pages must upload larger content as files."""
     edit: int = 16 << 20
     """Size limit in bytes of one edit of a document. A page that was offline sends all its edits as a single one, which
-    can contain the whole document after a restart of all nodes."""
+    can contain the whole document after a restart of all nodes. No other frame of a page can be larger, such as one
+    with writes to a shared state."""
     rate: float = 20.0
     """Messages per second that are accepted from one page. If it sends more, they wait in the browser."""
     burst: int = 40

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection
-from typing import Any
+from typing import Any, Final
 
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
@@ -25,6 +25,11 @@ from zyre.web.turns import Turns
 
 __all__ = ["GatewayMachine", "runner_of"]
 
+#: A new gateway takes no turn for this number of seconds after it has met a peer, which may be a busy gateway. It waits
+#: like this only in its first seconds, because peers that come and go would otherwise stop all turns.
+_ANSWER: Final = 1.0
+_YOUNG: Final = 5.0
+
 
 class GatewayMachine(Directory):
     """Exchanges sites, people and turns with the other gateways."""
@@ -35,6 +40,7 @@ class GatewayMachine(Directory):
         self.people = People(me, self._gateways, self._send_record)
         self.turns = Turns(me, self._gateways, self._send_record)
         self.turns.opens_at = now + ANSWER_TIME
+        self._young_until = now + _YOUNG
 
     def _send_record(self, peer: PeerId, record: Any) -> None:
         self.send(peer, json.dumps(record).encode())
@@ -52,6 +58,7 @@ class GatewayMachine(Directory):
         """Ask a new peer whether it is a gateway."""
         super().peer_entered(peer, name, groups, now)
         self._forget(peer, now)
+        self.turns.opens_at = min(now + _ANSWER, self._young_until)
         self.messages_lost(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:

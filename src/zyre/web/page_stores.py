@@ -37,6 +37,8 @@ _RATE: Final = 100.0
 _BURST: Final = 200
 #: A frame counts once more for each of this number of bytes.
 _LARGE: Final = 64 << 10
+#: Size limit in bytes of frames other than writes, without the fields that a page shows. Answers repeat parts of them.
+_SHORT: Final = 4096
 #: Characters that are sent to a page before it must confirm some. Pages confirm after 32,768.
 _WINDOW: Final = 256 << 10
 #: Number of answers that wait for a page that does not read. Older ones are dropped.
@@ -80,6 +82,8 @@ class PageStores:
 
     def receive(self, record: Record, size: int, now: float) -> float:
         """Process a frame of ``size`` bytes, and return the seconds until the next may be read. Raises DecodeError."""
+        if record["type"] != "write" and size > _SHORT + self._limits.shown:
+            raise DecodeError(f"a frame {record['type']!r} has {size:,} bytes")
         self._bucket.take((record["type"] != "took") + size // _LARGE)
         _HANDLERS[record["type"]](self, record)
         return self._bucket.pause(now)

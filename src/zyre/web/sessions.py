@@ -83,7 +83,7 @@ def read_hello(record: Record) -> Hello:
     page, key = text_field(record, "page", ""), text_field(record, "key", "")
     hello = Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)
     color, since = number_field(record, "color", -1), number_field(record, "since", 0)
-    return hello._replace(tab=text_field(record, "tab", ""), color=int(color), since=since)
+    return hello._replace(tab=text_field(record, "tab", "")[:_LONGEST_NAME], color=int(color), since=since)
 
 
 def tidy_name(name: str) -> str:

@@ -9,7 +9,7 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from zyre.errors import InvalidConfig
+from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
 from zyre.services.machine import ANSWER_TIME
 from zyre.state import State
@@ -78,6 +78,8 @@ class StateStore(Store):
         writes = [read_write(one) for one in records]
         is_repeated = record.get("repeated") is True
         batch = GuestBatch(writer.uuid, writer.name, page, number, writes, writer.rights != "all", is_repeated)
+        if batch.has_condition and len(writes) > 1:
+            raise DecodeError("a write with a condition is not alone in its batch")
         (self._conditional if batch.has_condition else self._plain).append(_Job(follower, batch))
         self.wake()
 

@@ -55,7 +55,7 @@ export function makeClock({ link }, group, onMeasured) {
     },
     at(moment, act) {
       if (typeof act !== "function" || typeof moment !== "number" || !(Math.abs(moment - clock.now()) < YEAR)) {
-        throw new RangeError(`at() takes a time of room.clock in seconds, such as room.clock.now() + 2, and a function; the time is ${moment}`);
+        throw new RangeError(`at() takes a time in seconds such as room.clock.now() + 2, and a function; it got ${moment}`);
       }
       let alarm;
       const cancel = () => (clearTimeout(alarm), void alarms.delete(look));
@@ -71,7 +71,7 @@ export function makeClock({ link }, group, onMeasured) {
     },
     barrier: (name, size, { timeout = 0, group: within = group() } = {}) =>
       new Promise((resolve, reject) => {
-        if (!Number.isSafeInteger(size) || !(timeout >= 0 && timeout < YEAR)) {
+        if (`${name}${within}`.length > 510 || !Number.isSafeInteger(size) || !(timeout >= 0 && timeout < YEAR)) {
           throw new RangeError("barrier() takes a name, the number of guests and nodes that wait, and { timeout } in seconds");
         }
         const frame = { id: random(8), group: `${within}`, name: `${name}`, size, timeout: +timeout };

@@ -26,15 +26,19 @@
     unsent.push(frame);
     flush();
   };
+  const reportScript = (source) => { // the event does not tell which module is missing
+    const isMissing = ({ name, responseStatus }) => responseStatus === 404 && name.endsWith("js");
+    const missing = performance.getEntriesByType("resource").find(isMissing);
+    if (missing) report(`${new URL(missing.name).pathname.slice(1)} does not exist`);
+    else report(`${source ?? "A script"} cannot be loaded, or a module that it imports`);
+  };
   const describe = (error) => (error instanceof Error ? `${error}` : `Uncaught ${JSON.stringify(error)}`);
 
   addEventListener("unhandledrejection", ({ reason }) => report(describe(reason), reason?.stack));
   addEventListener("error", ({ target, error, message, filename, lineno }) => {
     if (target === window) return report(error ? describe(error) : message, error?.stack, filename, lineno);
     const source = target.getAttribute?.("src") ?? target.getAttribute?.("href");
-    const missing = performance.getEntriesByType("resource").find(({ name, responseStatus }) => responseStatus === 404 && /js$/.test(name));
-    if (target.tagName === "SCRIPT" && missing) report(`${new URL(missing.name).pathname.slice(1)} does not exist`);
-    else if (target.tagName === "SCRIPT") report(`${source ?? "A script"} cannot be loaded, or a module that it imports`);
+    if (target.tagName === "SCRIPT") setTimeout(reportScript, 300, source); // the list of requests is filled later
     else if (source) report(`${source} cannot be loaded`);
   }, true);
 })();

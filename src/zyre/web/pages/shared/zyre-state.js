@@ -11,6 +11,7 @@ const LONGEST_WRITE = 8 << 20;
 const toPair = (key, value) =>
   value === undefined ? [key] : value instanceof Uint8Array ? [key, toBase64(value), "base64"] : [key, value];
 const fromPair = ([, value, coding]) => (coding ? fromBase64(value) : freeze(value));
+const slotOf = (section, key) => JSON.stringify([section, key]);
 const isEqual = (one, other) => one === other || JSON.stringify(one) === JSON.stringify(other);
 
 const checkName = (name) => {
@@ -21,7 +22,7 @@ const checkName = (name) => {
 
 /** Returns the pairs for a frame, and their size. */
 const checkPatch = (patch) => {
-  if (typeof patch?.then === "function") throw new RoomError("value", "The function for set() must not be async, and set() takes no promise.");
+  if (typeof patch?.then === "function") throw new RoomError("value", "The function for set() must not be async.");
   if (!isPlain(patch)) throw new RoomError("value", "set() takes an object such as { scene: 3 }, or a function that returns one.");
   let size = 0;
   const pairs = Object.entries(patch).map(([key, value]) => {
@@ -116,8 +117,9 @@ export async function openState(context, group) {
   const toFrame = ({ section, values, at, after, reads, base, amount }) =>
     ({ section, at, after, reads, values: values ?? [["", [base[0] + 1, base[1] + amount]]] });
 
+  // Takes the writes of an answered batch out of the overlay, and tells listeners of values that differ now.
   const settle = (batch, { failures, time }) => collect((note) => {
-    const deleted = new Set(), shown = new Map();
+    const deleted = new Set(), failed = new Set(), shown = new Map();
     latest = Math.max(latest, time);
     for (const [index, write] of batch.writes.entries()) {
       const section = sectionOf(write.section);
@@ -127,19 +129,22 @@ export async function openState(context, group) {
         if (batch.page === link.page) totals.set(write.section, base);
         writes.forEach((later, { page }) => page === batch.page && later.section === write.section && (later.base = base));
       }
-      write.values?.forEach((pair) => pair.length === 1 && deleted.add(`${write.section}\n${pair[0]}`));
+      for (const pair of write.values ?? []) {
+        if (pair.length === 1) deleted.add(slotOf(write.section, pair[0]));
+        if (failures[index]) failed.add(slotOf(write.section, pair[0]));
+      }
     }
     writes.forEach((write, later) => {
       if (later.decide) return;
       if (shown.has(sectionOf(write.section))) overlay(write, later);
       if (!deleted.size || !time) return;
       // A deletion has the time at which it arrived. This write was made after it, even if before that time.
-      for (const [key] of write.values ?? []) if (deleted.has(`${write.section}\n${key}`)) write.after = { ...write.after, [key]: time };
+      const again = (write.values ?? []).filter(([key]) => deleted.has(slotOf(write.section, key)));
+      if (again.length) write.after = { ...write.after, ...Object.fromEntries(again.map(([key]) => [key, time])) };
     });
-    const failed = new Set(batch.writes.flatMap(({ section, values }, index) => (failures[index] && values ? values.map(([key]) => `${section}\n${key}`) : [])));
     shown.forEach((before, section) => before.forEach(({ value }, key) => {
       if (isEqual(value, section.get(key))) return;
-      note(section, section.change(key, failed.has(`${section.name}\n${key}`) && { lost: value }));
+      note(section, section.change(key, failed.has(slotOf(section.name, key)) && { lost: value }));
     }));
     batch.writes.forEach(({ finish }, index) => finish?.(failures[index]));
   });
@@ -187,7 +192,8 @@ export async function openState(context, group) {
         const [values] = (hasChosen = Boolean(patch)) ? checkPatch(patch) : [[]];
         // In { ...now, key: value }, most values are not new, and may belong to others.
         const changed = values.filter(([key]) => !(reads.has(key) && Object.hasOwn(data, key) && patch[key] === data[key]));
-        return [{ section: section.name, values: changed, at: now(), reads: reads.has(null) ? [[null, reads.get(null)]] : [...reads], finish }];
+        const condition = reads.has(null) ? [[null, reads.get(null)]] : [...reads];
+        return [{ section: section.name, values: changed, at: now(), reads: condition, finish }];
       } catch (error) {
         return reject(error), [];
       }

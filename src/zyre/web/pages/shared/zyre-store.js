@@ -25,7 +25,7 @@ export const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromC
 export const isPlain = (value) =>
   value !== null && typeof value === "object" && !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
 
-const DEEPEST = 100;
+const DEEPEST = 100, KINDS = "texts, numbers, true, false, null, arrays and plain objects";
 const kindOf = (value) =>
   typeof value === "number" || value === undefined ? `${value}` : `a ${value.constructor?.name ?? typeof value}`;
 
@@ -41,7 +41,7 @@ export const checked = (key, value, longest = 65536) => {
     if (Number.isFinite(part)) return part + 0; // JSON has no -0
     if (depth > DEEPEST) refuse("value", `the value contains itself, or has over ${DEEPEST} levels`);
     if (Array.isArray(part)) return Object.freeze(Array.from(part, (one) => copy(one, depth + 1)));
-    if (!isPlain(part)) refuse("value", `JSON cannot express ${kindOf(part)}; use texts, numbers, true, false, null, arrays and plain objects`);
+    if (!isPlain(part)) refuse("value", `JSON cannot express ${kindOf(part)}; use ${KINDS}`);
     const fields = Object.entries(part).filter(([, one]) => one !== undefined);
     return Object.freeze(Object.fromEntries(fields.map(([name, one]) => [name, copy(one, depth + 1)])));
   };
@@ -177,7 +177,8 @@ export class Writes {
 
   #append(fields) {
     this.#close();
-    const batch = { page: this.mirror.link.page, id: ++this.#count, made: (this.#made = Math.max(this.#made, Date.now())), writes: [], ...fields };
+    this.#made = Math.max(this.#made, Date.now());
+    const batch = { page: this.mirror.link.page, id: ++this.#count, made: this.#made, writes: [], ...fields };
     this.batches.push(batch);
     queueMicrotask(() => this.send());
     return batch;

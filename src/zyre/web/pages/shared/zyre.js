@@ -27,7 +27,9 @@ export async function join(groups = [], options = {}) {
   // Each store is opened once. After a refusal, it can be tried again.
   const once = async (kind, group = firstGroup(), open) => {
     if (!room.rights) throw new RoomError("store", "The host runs an earlier version of zyre, without shared state for pages.");
-    if (typeof group !== "string") throw new RoomError("store", `${kind}() needs the name of a group. Serve the page with --group NAME.`);
+    if (typeof group !== "string" || group.length > 255) {
+      throw new RoomError("store", `${kind}() needs the name of a group. Serve the page with --group NAME.`);
+    }
     const place = `${kind} ${group}`;
     if (!opened.has(place)) opened.set(place, open(group));
     return opened.get(place).catch(({ why, message }) => {
