@@ -125,7 +125,7 @@ class GuestAccess:
                     return [Outcome("disk", f"Not saved: {error}.")] * len(outcomes), 0
                 self._awaited = replica.latest
                 self._copied = self._copied_by(sync)
-            receipt = replica.get((RECEIPTS, f"{batch.uuid} {batch.page}"))
+            receipt = replica.get((RECEIPTS, batch.writer))
             return outcomes, 0 if receipt is None else receipt.time
 
     def _sweep(self, replica: Replica) -> dict[Slot, bytes | None]:

@@ -55,6 +55,11 @@ class GuestBatch(NamedTuple):
     """Whether the page has sent the batch before, perhaps to another node."""
 
     @property
+    def writer(self) -> str:
+        """The key of this page's receipt, and of its parts in counters."""
+        return f"{self.uuid} {self.page}"
+
+    @property
     def has_condition(self) -> bool:
         """Whether a write depends on the values that the page has read."""
         return any(write.reads is not None for write in self.writes)
@@ -90,7 +95,7 @@ class _Refused(Exception):
 def judge(replica: Replica, batch: GuestBatch, room: Room, now: int) -> tuple[dict[Slot, bytes | None], list[Outcome]]:
     """Return the items to write for a batch, and the outcome of each of its writes."""
     judgement = _Judgement(replica, batch, room, now)
-    receipt = receipt_of(replica, judgement.page)
+    receipt = receipt_of(replica, batch.writer)
     if receipt is not None and receipt.number >= batch.number:
         failures = receipt.failures if receipt.number == batch.number else {}
         return {}, [Outcome(str(failures.get(str(index), ""))) for index in range(len(batch.writes))]
@@ -98,7 +103,7 @@ def judge(replica: Replica, batch: GuestBatch, room: Room, now: int) -> tuple[di
     if judgement.items:
         failures = {str(index): outcome.why for index, outcome in enumerate(outcomes) if outcome.why}
         receipt = Receipt(batch.number - 1, {}) if outcomes == [AGAIN] else Receipt(batch.number, failures)
-        judgement.items[RECEIPTS, judgement.page] = encode_note(receipt)
+        judgement.items[RECEIPTS, batch.writer] = encode_note(receipt)
     return judgement.items, outcomes
 
 
@@ -107,7 +112,6 @@ class _Judgement:
 
     def __init__(self, replica: Replica, batch: GuestBatch, room: Room, now: int) -> None:
         self.items: dict[Slot, bytes | None] = {}
-        self.page = f"{batch.uuid} {batch.page}"
         self._replica, self._batch, self._room, self._now = replica, batch, room, now
         self._more_keys = self._more_bytes = 0
 
@@ -155,7 +159,7 @@ class _Judgement:
         if section:
             check_name(section[1:])
         if section.startswith(COUNTER):
-            return {(section, self.page): counters.encode_part(section[1:], write.values.get(""))}
+            return {(section, self._batch.writer): counters.encode_part(section[1:], write.values.get(""))}
         return {
             (section, check_key(key)): None if value is DELETED else encode_value(key, value)
             for key, value in write.values.items()

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from urllib.parse import unquote
 
 from zyre.errors import InvalidName
+from zyre.support.textfiles import file_state
 from zyre.valid_names import check_group
 from zyre.web.invitation import EVERY_GROUP
 
@@ -61,9 +62,7 @@ class Sources:
 
     def _read(self, path: Path) -> _Source | None:
         try:
-            about = path.stat()
-            state = (about.st_mtime_ns, about.st_ctime_ns, about.st_size, about.st_ino)
-            source = self._cache.get(path)
+            state, source = file_state(path), self._cache.get(path)
             if source is not None and source.state == state:
                 return source
             if not path.is_file():
