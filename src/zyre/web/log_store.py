@@ -40,6 +40,8 @@ class LogStore(Store):
         super().__init__(name)
         self._node, self._group, self._limits, self._keep = node, group, limits, keep
         self._log: EventLog | None = None
+        self._receipt: Receipt | None = None
+        """Receipt of the latest record of any page. A repeated batch waits for it, too."""
         self._jobs: set[asyncio.Task[None]] = set()
         self._unread: set[str] = set()
         """The ids of records that were appended, but are not in the index yet."""
@@ -86,38 +88,37 @@ class LogStore(Store):
     ) -> None:
         log = self._log
         assert log is not None
-        outcomes, receipt = [], None
+        outcomes, ids = [], [f"{writer.uuid} {page} {number} {index}" for index in range(len(writes))]
         with suppress(NodeStopped):  # ``serve`` ends, too, and the page repeats its batch
-            for index, write in enumerate(writes):
-                id = f"{writer.uuid} {page} {number} {index}"
+            for id, write in zip(ids, writes, strict=True):
                 try:
                     _require_room(log)
-                    receipt = await self._append(log, writer, id, write.get("value")) or receipt
+                    await self._append(log, writer, id, write.get("value"))
                     outcomes.append(DONE)
                 except StoreError as error:
                     outcomes.append(Outcome("disk", f"Not saved: {error}."))
                 except UsageError as error:
                     outcomes.append(Outcome("value", str(error)))
             try:
-                if receipt is not None:
-                    await _wait_until_safe(log, receipt)
+                if self._receipt is not None:
+                    await _wait_until_safe(log, self._receipt)
             except StoreError:
                 message = "The disk of the host cannot be written: this record is lost if the host stops now."
                 outcomes = [one if one.why else Outcome("disk", message) for one in outcomes]
-            prefix = f"{writer.uuid} {page} {number} "
-            while not follower.is_closed and any(f"{prefix}{index}" in self._unread for index in range(len(writes))):
+            while not (follower.is_closed or self._unread.isdisjoint(ids)):
                 await asyncio.sleep(0.002)
             follower.answer(number, outcomes)
 
-    async def _append(self, log: EventLog, writer: Writer, id: str, value: object) -> Receipt | None:
+    async def _append(self, log: EventLog, writer: Writer, id: str, value: object) -> None:
         if id in self.index or id in self._unread:
-            return None
+            return
         frames = (
             encode_value("record", value),
             json.dumps({"name": writer.name, "uuid": writer.uuid, "id": id}).encode(),
         )
         self._unread.add(id)
-        return await log.append_async(*frames)
+        receipt = await log.append_async(*frames)
+        self._receipt = max(receipt, self._receipt or receipt, key=lambda one: one.number)
 
 
 def _require_room(log: EventLog) -> None:
