@@ -42,7 +42,7 @@ ENDED: Final = 4002
 PROTOCOL_ERROR: Final = 1002
 
 _SECOND_TAB_REASON: Final = "This page is open in another tab."
-_ENDED_REASON: Final = "This page has ended: its host has stopped it. It goes on if the host starts it again."
+_ENDED_REASON: Final = "This page has ended: its host has stopped it."
 #: Seconds to wait until all pages know that the server stops. A phone that sleeps does not answer.
 _FAREWELL: Final = 1.0
 
