@@ -79,7 +79,10 @@ COMMANDS = {
 }
 
 #: The subcommands of ``zyre web``, which cannot be loaded without its extra.
-READY_PAGES: Final = ("chat", "map", "photos", "vote")
+READY_PAGES: Final = (
+    *("films", "game", "music", "review", "door", "camera", "photos"),
+    *("talk", "vote", "chat", "notes", "map", "inbox", "home"),
+)
 
 
 class LazyGroup(click.Group):

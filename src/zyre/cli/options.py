@@ -136,6 +136,7 @@ class NodeSettings:
         config: zyre.NodeConfig | None = None,
         store: str | None = None,
         uuid: bytes | None = None,
+        secret: str | None = None,
     ) -> zyre.Node:
         """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
         node = zyre.Node(
@@ -150,6 +151,7 @@ class NodeSettings:
             join=self.join or None,
             config=config,
             store=store,
+            secret=secret,
             certificate=self.certificate,
             access=self.access,
             membership=self.membership,

@@ -19,7 +19,7 @@ import click
 import zyre
 from zyre.cli.wrapping import fit
 from zyre.support.event_json import event_record, json_line, timestamp
-from zyre.support.plain_text import safe
+from zyre.support.plain_text import counted, safe
 from zyre.wire.guests import ROUTE_HEADER
 
 __all__ = ["JsonOutput", "Output", "PeopleOutput", "counted", "header_texts", "make_output", "safe", "shown"]
@@ -43,11 +43,6 @@ _REMARKS = {
     "silent": "does not answer",
     "returned": "is back",
 }
-
-
-def counted(count: int, noun: str) -> str:
-    """A number with its noun, such as ``1 file`` or ``1,200 files``."""
-    return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
 def shown(content: Sequence[bytes]) -> str:

@@ -1,7 +1,8 @@
 """The folder in which ``zyre web`` keeps the data of a site, so that a restart loses nothing.
 
 FOLDER/zyre-links.secret     the keys of the links for guests and for the host
-FOLDER/zyre-data/            the store of the node with its event logs, and one file for each shared state
+FOLDER/zyre-data/            the store of the node with its event logs, and one file for each shared state; and
+                             NAME.page/ for the program of each page
 """
 
 from __future__ import annotations
@@ -38,16 +39,18 @@ class SiteStore(NamedTuple):
 
 
 @contextmanager
-def open_site_store(site: str, given: str | None, is_fresh: bool) -> Iterator[SiteStore]:
-    """Lock the folder ``given``, or the default one for the file or folder ``site``. With ``is_fresh``, delete the data
-    in it, but not the keys. Raises StoreError."""
+def open_site_store(
+    name: str, content: str, given: str | None, is_fresh: bool = False, has_new_keys: bool = False
+) -> Iterator[SiteStore]:
+    """Lock the folder ``given``, or the default one for a site with this ``name`` and the paths in ``content``. With
+    ``is_fresh``, delete the data in it, but not the keys. Raises StoreError."""
     with ExitStack() as stack:
         try:
-            folder = _lock_default(site, stack) if given is None else _lock(Path(given), stack)
+            folder = _lock_default(name, content, stack) if given is None else _lock(Path(given), stack)
             data = folder / "zyre-data"
             if is_fresh and data.exists():
                 shutil.rmtree(data)
-            store = SiteStore(data, *_keys(folder / "zyre-links.secret"))
+            store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys))
         except BlockingIOError:
             raise StoreError(f"the store {given} is in use by another 'zyre web'") from None
         except OSError as error:
@@ -58,10 +61,9 @@ def open_site_store(site: str, given: str | None, is_fresh: bool) -> Iterator[Si
         yield store
 
 
-def _lock_default(site: str, stack: ExitStack) -> Path:
+def _lock_default(name: str, content: str, stack: ExitStack) -> Path:
     """Lock the first free folder for a site. A second server of the same site on this computer needs one of its own."""
-    path = Path(site).resolve()
-    name = f"{path.stem[:30]}-{blake2b(os.fsencode(path), digest_size=4).hexdigest()}"
+    name = f"{name[:30]}-{blake2b(os.fsencode(content), digest_size=4).hexdigest()}"
     for number in count(1):
         with suppress(BlockingIOError):
             return _lock(Path(user_path(_HOME), name if number == 1 else f"{name}-{number}"), stack)
@@ -74,8 +76,10 @@ def _lock(folder: Path, stack: ExitStack) -> Path:
     return folder
 
 
-def _keys(path: Path) -> tuple[str, str]:
+def _keys(path: Path, are_new: bool) -> tuple[str, str]:
     """Return the keys of the last run, or new ones. Raises OSError."""
+    if are_new:
+        path.unlink(missing_ok=True)
     try:
         guest, host = read_checked(path, _TITLE).split()
     except (FileNotFoundError, ValueError):

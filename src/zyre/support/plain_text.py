@@ -5,11 +5,16 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["safe", "safe_lines", "text_of"]
+__all__ = ["counted", "safe", "safe_lines", "text_of"]
 
 #: Characters that control a terminal, end a line, reverse the text around them, or cannot be encoded. Many others that
 #: Python calls unprintable are ordinary: Japanese and French spaces, and the joiners of emoji and Persian words.
 _CONTROLS: Final = re.compile("[\0-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def counted(count: int, noun: str) -> str:
+    """A number with its noun, such as ``1 file`` or ``1,200 files``."""
+    return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
 def safe(text: str) -> str:

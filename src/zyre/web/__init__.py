@@ -9,10 +9,11 @@ See docs/web.md. Needs the extra ``web``.
 try:
     from zyre.web.invitation import Invitation
     from zyre.web.limit_settings import WebLimits
+    from zyre.web.page import Caller, Page, Refusal
     from zyre.web.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
     from zyre.errors import how_to_install
 
     raise ImportError(f"zyre.web needs {error.name}; {how_to_install('web')}") from error
 
-__all__ = ["Invitation", "Link", "Site", "WebLimits", "app", "serve"]
+__all__ = ["Caller", "Invitation", "Link", "Page", "Refusal", "Site", "WebLimits", "app", "serve"]

@@ -31,6 +31,7 @@ from zyre.web.page_sources import Sources
 from zyre.web.qr import qr_svg
 from zyre.web.single_page import SinglePage
 from zyre.web.site_files import SiteFiles
+from zyre.web.wifi import Wifi
 
 __all__ = ["PAGES", "WebApp"]
 
@@ -62,14 +63,8 @@ class WebApp:
         shared_folder = None if files is None else SharedFolder(files, limits)
         newest, kept = frozenset(check_collection("latest", latest)), None if store is None else Path(user_path(store))
         self.gateway = Gateway(node, invitations, limits, newest, shared_folder, kept)
-        shared = SiteFiles(PAGES / "shared")
-        found: list[BaseRoute] = [
-            WebSocketRoute("/zyre.ws", partial(serve_page, self.gateway)),
-            WebSocketRoute("/documents/{name:path}", Documents(self.gateway).serve),
-            *(Route(f"/{name}", partial(_send_shared, shared, name)) for name in _SHARED),
-            Route("/zyre.qr", self._send_code, methods=["POST"]),
-            *(() if shared_folder is None else shared_folder.routes),
-        ]
+        self._shared, self._documents = SiteFiles(PAGES / "shared"), Documents(self.gateway)
+        found = [*self.common_routes(""), *(() if shared_folder is None else shared_folder.routes)]
         if folder is not None:
             found += self._page_routes(Path(user_path(folder)), None if files is None else user_path(files), develop)
         self.host = ""
@@ -77,7 +72,20 @@ class WebApp:
         contain the address that the page itself uses."""
         self.public_keys: dict[str, str] = {}
         """For the keys of private links: the key that QR codes on their pages contain instead."""
-        self._app = Guard(Starlette(routes=found), check_collection("hosts", hosts), lambda: self.gateway.site.origins)
+        self.wifi: Wifi | None = None
+        """The Wi-Fi for which pages show a code."""
+        starlette = Starlette(routes=found)
+        self.routes = starlette.router.routes
+        self._app = Guard(starlette, check_collection("hosts", hosts), lambda: self.gateway.site.origins)
+
+    def common_routes(self, prefix: str) -> list[BaseRoute]:
+        """Return the routes that lie beside each page. ``prefix`` is the path at which they will be mounted."""
+        return [
+            WebSocketRoute("/zyre.ws", partial(serve_page, self.gateway, prefix)),
+            WebSocketRoute("/documents/{name:path}", self._documents.serve),
+            *(Route(f"/{name}", partial(_send_shared, self._shared, name)) for name in _SHARED),
+            Route("/zyre.qr", self._send_code, methods=["POST"]),
+        ]
 
     def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
         """Return the routes for a folder with pages, or for a single one."""
@@ -107,7 +115,15 @@ class WebApp:
             return PlainTextResponse("This is not the address of a page.\n", 400)
         link = link._replace(fragment=quote(self.public_keys.get(key := unquote(link.fragment), key)))
         url = link._replace(scheme=request.url.scheme, netloc=self.host or request.url.netloc).geturl()
-        return JSONResponse({"url": url, "svg": qr_svg(url)})
+        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(key)})
+
+    def _wifi_for(self, key: str) -> dict[str, str] | None:
+        """Return the Wi-Fi for a page. Guests get its password only if the host has meant it for them."""
+        wifi, invitation = self.wifi, self.gateway.sessions.invitations.get(key)
+        if wifi is None or invitation is None or key in self.gateway.site.received:
+            return None
+        is_shown = wifi.is_for_guests or invitation.is_host
+        return {"name": wifi.name, "password": wifi.password, "svg": qr_svg(wifi.code)} if is_shown else None
 
 
 async def _send_shared(files: SiteFiles, name: str, request: Request) -> Response:

@@ -13,7 +13,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from starlette.datastructures import Headers
-from starlette.responses import PlainTextResponse
+from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from zyre.engine.network.dns_lookup import without_mapping
@@ -22,6 +22,12 @@ from zyre.errors import InvalidConfig
 __all__ = ["Guard"]
 
 _SAFE: Final = [(b"x-content-type-options", b"nosniff"), (b"referrer-policy", b"no-referrer")]
+_PERMITS: Final = [
+    (b"access-control-allow-methods", b"GET, POST, PUT"),
+    (b"access-control-allow-headers", b"content-range, content-type, range"),
+    (b"access-control-expose-headers", b"content-range"),
+    (b"vary", b"origin"),
+]
 
 
 class Guard:
@@ -44,13 +50,20 @@ class Guard:
             await self._app(scope, receive, send)
             return
 
+        headers = Headers(scope=scope)
+        origin = headers.get("origin", "")
+        # The page of a gateway that has died continues here, also with its uploads and calls.
+        permits = [(b"access-control-allow-origin", origin.encode()), *_PERMITS] if origin in self._origins() else []
+
         async def send_safely(message: Message) -> None:
             if message["type"] == "http.response.start":
-                message["headers"] = [*message.get("headers", ()), *_SAFE]
+                message["headers"] = [*message.get("headers", ()), *_SAFE, *permits]
             await send(message)
 
-        refusal = self.refusal(Headers(scope=scope), (scope.get("server") or ("",))[0])
-        if not refusal:
+        refusal = self.refusal(headers, (scope.get("server") or ("",))[0])
+        if not refusal and permits and scope.get("method") == "OPTIONS":
+            await Response(status_code=204)(scope, receive, send_safely)
+        elif not refusal:
             await self._app(scope, receive, send_safely)
         elif scope["type"] == "http":
             await PlainTextResponse(refusal, 403)(scope, receive, send)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final, Protocol
 
 from zyre.errors import ZyreError
 from zyre.events import Collision, Event
@@ -51,6 +51,17 @@ _TICK: Final = 1.0
 _MOST_TABS: Final = 16
 
 
+class NamedPage(Protocol):
+    """A page with a group and a program of its own."""
+
+    @property
+    def group(self) -> str:
+        """The group that the page joins unless it names others."""
+
+    def welcome(self, uuid: str, invitation: Invitation) -> Mapping[str, Any]:
+        """Return further fields for the first frame to a guest."""
+
+
 class Gateway:
     """All web pages that have joined the cluster through this node. The node represents each of them as a guest.
 
@@ -73,6 +84,8 @@ class Gateway:
         self.stores = Stores(node, limits, files, store)
         self._latest = latest
         self._places = {} if files is None else files.places
+        self.pages: dict[str, NamedPage] = {}
+        """The pages with programs, by their prefix."""
         self._encode = Encoder()
         self._visitors: dict[PeerId, Visitor] = {}
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -95,6 +108,10 @@ class Gateway:
         connection, and the first frame to send to it. Raises NotAdmitted."""
         self._start_ticking()
         invitation = self.sessions.invited(hello.key, steady_time())
+        if (page := self.pages.get(hello.prefix)) is not None:
+            if not invitation.permits(page.group):
+                raise NotAdmitted("This link does not open this page. Scan the code on the computer that serves it.")
+            hello = hello._replace(groups=hello.groups or (page.group,))
         visit = self._find(hello, invitation) or self._admit(hello, invitation)
         wake = asyncio.Event()
         connection = Connection(hello.page, wake, PageStores(self.node, self.stores, visit, self.limits, wake.set))
@@ -140,12 +157,21 @@ class Gateway:
         except ZyreError as error:
             raise NotAdmitted(str(error)) from None
         self._visitors[hello.uuid] = visitor
-        others = list if invitation.once else self._sockets  # other nodes do not know a key that works once
-        return Session(tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, self._places)
+        page = self.pages.get(hello.prefix)
+        fields = self._places if page is None else page.welcome(hello.uuid, invitation)
+        # Other nodes know neither a key that works once, nor private pages.
+        is_alone = invitation.once or (page is not None and page.group in self.site.private)
+        others = list if is_alone else partial(self._sockets, hello.prefix)
+        return Session(tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields)
 
-    def _sockets(self) -> list[str]:
+    def name_of(self, uuid: str) -> str:
+        """Return the name of a guest, or an empty text if it has left."""
+        visitor = self._visitors.get(PeerId(uuid))
+        return "" if visitor is None else visitor.name
+
+    def _sockets(self, prefix: str) -> list[str]:
         """Return the WebSocket addresses of other nodes, at which pages can continue when this node dies."""
-        return [f"{place.replace('http', 'ws', 1)}/zyre.ws" for place in self.site.other_places]
+        return [f"{place.replace('http', 'ws', 1)}{prefix}/zyre.ws" for place in self.site.other_places]
 
     def disconnect(self, visit: Visit, connection: Connection) -> None:
         """Record that the connection of a page is lost."""

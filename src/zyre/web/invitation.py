@@ -3,12 +3,14 @@ the rights that belong to this key."""
 
 from __future__ import annotations
 
+import hashlib
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final, Literal, TypeAlias
 
-__all__ = ["EVERY_DOCUMENT", "EVERY_GROUP", "Invitation", "Rights", "drop_expired", "steady_time"]
+__all__ = ["EVERY_DOCUMENT", "EVERY_GROUP", "HIDDEN", "Invitation", "Rights", "drop_expired", "hidden", "steady_time"]
 
 _BEGAN: Final = time.time() - time.monotonic()
 
@@ -23,6 +25,18 @@ def steady_time() -> float:
 EVERY_GROUP: Final = "*"
 #: Stands for all documents of the cluster.
 EVERY_DOCUMENT: Final = "*"
+
+#: Begins the text that other nodes get in place of a key, if the key also opens private pages.
+HIDDEN: Final = "\0"
+#: Rounds of PBKDF2 for that text. Keys are short, so each guess must be expensive: about 10 ms.
+_ROUNDS: Final = 30_000
+
+
+@lru_cache(maxsize=256)
+def hidden(key: str) -> str:
+    """Return a text by which another node recognizes a key, but cannot use it."""
+    return HIDDEN + hashlib.pbkdf2_hmac("sha256", key.encode("utf-8", "replace"), b"zyre link", _ROUNDS).hex()
+
 
 Rights: TypeAlias = Literal["all", "own", "nothing"]
 """The values of a shared state that guests may write: all of them, only free keys and their own values, or none."""
@@ -55,6 +69,14 @@ class Invitation:
     """Whether pages with this key may not change the values that others have written to a shared state."""
     main: str = ""
     """For a site of one file that names its groups itself: the group that its page uses if it names none."""
+    open_groups: frozenset[str] = frozenset()
+    """Groups to which ``only_own`` does not apply. The pages behind one home page need different rights."""
+    is_host: bool = False
+    """Whether pages with this key show the controls of the host."""
+
+    def rights_in(self, group: str) -> Rights:
+        """Return the values of a group's shared state that pages with this key may write."""
+        return "all" if group in self.open_groups and not self.read_only else self.rights
 
     @property
     def rights(self) -> Rights:
@@ -86,13 +108,15 @@ class Invitation:
             "documents": sorted(self.documents),
             "only_own": self.only_own,
             "main": self.main,
+            "open_groups": sorted(self.open_groups),
+            "is_host": self.is_host,
         }
 
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Invitation:
         """Create an invitation from the JSON object that ``record`` returns. Raises KeyError, TypeError, ValueError."""
         expires = record["expires"]
-        if record.get("left") is not None:  # earlier versions send neither this field, nor the last three
+        if record.get("left") is not None:  # earlier versions send neither this field, nor those from documents on
             expires = steady_time() + float(record["left"])
         return cls(
             str(record["key"]),
@@ -103,6 +127,8 @@ class Invitation:
             frozenset(map(str, record.get("documents", ()))),
             only_own=bool(record.get("only_own")),
             main=str(record.get("main", "")),
+            open_groups=frozenset(map(str, record.get("open_groups", ()))),
+            is_host=bool(record.get("is_host")),
         )
 
 

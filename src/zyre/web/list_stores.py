@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import deque
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from zyre.node.base import BaseNode
 from zyre.web.frames import json_text
@@ -15,8 +16,11 @@ from zyre.web.store import Store
 
 __all__ = ["FilesStore", "PeopleStore"]
 
-#: Seconds between two looks at the shared folder, because other programs can change it.
-_LOOK: Final = 1.0
+#: Seconds between two looks at the shared folder, because other programs can change it. The pause is at least
+#: ``_REST`` times as long as a look, so that a large folder does not keep a small computer busy.
+_LOOK: Final = 0.2
+_REST: Final = 20
+_LONGEST_PAUSE: Final = 10.0
 
 
 class PeopleStore(Store):
@@ -67,15 +71,17 @@ class FilesStore(Store):
 
     async def serve(self) -> None:
         """Pass changes of the folder to the pages."""
-        before: set[str] = set()
+        before: dict[str, dict[str, Any]] = {}
         while True:
+            began = time.monotonic()
             with suppress(OSError):  # its drive is not there at the moment, which does not delete the files
                 if self.followers:
                     files = {file["name"]: file for file in await asyncio.to_thread(self._folder.files)}
-                    for name in before - files.keys():
+                    for name in before.keys() - files.keys():
                         self.index.delete(name, json_text([name]))
                     for name, file in files.items():
-                        self.index.put(name, json_text([name, file]))
-                    before = set(files)
+                        if file != before.get(name):
+                            self.index.put(name, json_text([name, file]))
+                    before = files
             self.publish()
-            await self.wait(_LOOK)
+            await self.wait(min(_LONGEST_PAUSE, max(_LOOK, _REST * (time.monotonic() - began))))

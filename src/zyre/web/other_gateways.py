@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterable
+from dataclasses import replace
 from typing import Any, Final
 
 from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
-from zyre.web.invitation import Invitation, drop_expired, steady_time
+from zyre.web.invitation import EVERY_GROUP, Invitation, drop_expired, hidden, steady_time
 from zyre.wire.services import WEB
 
 __all__ = ["Directory", "ServedSite"]
@@ -48,6 +49,20 @@ class ServedSite:
         may connect to this node."""
         self.received: dict[str, PeerId] = {}
         """The keys of invitations from other nodes, the oldest first, each with the node that sent it."""
+        self.private: frozenset[str] = frozenset()
+        """Groups of pages that only the links of this node open. Any node of an open cluster can announce a key, and
+        read those that others announce."""
+
+    def announced(self) -> list[Invitation]:
+        """Return the invitations that other nodes get."""
+        now = steady_time()
+        valid = [one for one in tuple(self.invitations.values()) if not one.once and one.expires > now]
+        if not self.private:
+            return valid
+        return [self._public(one if one.key in self.received else replace(one, key=hidden(one.key))) for one in valid]
+
+    def _public(self, invitation: Invitation) -> Invitation:
+        return replace(invitation, groups=invitation.groups - self.private - {EVERY_GROUP}, documents=frozenset())
 
     @property
     def other_places(self) -> list[str]:
@@ -62,7 +77,7 @@ class ServedSite:
             self.origins[place] = None
         for invitation in invitations:
             if invitation.key not in self.invitations:
-                self.invitations[invitation.key] = invitation
+                self.invitations[invitation.key] = self._public(invitation) if self.private else invitation
                 self.received[invitation.key] = peer
         if len(self.invitations) > _MOST:
             drop_expired(self.invitations)
@@ -103,9 +118,7 @@ class Directory(ServiceMachine):
                 self._tell(peer, site, ())
 
     def _tell(self, peer: PeerId, site: ServedSite, places: tuple[str, ...]) -> None:
-        now = steady_time()
-        valid = [one for one in tuple(site.invitations.values()) if not one.once and one.expires > now]
-        record = {"site": site.name, "places": places, "invitations": [invitation.record() for invitation in valid]}
+        record = {"site": site.name, "places": places, "invitations": [one.record() for one in site.announced()]}
         self.send(peer, json.dumps(record).encode())
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:

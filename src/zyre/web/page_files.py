@@ -10,7 +10,7 @@ different tokens.
 A PUT needs the header ``Content-Range: bytes FIRST-LAST/SIZE``. The answer contains ``have``, the number of bytes that
 have arrived so far. When the file is complete, the answer also contains its ``name``. If FIRST is not the number of
 bytes that have arrived, the piece is refused with status 409. To ask for this number, send ``bytes */SIZE`` without a
-body.
+body. With ``&time=SECONDS``, the complete file gets this modification time.
 """
 
 from __future__ import annotations
@@ -22,12 +22,14 @@ import re
 import secrets
 import time
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
 from starlette.requests import ClientDisconnect, Request
-from starlette.responses import FileResponse, JSONResponse, PlainTextResponse, Response
+from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
 from zyre.errors import DecodeError, InvalidConfig
@@ -35,10 +37,11 @@ from zyre.files.landing import take_name
 from zyre.files.names import place
 from zyre.support.textfiles import user_path
 from zyre.web.limit_settings import WebLimits
-from zyre.web.media_types import media_type
+from zyre.web.media.file_answer import FileAnswer
+from zyre.web.media.places import place_patches, remove_place
 from zyre.web.private_files import has_private_name
 
-__all__ = ["SharedFolder", "list_files"]
+__all__ = ["SharedFolder", "Sharing", "list_files"]
 
 #: Folder for incomplete uploads.
 _PARTIAL: Final = ".zyre-uploads"
@@ -52,46 +55,81 @@ _REMEMBERED: Final = 1000
 
 _RANGE: Final = re.compile(r"bytes (?:(\d{1,15})-(\d{1,15})|\*)/(\d{1,15})\Z")
 _ID: Final = re.compile(r"[0-9a-f]{16,64}\Z")
-#: Media types that a browser shows without running scripts. Files of other types are downloaded instead.
-_SHOWN: Final = re.compile(r"(image/(?!svg)|video/|audio/)")
 
 
-def list_files(folder: Path) -> list[dict[str, Any]]:
-    """Return name, size and time of the files in a folder that pages may see, the oldest first. Raises OSError."""
-    found = []
-    with os.scandir(folder) as entries:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sharing:
+    """How the program of a page shares its folder."""
+
+    is_deep: bool = False
+    """Whether pages also see the files in subfolders, with "/" in their names."""
+    endings: tuple[str, ...] = ()
+    """If given, pages see only files with these endings, in small letters."""
+    has_uploads: bool = True
+    hides_place: bool = False
+    """Whether the place is removed from photos and films that arrive or leave."""
+
+    def shows(self, name: str) -> bool:
+        """Whether pages may read the file with this name."""
+        is_wanted = not self.endings or name.lower().endswith(self.endings)
+        return is_wanted and not has_private_name(name) and (self.is_deep or "/" not in name)
+
+
+def list_files(folder: Path, sharing: Sharing | None = None) -> list[dict[str, Any]]:
+    """Return name, size and time of the files in a folder that pages may see, the oldest first. With ``sharing``, each
+    also has the time at which it was last written or renamed, as ``changed``. Raises OSError."""
+    found, rules, above = [], sharing or Sharing(), [""]
+    for prefix in above:
+        try:
+            with os.scandir(folder / prefix) as opened:
+                entries = list(opened)
+        except OSError:
+            if not prefix:
+                raise
+            continue
         for entry in entries:
+            name = prefix + entry.name
             try:
-                if has_private_name(entry.name) or not entry.is_file(follow_symlinks=False):
+                name.encode()
+                if rules.is_deep and entry.is_dir(follow_symlinks=False) and not has_private_name(entry.name):
+                    above.append(f"{name}/")
+                if not (entry.is_file(follow_symlinks=False) and rules.shows(name)):
                     continue
-                entry.name.encode()
                 stat = entry.stat()
             except OSError:  # it was deleted a moment ago, or cannot be read
                 continue
             except UnicodeEncodeError:  # a page cannot ask for a name that is not valid text
                 continue
-            found.append({"name": entry.name, "size": stat.st_size, "time": stat.st_mtime})
+            more = {} if sharing is None else {"changed": stat.st_ctime}
+            found.append({"name": name, "size": stat.st_size, "time": stat.st_mtime, **more})
     return sorted(found, key=lambda file: (file["time"], file["name"]))
 
 
 class SharedFolder:
     """Serves the files of one folder, and receives uploads."""
 
-    def __init__(self, folder: str | os.PathLike[str], limits: WebLimits) -> None:
-        self._folder = Path(user_path(folder))
+    def __init__(self, folder: str | os.PathLike[str], limits: WebLimits, sharing: Sharing | None = None) -> None:
+        self.folder = Path(user_path(folder))
+        self._sharing, self._rules = sharing, sharing or Sharing()
         self._limits = limits
-        self._partial = self._folder / _PARTIAL
+        self.latest: list[dict[str, Any]] = []
+        """The last result of ``files``."""
+        self._partial = self.folder / _PARTIAL
         self._writers: dict[str, _Writer] = {}
         self._done: OrderedDict[str, str] = OrderedDict()
         self.on_upload: Callable[[], None] = lambda: None
         """Called in the event loop when a file is complete."""
+        self.on_name: Callable[[str, Mapping[str, str]], None] = lambda name, query: None
+        """Called before that, with the name of the file and the query of its upload."""
         self._naming = asyncio.Lock()
         self._look, self._add = secrets.token_hex(8), secrets.token_hex(8)
+        if not self._rules.has_uploads:
+            return
         try:
             self._partial.mkdir(parents=True, exist_ok=True)
-            self._drive = self._folder.stat().st_dev
+            self._drive = self.folder.stat().st_dev
         except OSError as error:
-            raise InvalidConfig(f"files cannot be stored in {self._folder}: {error.strerror}") from None
+            raise InvalidConfig(f"files cannot be stored in {self.folder}: {error.strerror}") from None
         self._delete_forgotten()
 
     def _delete_forgotten(self) -> None:
@@ -102,20 +140,21 @@ class SharedFolder:
     @property
     def places(self) -> dict[str, str]:
         """Addresses for downloads and uploads, as fields of the first frame to a page."""
-        return {"files": f"files/{self._look}/", "upload": f"files/{self._add}/"}
+        return {"files": f"files/{self._look}/"} | (
+            {"upload": f"files/{self._add}/"} if self._rules.has_uploads else {}
+        )
 
     def files(self) -> list[dict[str, Any]]:
         """Return the files; see ``list_files``."""
-        return list_files(self._folder)
+        self.latest = list_files(self.folder, self._sharing)
+        return self.latest
 
     @property
     def routes(self) -> list[Route]:
         """The routes of this folder."""
-        return [
-            Route(f"/files/{self._look}/", self._list),
-            Route(f"/files/{self._look}/{{name}}", self._send),
-            Route(f"/files/{self._add}/{{name}}", self._receive, methods=["PUT"]),
-        ]
+        routes = [Route(f"/files/{self._look}/", self._list), Route(f"/files/{self._look}/{{name:path}}", self._send)]
+        upload = Route(f"/files/{self._add}/{{name}}", self._receive, methods=["PUT"])
+        return [*routes, upload] if self._rules.has_uploads else routes
 
     # -- to the page -----------------------------------------------------------------------------------------------
 
@@ -126,23 +165,20 @@ class SharedFolder:
             return PlainTextResponse(f"The shared folder cannot be read: {error.strerror}.\n", 503)
 
     async def _send(self, request: Request) -> Response:
-        path = self._find(request.path_params["name"])
-        if path is None or not path.is_file():
-            return PlainTextResponse("There is no such file.\n", 404)
-        kind, headers = media_type(path), {"Content-Security-Policy": "sandbox; default-src 'none'"}
-        response = FileResponse(path, headers=headers, media_type=kind)
-        if not _SHOWN.match(kind):
-            response.headers["Content-Disposition"] = "attachment"
-        return response
+        path = self.find(request.path_params["name"])
+        with suppress(OSError):
+            if path is not None and path.is_file():
+                return FileAnswer(path, await asyncio.to_thread(place_patches, path) if self._rules.hides_place else ())
+        return PlainTextResponse("There is no such file.\n", 404)
 
-    def _find(self, name: str) -> Path | None:
+    def find(self, name: str) -> Path | None:
         """Return the path of a file, or None for a name that is not allowed. A name that is too long for this disk is
         shortened."""
-        if has_private_name(name) or "/" in name:
+        if not self._rules.shows(name):
             return None
         try:
-            return place(self._folder, name)
-        except DecodeError:
+            return place(self.folder, name)
+        except (DecodeError, ValueError):
             return None
 
     # -- from the page ---------------------------------------------------------------------------------------------
@@ -150,7 +186,7 @@ class SharedFolder:
     async def _receive(self, request: Request) -> Response:
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]
-        path = self._find(name)
+        path = self.find(name)
         if path is None:
             return PlainTextResponse("A file with this name is not accepted: choose another name.\n", 400)
         if asked is None or not _ID.match(id):
@@ -170,7 +206,7 @@ class SharedFolder:
             if have != size:
                 return JSONResponse({"have": have})
             async with writer.lock:
-                final = self._done.get(id) or await self._finish(id, path)
+                final = self._done.get(id) or await self._finish(id, path, request.query_params)
         except OSError as error:
             return PlainTextResponse(f"The file cannot be stored: {error.strerror}.\n", 507)
         return JSONResponse({"have": size, "name": final}, 201)
@@ -179,7 +215,7 @@ class SharedFolder:
         """Create the folder for incomplete uploads again if a person has deleted it. Raises OSError if it is missing
         because the drive was taken out: files would be written to another disk, under the drive's mount point."""
         if not self._partial.exists():
-            if self._folder.stat().st_dev != self._drive:
+            if self.folder.stat().st_dev != self._drive:
                 raise OSError(errno.ENODEV, "its drive was taken out")
             self._partial.mkdir(exist_ok=True)
 
@@ -191,16 +227,24 @@ class SharedFolder:
             del self._writers[next(iter(self._writers))]
         return writer
 
-    async def _finish(self, id: str, path: Path) -> str:
+    async def _finish(self, id: str, path: Path, query: Mapping[str, str]) -> str:
         """Move a complete upload to the shared folder, and return its name there."""
+        await asyncio.to_thread(self._prepare, self._partial / id, query.get("time", ""))
         async with self._naming:  # a file system without hard links cannot tell whether a name has just been taken
             final = await asyncio.to_thread(take_name, str(self._partial / id), str(path))
         self._done[id] = name = os.path.basename(final)
         self._writers.pop(id, None)
         if len(self._done) > _REMEMBERED:
             self._done.popitem(last=False)
+        self.on_name(name, query)
         self.on_upload()
         return name
+
+    def _prepare(self, path: Path, modified: str) -> None:
+        if self._rules.hides_place:
+            remove_place(path)
+        with suppress(ValueError, OverflowError, OSError):  # none was given, or the disk cannot store it
+            os.utime(path, (float(modified),) * 2)
 
 
 class _Writer:

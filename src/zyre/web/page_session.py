@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
@@ -52,7 +52,8 @@ class _Shown(NamedTuple):
 class Session:
     """The session of one web page. ``guest`` is the peer that represents the page in the cluster. ``latest`` are groups
     in which a slow page gets only the newest message of each sender. ``gateways`` returns the addresses of other nodes
-    that serve the site, and ``places`` are the addresses of the shared folder."""
+    that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
+    folder."""
 
     def __init__(
         self,
@@ -63,7 +64,7 @@ class Session:
         limits: WebLimits,
         latest: frozenset[str] = frozenset(),
         gateways: Callable[[], list[str]] = list,
-        places: Mapping[str, str] = MappingProxyType({}),
+        places: Mapping[str, Any] = MappingProxyType({}),
     ) -> None:
         self.guest = guest
         self.invitation = invitation

@@ -21,13 +21,13 @@ HELLO_TIME: Final = 10.0
 _LONGEST_REASON: Final = 120
 
 
-async def serve_page(gateway: Gateway, websocket: WebSocket) -> None:
-    """Exchange frames with one page until its connection ends."""
+async def serve_page(gateway: Gateway, prefix: str, websocket: WebSocket) -> None:
+    """Exchange frames with one page until its connection ends. ``prefix`` is its path below a home page."""
     await websocket.accept()
     try:
         async with asyncio.timeout(HELLO_TIME):
             record, _ = decode_frame(await read_frame(websocket))
-        visit, connection, welcome = gateway.connect(read_hello(record))
+        visit, connection, welcome = gateway.connect(read_hello(record)._replace(prefix=prefix))
     except (DecodeError, TimeoutError) as error:
         await close_socket(websocket, PROTOCOL_ERROR, str(error))
         return

@@ -25,7 +25,7 @@ from zyre.web.limit_settings import WebLimits
 from zyre.web.store import Follower, Writer
 from zyre.web.stores import Stores
 from zyre.web.token_bucket import TokenBucket
-from zyre.web.write_frames import read_batch
+from zyre.web.write_frames import read_batch, read_write
 
 if TYPE_CHECKING:
     from zyre.web.visitor import Visit
@@ -103,7 +103,7 @@ class PageStores:
         try:
             if len(self._followers) >= self._limits.groups:
                 raise UsageError(f"A page has at most {self._limits.groups} states and logs.")
-            store = self._stores.open(name, self._invitation)
+            store = self._stores.open(name, self._invitation, self._visit.prefix)
         except UsageError as error:
             self._answers.append({"type": "refusal", "store": name, "error": str(error)})
             return
@@ -116,13 +116,20 @@ class PageStores:
             return
         if follower.is_writing or not follower.store.is_ready:
             raise DecodeError("a page wrote before it had the store, or the answer to its last batch")
-        if self._invitation.read_only:
+        kind, _, group = follower.store.name.partition(" ")
+        rights, refusal = self._invitation.rights_in(group), ""
+        if rights == "nothing":
+            refusal = "This link is read-only."
+        elif rights == "own" and kind == "state" and group in self._stores.guarded:
+            is_plain = any(not read_write(write).section for write in read_batch(record)[2])
+            refusal = "Only the host may change this." if is_plain else ""
+        if refusal:
             _, number, writes = read_batch(record)
-            follower.answer(number, [Outcome("rights", "This link is read-only.")] * len(writes))
+            follower.answer(number, [Outcome("rights", refusal)] * len(writes))
             return
         follower.is_writing = True
         guest = self._visit.session.guest
-        follower.store.write(follower, Writer(guest.uuid, guest.name, self._invitation.rights), record)
+        follower.store.write(follower, Writer(guest.uuid, guest.name, rights), record)
 
     def _on_show(self, record: Record) -> None:
         self._visit.is_hidden = record.get("hidden") is True

@@ -1,24 +1,20 @@
-"""Starts and stops the web server. Its pages join the cluster as guests."""
+"""Serves a site, and makes the links to it. Its pages join the cluster as guests."""
 
 from __future__ import annotations
 
-import asyncio
-import errno
 import logging
 import os
 import secrets
 import socket
-import threading
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Iterable
+from contextlib import ExitStack
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final, get_args
+from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 from urllib.parse import quote
 
-import uvicorn
-
-from zyre.errors import AddressInUse, InvalidConfig, NetworkError, NodeNotStarted, how_to_install
+from zyre.errors import InvalidConfig, NodeNotStarted, how_to_install
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
 from zyre.support.textfiles import user_path
@@ -26,34 +22,31 @@ from zyre.valid_names import check_collection, check_group
 from zyre.web.addresses import bind_address, link_hosts
 from zyre.web.app import WebApp
 from zyre.web.certificate import check_certificate
-from zyre.web.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
 from zyre.web.invitation import EVERY_GROUP, Invitation, Rights, steady_time
 from zyre.web.limit_settings import WebLimits
 from zyre.web.machine import runner_of
 from zyre.web.other_gateways import ServedSite
 from zyre.web.page_sources import PAGE_TYPES
 from zyre.web.qr import qr_svg, qr_text
+from zyre.web.server_thread import ServerThread, listen
 from zyre.web.single_page import group_of
+from zyre.web.wifi import Wifi
 
-__all__ = ["Link", "Site", "app", "new_invitation", "new_key", "serve"]
+if TYPE_CHECKING:
+    from zyre.web.household.setup import Setup
 
-#: Ports that are tried if the program gives none. Most firewalls let phones connect to them.
-_PORTS: Final = range(8080, 8100)
+__all__ = ["Link", "Listening", "Site", "app", "new_invitation", "new_key", "serve", "start_site"]
+
 #: Characters of the keys in links: letters and digits that cannot be confused in any font.
 _ALPHABET: Final = "23456789abcdefghjkmnpqrstuvwxyz"
 _KEY_LENGTH: Final = 8
-#: Timeout in seconds for the start and for the end of the server.
-_PATIENCE: Final = 10.0
-_THREAD: Final = "zyre web"
 
 _log = logging.getLogger("zyre")
-_warnings: set[str] = set()
-"""The warnings of uvicorn that were logged."""
 
 
-def new_key() -> str:
+def new_key(length: int = _KEY_LENGTH) -> str:
     """Return a random text for a link."""
-    return "".join(secrets.choice(_ALPHABET) for _ in range(_KEY_LENGTH))
+    return "".join(secrets.choice(_ALPHABET) for _ in range(length))
 
 
 def new_invitation(
@@ -104,6 +97,17 @@ def _check_pages(path: str) -> None:
         raise InvalidConfig(f"{path!r} is not a folder with pages, nor a file with the ending .html")
 
 
+class Listening(NamedTuple):
+    """Where a server listens, and how it encrypts; see ``serve``."""
+
+    port: int | None = None
+    address: str | None = None
+    hosts: tuple[str, ...] = ()
+    tls: str | os.PathLike[str] | None = None
+    tls_key: str | os.PathLike[str] | None = None
+    household: str | os.PathLike[str] | bool = False
+
+
 class Link:
     """A link to a web page that joins the cluster. It contains the key that the page needs to join."""
 
@@ -131,47 +135,33 @@ class Site(Link, Closing):
     def __init__(
         self,
         app: WebApp,
-        sockets: list[socket.socket],
+        listener: socket.socket,
         hosts: list[str],
         first: Invitation,
         name: str,
         tls: tuple[str, str] | None,
+        private: frozenset[str] = frozenset(),
+        setup: Setup | None = None,
     ) -> None:
+        self._setup = setup
+        self.setup: Link | None = None if setup is None else Link(setup.url)
+        """With ``household``: the link to the steps by which a phone comes to trust the household."""
+        self.fingerprint = "" if setup is None else setup.fingerprint
+        """With ``household``: the SHA-256 hash of its certificate, which people compare with that on the phone."""
         scheme = "http" if tls is None else "https"
-        self.port: int = sockets[0].getsockname()[1]
+        self.port: int = listener.getsockname()[1]
         self._app, self._key = app, first.key
         origins = [f"{scheme}://{host}:{self.port}" for host in hosts]
         self._places = [f"{origin}/" for origin in origins]
         gateway = app.gateway
         gateway.site = ServedSite(name, origins, gateway.sessions.invitations, gateway.on_gateways)
+        gateway.site.private = private
         app.host = f"{hosts[0]}:{self.port}"
         self.urls = tuple(f"{place}#{quote(first.key)}" for place in self._places)
         """The link to the site, once for each address of this computer. ``url`` is the first one."""
         super().__init__(self.urls[0])
-        config = uvicorn.Config(
-            app,
-            lifespan="off",
-            loop="asyncio",
-            http=PageConnection,
-            backlog=BACKLOG,
-            ws="websockets-sansio",
-            ws_per_message_deflate=False,  # each frame would be compressed again for each guest
-            ws_max_size=max(2 * app.gateway.limits.frame, app.gateway.limits.edit),
-            log_config=None,
-            access_log=False,
-            server_header=False,
-            timeout_graceful_shutdown=1,  # otherwise the server would wait for pages to disconnect
-        )
-        if tls is not None:
-            config.ssl_certfile, config.ssl_keyfile = tls
-        for logger in ("uvicorn.error", "uvicorn.access"):
-            logging.getLogger(logger).addFilter(_is_for_program)
-        self._server = _Server(config, gateway.farewell)
-        self._thread = threading.Thread(target=self._run, args=(sockets,), name=_THREAD, daemon=True)
-        self._thread.start()
-        if not self._server.is_ready.wait(_PATIENCE):
-            raise NetworkError("the web server did not start")
-
+        largest = max(2 * gateway.limits.frame, gateway.limits.edit)
+        self._server = ServerThread(app, listener, tls, largest, self._restore, gateway.farewell)
         self._announce()
 
     def _announce(self) -> None:
@@ -179,14 +169,8 @@ class Site(Link, Closing):
         with runner_of(self._app.gateway.node).use() as directory:
             directory.open(self._app.gateway.site)
 
-    def _run(self, sockets: list[socket.socket]) -> None:
-        asyncio.run(self._serve(sockets))
-
-    async def _serve(self, sockets: list[socket.socket]) -> None:
-        asyncio.get_running_loop().set_exception_handler(report_loop_error)
+    def _restore(self) -> None:
         self._app.gateway.stores.restore(tuple(self._app.gateway.sessions.invitations.values()))
-        await self._server.serve(sockets)
-        self._app.gateway.close()
 
     def invite(
         self,
@@ -224,7 +208,15 @@ class Site(Link, Closing):
             self._app.public_keys[invitation.key] = self._key
         sessions.add(invitation)
         self._announce()
-        return Link(f"{self._places[0]}#{quote(invitation.key)}")
+        return self.link(invitation.key)
+
+    def show_wifi(self, wifi: Wifi | None) -> None:
+        """Let the button "Invite" on the pages show a code for this Wi-Fi, too."""
+        self._app.wifi = wifi
+
+    def link(self, key: str) -> Link:
+        """Return the link that has a key of this site."""
+        return Link(f"{self._places[0]}#{quote(key)}")
 
     @property
     def guests(self) -> int:
@@ -235,43 +227,12 @@ class Site(Link, Closing):
         """Stop the server. All pages that have joined the cluster through it leave. A second call does nothing."""
         with runner_of(self._app.gateway.node).use() as directory:
             directory.close(self._app.gateway.site)
-        self._server.should_exit = True
-        if threading.current_thread() is not self._thread:
-            self._thread.join(_PATIENCE)
+        self._server.stop()
+        if self._setup is not None:
+            self._setup.close()
 
     def __repr__(self) -> str:
         return f"<Site {self._places[0]}, {self.guests} guests>"  # the key is left out, because a repr may be logged
-
-
-def _is_for_program(record: logging.LogRecord) -> bool:
-    """Whether a log line of uvicorn may reach the program's log. Lines about connections of pages may not: their logger
-    is called ``uvicorn.error``, so they look like errors. A warning may appear once, because any program in the network
-    can cause it again and again. Other uvicorn servers in this process are not affected."""
-    if record.threadName != _THREAD or record.exc_info:
-        return True
-    if record.levelno < logging.WARNING or record.msg in _warnings:
-        return False
-    _warnings.add(str(record.msg))
-    return True
-
-
-class _Server(uvicorn.Server):
-    """A web server that sets ``is_ready`` when it accepts connections, and calls ``farewell`` before it closes them."""
-
-    def __init__(self, config: uvicorn.Config, farewell: Callable[[], Awaitable[None]]) -> None:
-        super().__init__(config)
-        self.is_ready = threading.Event()
-        self._farewell = farewell
-
-    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
-        """Begin to accept connections."""
-        await super().startup(sockets)
-        self.is_ready.set()
-
-    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Close all connections."""
-        await self._farewell()
-        await super().shutdown(sockets)
 
 
 def serve(
@@ -295,6 +256,7 @@ def serve(
     rights: Rights = "all",
     store: str | os.PathLike[str] | None = None,
     develop: bool = False,
+    household: str | os.PathLike[str] | bool = False,
 ) -> Site:
     """Serve the pages in a folder, or one HTML file, and let them join the cluster as guests of a running node.
 
@@ -317,7 +279,8 @@ def serve(
     the first of them.
 
     ``tls`` is a certificate in PEM that browsers trust, followed by its chain, and ``tls_key`` its private key if that
-    is in another file. Without them, the pages are not encrypted.
+    is in another file. With ``household``, the authority of a household makes the certificate: True for the one in
+    the home folder, or its folder; see docs/household.md. Without these arguments, the pages are not encrypted.
 
     Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
     valid at all of them, and when a node dies, its pages continue at another.
@@ -339,16 +302,35 @@ def serve(
     application = WebApp(
         node, folder, [invitation], hosts=names, limits=limits, latest=latest, files=files, store=store, develop=develop
     )
+    return start_site(application, invitation, name, Listening(port, address, tuple(names), tls, tls_key, household))
+
+
+def start_site(
+    application: WebApp, first: Invitation, name: str, listening: Listening, private: frozenset[str] = frozenset()
+) -> Site:
+    """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, except for
+    the pages of the ``private`` groups. Raises InvalidConfig, AddressInUse, NetworkError."""
+    node, (port, address, names, tls, tls_key, household) = application.gateway.node, listening
     node._open_clock()  # it needs two seconds to settle, which the first page would otherwise wait
-    keys = None if tls is None else _checked_certificate(user_path(tls), user_path(tls_key or tls))
     bound = bind_address(node) if address is None else address
     places = list(dict.fromkeys((*names, *link_hosts(node, bound))))
-    return Site(application, [_listen(bound, port)], places, invitation, name, keys)
+    with ExitStack() as stack:
+        keys = setup = None
+        if tls is not None and household:
+            raise InvalidConfig(
+                "a site has either a certificate of its own (--tls), or one of the household (--encrypt)"
+            )
+        if tls is not None:
+            check_certificate(*(keys := (user_path(tls), user_path(tls_key or tls))))
+        listener = stack.enter_context(listen(bound, port))
+        if household:
+            from zyre.web.household.setup import Setup
 
-
-def _checked_certificate(certificate: str, key: str) -> tuple[str, str]:
-    check_certificate(certificate, key)
-    return certificate, key
+            setup = stack.enter_context(Setup(household, bound, places, listener.getsockname()[1]))
+            keys = setup.tls
+        site = Site(application, listener, places, first, name, keys, private, setup)
+        stack.pop_all()
+    return site
 
 
 def app(
@@ -375,25 +357,3 @@ def app(
     invitation = new_invitation(groups, read_only=read_only, guests=guests, key=key, documents=documents, rights=rights)
     invitations = [_for_page(invitation, folder)]
     return WebApp(node, folder, invitations, hosts=hosts, limits=limits, latest=latest, files=files, store=store)
-
-
-def _listen(address: str, port: int | None) -> socket.socket:
-    if port is not None and not 0 <= port < 65536:
-        raise InvalidConfig(f"port is a number from 0 to 65535, not {port}")
-    for candidate in _PORTS if port is None else (port,):
-        # asyncio switches off Nagle's algorithm only if the protocol is named. It would delay frames by 40 ms.
-        listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
-        try:
-            if os.name != "nt":  # on Windows, this would share the port with another program
-                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            detect_dead_peers(listener)
-            if address == "::":  # accept IPv4, too, also where the system does not do so by default
-                listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-            listener.bind((address, candidate))
-            listener.listen()  # two programs that start at once can both bind to a port, but only one can listen
-            return listener
-        except OSError as error:
-            listener.close()
-            if error.errno != errno.EADDRINUSE:
-                raise NetworkError(f"cannot serve pages at {address}:{candidate}: {error.strerror}") from error
-    raise AddressInUse(f"http://{address}:{_PORTS.start if port is None else port}")

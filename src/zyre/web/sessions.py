@@ -16,7 +16,7 @@ from urllib.parse import unquote
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.web.frames import Record, number_field, text_field
-from zyre.web.invitation import EVERY_GROUP, Invitation, drop_expired
+from zyre.web.invitation import EVERY_GROUP, HIDDEN, Invitation, drop_expired, hidden
 from zyre.web.page_session import Session
 from zyre.wire.extensions import application_headers
 
@@ -59,6 +59,8 @@ class Hello(NamedTuple):
     """The number of the colour that the guest had before, or -1."""
     since: float = 0.0
     """The cluster's time at which this page has first joined, at any node; 0 for a new page."""
+    prefix: str = ""
+    """The path of the page below a home page, such as "/vote". It comes from the address of the WebSocket."""
 
     @property
     def uuid(self) -> PeerId:
@@ -134,7 +136,9 @@ class Sessions:
     def invited(self, key: str, unix_time: float) -> Invitation:
         """Return the invitation for the key in a link. Raises NotAdmitted if the key is unknown or has expired."""
         invitation = self.invitations.get(key) or self.invitations.get(unquote(key))  # browsers encode umlauts as %...
-        if invitation is None:
+        if invitation is None and any(known.startswith(HIDDEN) for known in tuple(self.invitations)):
+            invitation = self.invitations.get(hidden(unquote(key)))
+        if invitation is None or unquote(key).startswith(HIDDEN):
             raise NotAdmitted("This link is not valid. Scan the code again.")
         if unix_time >= invitation.expires:
             raise NotAdmitted("This link has expired. Ask for a new one.")

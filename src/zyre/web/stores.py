@@ -18,7 +18,7 @@ from zyre.web.page_files import SharedFolder
 from zyre.web.state_store import StateStore
 from zyre.web.store import Store
 
-__all__ = ["Stores"]
+__all__ = ["Stores", "state_file"]
 
 #: Largest number of stores of a site. With a link to all groups, a page could otherwise open any number of them.
 _MOST: Final = 1000
@@ -26,25 +26,37 @@ _MOST: Final = 1000
 _KEEP: Final = 100 * 366 * 86400.0
 
 
+def state_file(folder: Path, group: str) -> Path:
+    """Return the file in which a site keeps the shared state of a group."""
+    return folder / f"{file_name(group)}.state"
+
+
 class Stores:
     """The stores of a site. ``files`` is its shared folder, and ``folder`` is where it keeps shared states."""
 
     def __init__(self, node: BaseNode, limits: WebLimits, files: SharedFolder | None, folder: Path | None) -> None:
-        self._node, self._limits, self._files, self._folder = node, limits, files, folder
+        self._node, self._limits, self._folder = node, limits, folder
+        self.files = {} if files is None else {"": files}
+        """The shared folders, by the prefix of their page."""
+        self.unstored: set[str] = set()
+        """Groups with a state that is not kept in ``folder``."""
+        self.guarded: set[str] = set()
+        """Groups with a state in which guests with limited rights write only to maps and counters."""
         self._stores: dict[str, Store] = {}
 
-    def open(self, name: str, invitation: Invitation) -> Store:
+    def open(self, name: str, invitation: Invitation, prefix: str = "") -> Store:
         """Return a store: "files", or "state", "log" or "people" with a space and a group. Raises UsageError with a
         sentence for people if the link does not permit it."""
         kind, _, group = name.partition(" ")
         if name != "files" and not invitation.permits(group):
             raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
-        store = self._stores.get(name)
+        place = name + prefix if name == "files" else name
+        store = self._stores.get(place)
         if store is None or store.task.done():
             self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
             if len(self._stores) >= _MOST:
                 raise UsageError(f"This site has {_MOST} states and logs, which is the limit.")
-            store = self._stores[name] = self._make(name, kind, group)
+            store = self._stores[place] = self._make(name, kind, group, prefix)
         return store
 
     def _is_kept(self, store: Store) -> bool:
@@ -53,11 +65,11 @@ class Stores:
             return False
         return not store.task.done()
 
-    def _make(self, name: str, kind: str, group: str) -> Store:
+    def _make(self, name: str, kind: str, group: str, prefix: str) -> Store:
         if name == "files":
-            if self._files is None:
+            if prefix not in self.files:
                 raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
-            return FilesStore(name, self._files)
+            return FilesStore(name, self.files[prefix])
         check_group(group)
         if kind == "state":
             return StateStore(name, self._node, group, self._limits, self._path(group))
@@ -68,7 +80,7 @@ class Stores:
         raise UsageError(f"There is no store {kind!r}.")
 
     def _path(self, group: str) -> Path | None:
-        return None if self._folder is None else self._folder / f"{file_name(group)}.state"
+        return None if self._folder is None or group in self.unstored else state_file(self._folder, group)
 
     def restore(self, invitations: Iterable[Invitation]) -> None:
         """Open the states that an earlier run has stored, so that programs get them before any page has returned."""

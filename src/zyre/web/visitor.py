@@ -50,7 +50,7 @@ class Visit:
 
     def __init__(self, visitor: Visitor, hello: Hello, session: Session) -> None:
         self.visitor, self.session, self.lock = visitor, session, visitor.lock
-        self.tab = hello.tab
+        self.tab, self.prefix = hello.tab, hello.prefix
         self.connection: Connection | None = None
         self.is_woken = False
         self.is_hidden = False
@@ -60,7 +60,7 @@ class Visit:
         """Whether the page was loaded again, and now joins with another name, other groups or other headers. If so, it
         must get a new session."""
         before = self._hello
-        is_equal = (hello.name, hello.groups) == (before.name, before.groups)
+        is_equal = (hello.name, hello.groups, hello.prefix) == (before.name, before.groups, before.prefix)
         return hello.page != before.page and not (is_equal and hello.headers == self.session.guest.headers)
 
 
@@ -75,7 +75,7 @@ class Visitor:
         groups: frozenset[str],
         on_event: Callable[[Visitor, Event], None],
     ) -> None:
-        self.uuid = hello.uuid
+        self.uuid, self.name = hello.uuid, name
         self.lock = threading.RLock()
         """Lock for ``visits`` and their sessions."""
         self.visits: dict[str, Visit] = {}

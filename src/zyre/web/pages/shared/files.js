@@ -26,14 +26,15 @@ const remembered = (place, id) => {
 
 /** Uploads a file, and returns its final name. Continues after interruptions where the last one has stopped, also when
  * the page was closed and the same file is chosen again. */
-export async function upload(room, file, { name = file.name, progress = () => {} } = {}) {
+export async function upload(room, file, { name = file.name, progress = () => {}, keepsTime } = {}) {
   const place = `zyre-upload ${file.size} ${file.lastModified} ${name}`;
-  if (running.has(place)) return send(room, file, name, progress, random(16)); // an equal file at the same time
+  const query = keepsTime ? `&time=${file.lastModified / 1000}` : "";
+  if (running.has(place)) return send(room, file, name, progress, random(16) + query); // an equal file at the same time
   const known = remembered(place), id = known || random(16);
   running.add(place);
   remembered(place, id);
   try {
-    const final = await send(room, file, name, progress, id, Boolean(known));
+    const final = await send(room, file, name, progress, id + query, Boolean(known));
     remembered(place, "");
     return final;
   } finally {
@@ -52,7 +53,7 @@ async function send(room, file, name, progress, id, isKnown = false) {
     }
     const range = piece.byteLength ? `${have}-${have + piece.byteLength - 1}` : "*";
     try {
-      answer = await fetch(`${room.upload}${encodeURIComponent(name)}?id=${id}`, {
+      answer = await fetch(`${room.upload}${encodeURIComponent(name)}?id=${id}&by=${room.page?.token ?? ""}`, {
         method: "PUT", body: piece, headers: { "Content-Range": `bytes ${range}/${file.size}` },
       });
       // A restarted server has new addresses. ``room`` gets them when it has connected again.

@@ -53,29 +53,14 @@ const say = (text, seconds) => {
 };
 
 /** Returns the QR code of this page as a picture, and its address. */
-export async function code() {
-  const answer = await fetch("zyre.qr", { method: "POST", body: location.href });
-  const { url, svg } = await answer.json();
-  return [make("img", { alt: "QR code of this page", src: "data:image/svg+xml," + encodeURIComponent(svg) }), make("code", {}, url)];
-}
-
-async function invite() {
-  const [picture, url] = await code();
-  const close = make("button", { className: "main", textContent: "Close", autofocus: true });
-  const dialog = make("dialog", {}, picture, "Scan this with a phone in this Wi-Fi, or type:", url, close);
-  dialog.setAttribute("aria-label", "Invite others");
-  close.onclick = () => dialog.close();
-  dialog.onclose = () => dialog.remove();
-  document.body.append(dialog);
-  dialog.showModal();
-}
+export const code = async () => (await import("./zyre-invite.js")).pageCode();
 
 const isOpen = location.protocol === "http:";
 const OPEN = "This page is not encrypted: others in this Wi-Fi can read along.";
 
 const askName = () =>
   new Promise((resolve) => {
-    const input = make("input", { id: "name", value: remembered("zyre-name"), maxLength: 80, required: true, autocomplete: "nickname" });
+    const input = make("input", { id: "name", dir: "auto", value: remembered("zyre-name"), maxLength: 80, required: true, autocomplete: "nickname" });
     const form = make(
       "form", { className: "welcome card" },
       make("h2", {}, "Your name"),
@@ -103,6 +88,7 @@ const watch = async () => {
   setTimeout(watch, 1000);
 };
 
+let isOver = false; // whether the link is not valid, or its host has stopped
 const ENDED = 4002;
 const CONNECTING = "Connecting …";
 const FAR = "Still connecting. Is this device in the Wi-Fi of the host?";
@@ -118,42 +104,82 @@ const nameButton = (room) => {
   return button;
 };
 
+/** Returns a function that disables the controls in `main` and in dialogs, or enables them again. Those within an
+ * element of the class "stays" need no server. */
+const locker = () => {
+  const locked = new Set();
+  return () => {
+    document.body.classList.toggle("zyre-over", isOver);
+    if (!isOver) return locked.forEach((control) => (control.disabled = false)), locked.clear();
+    for (const control of document.querySelectorAll(":is(main, dialog) :is(button, input, textarea, select):enabled")) {
+      if (!control.closest(".stays")) (control.disabled = true), locked.add(control);
+    }
+  };
+};
+
+/** Says when the connection is lost, or the page is over. */
+const showConnection = (room) => {
+  let lost = ""; // why there is no connection
+  const lock = room.page ? locker() : () => {}, { groups } = room;
+  const update = () => {
+    const { unsent } = room, text = unsent ? `${lost} ${unsent} ${unsent > 1 ? "changes are" : "change is"} not sent yet.` : lost;
+    if (lost && text !== notice.textContent) say(text);
+    lock();
+  };
+  setInterval(update, 300);
+  room.on("offline", ({ code, why }) => ((isOver = code === ENDED), (lost = isOver ? why : "Connection lost. Trying again …"), update()));
+  room.on("refused", ({ what, why }) => (what ? say(`Not sent: ${why}`, 8) : ((lost = why), (isOver = true), update())));
+  room.on("gap", ({ missed }) => say(`${missed} messages did not arrive in time.`, 8));
+  room.on("welcome", () => {
+    if (room.page && `${room.groups}` !== `${groups}`) location.reload(); // the same link now has another question or talk
+    say((lost = ""));
+    isOver = false;
+    lock();
+  });
+  watch();
+};
+
+/** Lets a page of a household open without its computer, with the files that it has loaded. */
+const keepOffline = async () => {
+  await navigator.serviceWorker.register("zyre-worker.js");
+  const files = performance.getEntriesByType("resource").map(({ name }) => name).filter((name) => /\.(m?js|css)$/.test(name));
+  (await navigator.serviceWorker.ready).active.postMessage([location.href.split("#")[0], ...files]);
+};
+
 /** Asks for a name, once for each phone and link, and joins the groups of the link. Until then, the rest of `main` is
- * hidden. Interruptions and refused writes are shown below the header. */
-export async function enter({ asks = true, groups = [], ...options } = {}) {
+ * hidden. Interruptions and refused writes are shown over the header, so that nothing moves. */
+export async function enter({ asks = true, invites = true, groups = [], ...options } = {}) {
   if (!find("header")) document.body.prepend(make("header", {}, make("h1", {}, document.title)));
-  const inviting = make("button", { textContent: "Invite", onclick: invite });
+  const codes = import("./zyre-invite.js"); // now, because this server may die
+  const inviting = make("button", { textContent: "Invite", onclick: async () => (await codes).invite(), hidden: !invites });
   find("header").append(inviting);
   find("header").after(notice);
   document.body.classList.add("entering");
+  addEventListener("hashchange", () => isOver && location.reload()); // a new code may differ only behind "#"
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === location.hash;
-  const name = !asks ? "guest" : isKnown ? remembered("zyre-name") : await askName();
+  const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
   say(CONNECTING);
   const timer = setTimeout(say, 8000, FAR);
   try {
     const room = await join(groups, { name, ...options });
     say("");
     if (asks) inviting.before(nameButton(room));
+    if (room.page?.hasHome) {
+      find("header").prepend(make("a", { className: "zyre-home", href: `../${location.hash}`, ariaLabel: "All pages" }, "‹"));
+    }
+    if (room.page?.isHousehold) keepOffline().catch(() => {}); // a private window has no storage for it
     const sayRefusal = (error) => error instanceof RoomError && say(error.message, error.why !== "store" && 8);
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
     addEventListener("error", ({ error }) => sayRefusal(error));
-    let lost = ""; // why there is no connection
-    const sayLost = () => {
-      const { unsent } = room, text = unsent ? `${lost} ${unsent} ${unsent > 1 ? "changes are" : "change is"} not sent yet.` : lost;
-      if (lost && text !== notice.textContent) say(text);
-    };
-    setInterval(sayLost, 300);
-    room.on("offline", ({ code, why }) => ((lost = code === ENDED ? why : "Connection lost. Trying again …"), sayLost()));
-    room.on("welcome", () => say((lost = "")));
-    room.on("refused", ({ what, why }) => (what ? say(`Not sent: ${why}`) : ((lost = why), sayLost())));
-    room.on("gap", ({ missed }) => say(`${missed} messages did not arrive in time.`));
-    watch();
+    showConnection(room);
+    codes.then(({ useRoom }) => useRoom(room));
     document.body.classList.remove("entering");
     if (find("#room")) find("#room").hidden = false;
-    if (isOpen && !asks) (find("main") ?? document.body).append(make("p", { className: "soft" }, OPEN));
+    if (isOpen && !asks && !room.page) (find("main") ?? document.body).append(make("p", { className: "soft" }, OPEN));
     return room;
   } catch (error) {
     say(error.message);
+    inviting.hidden = isOver = true;
     throw error;
   } finally {
     clearTimeout(timer);

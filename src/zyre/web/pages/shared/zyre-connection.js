@@ -60,9 +60,9 @@ const identify = (single) => {
 /** Connects to a gateway. `hello` returns further fields for the first frame. `on` gets each frame, and "offline" and
  * "refused". Counted frames wait until `release` is called. */
 export function connect({ home, key, single, WebSocket, hello, on }) {
-  const page = random(8), identity = identify(single), unsent = [], events = new AbortController();
+  const page = random(8), identity = identify(single), unsent = [], waiting = [], events = new AbortController();
   let urls = [home], held = [], longest = 65536, rights;
-  let got = 0, seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
+  let total = 0, got = 0, seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
 
   const later = (seconds) => {
     clearTimeout(timer);
@@ -111,6 +111,7 @@ export function connect({ home, key, single, WebSocket, hello, on }) {
     if (!("got" in message)) return held ? held.push([message, size]) : count(message, size);
     unsent.splice(0, message.got - got);
     got = message.got;
+    while (waiting[0]?.count <= total - unsent.length) waiting.shift().resolve();
     if (type === "ack") return;
     if (message.fresh) seen = acked = 0;
     unsent.forEach((frame) => socket.send(frame));
@@ -144,8 +145,11 @@ export function connect({ home, key, single, WebSocket, hello, on }) {
       const frame = write({ type, ...fields }, values);
       if ((frame.byteLength ?? encode(frame).length) > longest) throw new RangeError(`over ${longest >> 10} KiB: use an upload`);
       unsent.push(frame);
+      total++;
       if (link.isOpen) socket.send(frame), expectAnswer();
     },
+    /** Resolves when the gateway has all messages so far. */
+    sent: () => new Promise((resolve) => (unsent.length ? waiting.push({ count: total, resolve }) : resolve())),
     /** Sends a frame only if there is a connection. The caller repeats it after the next "welcome". */
     tell(type, fields) {
       if (!link.isOpen || !(rights || type === "bye")) return; // earlier gateways name no rights, and have no stores

@@ -140,13 +140,14 @@ export function openFiles(context) {
     touch([...changed].map(changeOf));
   };
 
+  const uploads = import("./files.js"); // now, because its server may die before the first upload
   const loaded = new Mirror(context, "files", apply).loaded.then(() => store);
   return Object.assign(store, {
     loaded,
     async add(file, options) {
       await loaded;
       if (!room.upload) throw new RoomError("rights", "This link is read-only.");
-      return (await import("./files.js")).upload(room, file, options);
+      return (await uploads).upload(room, file, options);
     },
   });
 }

@@ -51,7 +51,7 @@ export interface State<Data> extends Section<Data> {
 
 /** The reason why a call was refused. `message` is a sentence for people. */
 export class RoomError extends Error {
-  why: "value" | "size" | "rights" | "closed" | "disk" | "store" | "barrier";
+  why: "value" | "size" | "rights" | "closed" | "disk" | "store" | "barrier" | "call" | "offline";
   key?: string;
 }
 
@@ -102,7 +102,7 @@ export interface Files extends Store<readonly SharedFile[], Change<SharedFile>> 
   /** Resolves when `data` has the list. */
   readonly loaded: Promise<Files>;
   /** Uploads a file, and resolves to its final name. */
-  add(file: File, options?: { name?: string; progress?: (part: number) => void }): Promise<string>;
+  add(file: File, options?: { name?: string; progress?: (part: number) => void; keepsTime?: boolean }): Promise<string>;
 }
 
 export interface Peer {
@@ -163,6 +163,13 @@ export interface Room<Shown = Record<string, any>> {
   /** Calls `listener` at once, and after each change of a store or of `online`. Returns a function that ends this. */
   subscribe(listener: () => void): () => void;
 
+  /** Only in a ready page, and in one that was added to the home page. */
+  readonly page?: { readonly name: string; readonly isHost: boolean; readonly hasHome: boolean; readonly isHousehold: boolean };
+  /** Calls a function of the page's program. A field `body` is sent as bytes. A file arrives as a Blob. */
+  call<Answer = any>(name: string, fields?: Record<string, unknown>): Promise<Answer>;
+  /** Returns the address of such a call, for a picture, a film or a link. */
+  address(name: string, fields?: Record<string, unknown>): string;
+
   readonly peers: Map<string, Peer>;
   /** The uuid of the node that serves the page. */
   readonly gateway: string;
@@ -171,6 +178,8 @@ export interface Room<Shown = Record<string, any>> {
   shoutTo(group: string, ...values: unknown[]): void;
   whisper(peer: string, ...values: unknown[]): void;
   request<Answer = any>(peer: string, service: string, ...values: unknown[]): Promise<Answer>;
+  /** Resolves when the gateway has all messages that were sent so far. */
+  sent(): Promise<void>;
   /** Sets a header, which all peers see. */
   set(header: string, value: unknown): void;
   /** Leaves the cluster, so that a program can end. Await the last write first. */

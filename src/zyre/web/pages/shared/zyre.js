@@ -9,6 +9,7 @@ import { makeStore, RoomError, safely } from "./zyre-store.js";
 export { RoomError };
 
 const PATIENCE = 15; // seconds for which a program tries a link; a page tries for ever
+const CALL = 60; // seconds for the answer of a page's program
 
 export async function join(groups = [], options = {}) {
   const { url, single, WebSocket = globalThis.WebSocket } = options;
@@ -22,6 +23,7 @@ export async function join(groups = [], options = {}) {
 
   const emit = (type, message) => listeners[type]?.forEach((listener) => safely(() => listener({ type, ...message })));
   const [everything, onChange] = makeStore(() => ({}));
+  const beside = (place) => place && new URL(place, link.url.replace("ws", "http")).href; // at the present gateway
   const firstGroup = () => wanted[0] ?? room.groups[0];
 
   // Each store is opened once. After a refusal, it can be tried again.
@@ -50,6 +52,20 @@ export async function join(groups = [], options = {}) {
     state: (group) => once("state", group, (group) => openState(context, group)),
     log: (group, { latest = 1000 } = {}) =>
       once("log", group, (group) => openLog(context, group, Math.max(1, Math.min(1e9, Math.floor(latest) || 1)))),
+    sent: () => link.sent(),
+    address(name, fields = {}) {
+      if (!room.page) throw new RoomError("call", "This page has no program. Serve it with: zyre web --add FOLDER");
+      return `${beside(`calls/${room.page.token}/${name}`)}?${new URLSearchParams(fields)}`;
+    },
+    async call(name, { body, ...fields } = {}) {
+      const headers = { "Content-Type": body ? "application/octet-stream" : "application/json" };
+      const request = { method: "POST", headers, body: body ?? JSON.stringify(fields), signal: AbortSignal.timeout?.(CALL * 1000) };
+      const answer = await fetch(room.address(name, body && fields), request).catch(() => {
+        throw new RoomError("offline", "The computer does not answer. Try again in a moment.");
+      });
+      if (!answer.ok) throw new RoomError("call", await answer.text());
+      return answer.headers.get("Content-Type") === "application/json" ? answer.json() : answer.blob();
+    },
     close() {
       link.close();
       time.close();
@@ -58,9 +74,8 @@ export async function join(groups = [], options = {}) {
   };
 
   const welcome = ({ files, upload, ...message }) => {
-    const at = (place) => place && new URL(place, site).href;
     if (message.fresh) room.peers.clear();
-    Object.assign(room, message, { places: { files }, download: at(files), upload: at(upload) });
+    Object.assign(room, message, { places: { files, code: beside("zyre.qr") }, download: beside(files), upload: beside(upload) });
     name = message.name;
     time.onWelcome();
     mirrors.forEach((mirror) => mirror.open());

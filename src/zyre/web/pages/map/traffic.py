@@ -15,19 +15,16 @@ from typing import Final, Self
 
 from zyre.core.guests.messages import FEATURE
 from zyre.errors import UsageError
-from zyre.events import Event, Join, Shout
+from zyre.events import Event, Exit, Join, Shout
 from zyre.guests import Guest
 from zyre.node.node import Node
 from zyre.web.frames import is_internal
 
-__all__ = ["Traffic"]
+__all__ = ["COUNTER", "Traffic"]
 
 #: Header of the guest that counts. Pages do not show this guest as a person.
 COUNTER: Final = "counts"
 _log = logging.getLogger("zyre")
-
-#: Seconds between two reports.
-_PAUSE: Final = 1.0
 
 
 class Traffic:
@@ -39,15 +36,16 @@ class Traffic:
         self._groups = groups
         self._counts: Counter[tuple[str, str]] = Counter()
         self._guard = threading.Lock()
-        self._end = threading.Event()
         self._counter: Guest
-        self._thread = threading.Thread(target=self._report, name="zyre web map", daemon=True)
 
     def _on_event(self, event: Event) -> None:
         """Count a message, and join new groups."""
         with self._guard:
             if isinstance(event, Shout) and not is_internal(event.content):
                 self._counts[event.group, event.peer] += 1
+            elif isinstance(event, Exit):  # its messages stay in the sum of each group
+                for group, peer in [pair for pair in self._counts if pair[1] == event.peer]:
+                    self._counts[group, ""] += self._counts.pop((group, peer))
             elif isinstance(event, Join) and (not self._groups or event.group in self._groups):
                 self._join(event)
 
@@ -61,23 +59,16 @@ class Traffic:
             except UsageError as error:  # a guest has a limited number of groups
                 _log.warning("the map does not count the messages in %r: %s", event.group, error)
 
-    def _report(self) -> None:
-        while not self._end.wait(_PAUSE):
-            with self._guard:
-                counts, self._counts = self._counts, Counter()
-            if counts:
-                report = [{"group": group, "peer": peer, "count": count} for (group, peer), count in counts.items()]
-                for guest in self._node.guests:
-                    if guest is not self._counter:
-                        self._node.whisper(guest.uuid, {"traffic": report}, codec="json")
+    def counts(self) -> list[tuple[str, str, int]]:
+        """Return the group, the sender and the number of its messages so far."""
+        with self._guard:
+            return [(group, peer, count) for (group, peer), count in self._counts.items()]
 
     def __enter__(self) -> Self:
         name, headers = f"{self._node.name} counter", {COUNTER: "messages"}
         with self._guard:  # the first events come at once
             self._counter = self._node.guests.add(name, headers=headers, groups=self._groups, on_event=self._on_event)
-        self._thread.start()
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._end.set()
-        self._thread.join()
+        self._counter.remove()

@@ -1,14 +1,12 @@
-"""Tells pages that files have appeared in the folder that they share, for example from a camera."""
+"""Tells programs that files have appeared in the folder that pages share, for example from a camera."""
 
 from __future__ import annotations
 
 import threading
-from pathlib import Path
 from typing import Final, Self
 
 from zyre.node.node import Node
-from zyre.support.textfiles import user_path
-from zyre.web.page_files import list_files
+from zyre.web.page_files import SharedFolder
 
 __all__ = ["Arrivals"]
 
@@ -20,8 +18,8 @@ class Arrivals:
     """Sends ``{"file": name}`` to a group when other programs have changed the files in a folder. Pages send this
     message after an upload."""
 
-    def __init__(self, node: Node, group: str, folder: str) -> None:
-        self._node, self._group, self._folder = node, group, Path(user_path(folder))
+    def __init__(self, node: Node, group: str, folder: SharedFolder) -> None:
+        self._node, self._group, self._folder = node, group, folder
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._watch, name="zyre web photos", daemon=True)
 
@@ -38,7 +36,7 @@ class Arrivals:
     def _files(self) -> dict[str, tuple[int, float]]:
         """Return the size and the time of each file."""
         try:
-            return {file["name"]: (file["size"], file["time"]) for file in list_files(self._folder)}
+            return {file["name"]: (file["size"], file["time"]) for file in self._folder.files()}
         except OSError:  # its drive is not there at the moment
             return {}
 

@@ -1,0 +1,152 @@
+"""Runs a site of ``zyre web`` until Ctrl-C."""
+
+from __future__ import annotations
+
+import math
+import shutil
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import zyre
+from zyre.cli.site_store import open_site_store
+from zyre.cli.waiting import deadline_after, handled_events
+from zyre.cli.web_options import SiteSettings
+from zyre.cli.web_screen import Code, Screen, side_by_side
+from zyre.support.plain_text import counted, safe
+from zyre.web.page import Page, Surroundings
+from zyre.web.page_site import READY, own_page, ready_page, serve_pages, start_program
+from zyre.web.server import Site, new_invitation, new_key
+from zyre.web.wifi import Wifi
+
+__all__ = ["HostLink", "follow", "run_pages", "show_codes"]
+
+#: Seconds between two updates of the live line.
+_LIVE: Final = 0.25
+#: Largest number of events that are still read at the end, so that a busy peer cannot delay it.
+_MOST_UNREAD: Final = 100_000
+#: Pages to which people return, or with a code on a wall. Their link stays the same unless it is made invalid.
+_LASTING: Final = ("home", "films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
+#: The words before the link of the host, for pages that have controls for it.
+_FOR_HOST: Final = {
+    "home": "Only for you, the host",
+    "talk": "Projector and speaker",
+    "vote": "Only for you, to ask again",
+    "photos": "Only for you, to remove any",
+    "door": "Only for you, the guest list",
+}
+
+
+class HostLink(NamedTuple):
+    """The link for the host, with the words before it. With a ``caption``, it has a code, too."""
+
+    words: str
+    url: str
+    caption: str = ""
+
+
+def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | None, end: str = "") -> None:
+    """Print the codes and the links. ``end`` is added to each link. Advice comes first, so that it leaves a small
+    terminal first."""
+    urls = [url + end for url in site.urls]
+    if site.url.startswith("http://") and not end:
+        screen.hint("Not encrypted: others in this network can read along. --encrypt prevents it.")
+    for url in urls[1:]:
+        screen.hint(f"In another network of this computer: {url}")
+    steps = [Code(f"Join the Wi-Fi {wifi.name}", wifi.code)] if wifi else []
+    steps += [Code("Only once for each phone", site.setup.url)] if site.setup else []
+    steps += [Code("Open the page" if steps else "Scan with a phone in this Wi-Fi", urls[0])]
+    codes = [Code(f"{number}. {words}" if steps[1:] else words, text) for number, (words, text) in enumerate(steps, 1)]
+    codes += [Code(host.caption, host.url)] if host and host.caption else []
+    lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
+    fields: dict[str, Any] = {"url": urls[0], "urls": urls}
+    if wifi:
+        lines += [f"Wi-Fi {safe(wifi.name)}, password {safe(wifi.password)}"] * bool(wifi.address)
+        fields["wifi"] = wifi.name
+    if site.setup:
+        lines += [f"Once: {site.setup.url}, and its check begins with {site.fingerprint[:23]}"]
+        fields |= {"setup": site.setup.url, "fingerprint": site.fingerprint}
+    screen.result("serving", "\n".join(lines), **fields)
+    if host:
+        screen.result("host", f"{host.words}: {host.url}", url=host.url)
+
+
+def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, pages: Sequence[Page] = ()) -> None:
+    """Pass the events of the node to the pages, and keep the live line up to date. Closes the site at the end."""
+    deadline = deadline_after(seconds)
+
+    def on_event(event: zyre.Event) -> None:
+        for page in pages:
+            page.on_event(event)
+
+    try:
+        with site:
+            while deadline is None or time.monotonic() < deadline:
+                phones = counted(site.guests, "phone") if site.guests else "No phone yet"
+                screen.live(", ".join(filter(None, (phones, pages[0].status() if pages else ""))) + ". Ctrl-C ends it.")
+                for event in handled_events(node, min(time.monotonic() + _LIVE, deadline or math.inf), on_event):
+                    screen.event(event)
+    finally:  # the last messages of the pages have arrived, but were not read
+        with suppress(zyre.WouldBlock):
+            for _ in range(_MOST_UNREAD):
+                on_event(node.recv_nowait())
+
+
+def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = ()) -> None:
+    """Serve ``ready`` pages, each with the arguments for its program, and the ``own`` pages of a user. Several pages
+    get a home page."""
+    is_direct = len(ready) + len(own) == 1
+    name = next(iter(ready), "page") if is_direct else "home"
+    # A link that stays must not open other files than before.
+    given = [value for options in ready.values() for option, value in options.items() if option != "out"]
+    places = sorted(str(path.resolve()) for path in (*own, *given) if isinstance(path, Path))
+    with ExitStack() as stack:
+        screen = stack.enter_context(Screen(settings.as_json, settings.events))
+        data, guest_key, host_key = stack.enter_context(
+            open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False)
+        )
+        data = data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
+        data.mkdir(exist_ok=True)
+        if not settings.keeps_link(name in _LASTING or bool(own)):
+            guest_key, host_key = new_key(), new_key()
+        key = guest_key if settings.key is None else settings.key
+        wifi = stack.enter_context(settings.network())
+        node = stack.enter_context(settings.node(name, (), str(data / "node.db") if own else None))
+        is_encrypted = settings.encrypt or settings.tls is not None
+        pages = _start_programs(
+            stack, Surroundings(node, data, key, screen.result, is_direct, is_encrypted), ready, own
+        )
+        invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key)
+        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi))
+        site.show_wifi(wifi := None if settings.no_wifi else wifi)
+        stack.callback(site.close)
+        words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
+        host = HostLink(words, link.url, "Only for the speaker's phone" * (name == "talk")) if words else None
+        show_codes(screen, site, wifi, host, pages[0].link_end)
+        for page in pages:
+            page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))
+        follow(node, site, screen, settings.seconds, pages)
+
+
+def _start_programs(
+    stack: ExitStack, surroundings: Surroundings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path]
+) -> list[Page]:
+    """Return the pages, with the home page first if there is one."""
+    pages: list[Page] = []
+
+    def start(page: Page, options: Mapping[str, Any]) -> Page:
+        stack.callback(page.close)
+        start_program(page, **options)
+        return page
+
+    for path in own:
+        page = own_page(path, surroundings)
+        if any(other.name == page.name for other in pages) or page.name in ready:
+            remedy = f"add '--without {page.name}'" if page.name in READY else "rename one"
+            raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
+        pages.append(start(page, {}))
+    pages += [start(ready_page(name, surroundings), options) for name, options in ready.items()]
+    return pages if surroundings.is_direct else [start(ready_page("home", surroundings), {"pages": pages}), *pages]

@@ -1,0 +1,1 @@
+"""Photos, films and other files on their way to pages."""

@@ -1,0 +1,111 @@
+"""Lets a page call the functions of its program.
+
+    POST  calls/TOKEN/NAME      the arguments are a JSON object; or in the query, and the body is the argument ``body``
+    GET   calls/TOKEN/NAME?...  for pictures and films. NAME may have an ending, which players need
+
+The TOKEN names the guest, and only pages that have joined get one. So unlike a service of the node, a function cannot
+be called by other nodes in the network.
+"""
+
+from __future__ import annotations
+
+import hmac
+import inspect
+import json
+import math
+import secrets
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.routing import Route
+
+from zyre.web.media.file_answer import FileAnswer
+from zyre.web.page import Caller, Page, Refusal
+
+__all__ = ["Calls"]
+
+#: Size limit of the arguments in bytes. It has room for a large picture of a camera; files are uploaded.
+_LONGEST: Final = 8 << 20
+_TYPES: Final = {"str": str, "int": int, "float": float, "bool": bool, "list": list, "dict": dict, "bytes": bytes}
+
+
+class Calls:
+    """The calls of one page. ``name_of`` returns the name of a guest."""
+
+    def __init__(self, page: Page, name_of: Callable[[str], str]) -> None:
+        self._page, self._name_of = page, name_of
+        self._secret = secrets.token_bytes(16)
+        self.route = Route("/calls/{token}/{name}", self._answer, methods=["GET", "POST"])
+
+    def token(self, uuid: str, is_host: bool) -> str:
+        """Return the text by which the calls of a guest are recognized."""
+        claim = f"{uuid}-{is_host:d}"
+        return f"{claim}-{hmac.digest(self._secret, claim.encode('utf-8', 'replace'), 'sha256')[:12].hex()}"
+
+    def caller(self, token: str, address: str = "") -> Caller | None:
+        """Return the guest of a token, or None if this program has not made it."""
+        uuid, _, rest = token.partition("-")
+        is_host = rest.startswith("1")
+        is_valid = token.isascii() and hmac.compare_digest(token, self.token(uuid, is_host))
+        return Caller(uuid, self._name_of(uuid), address, is_host) if is_valid else None
+
+    async def _answer(self, request: Request) -> Response:
+        guest = self.caller(request.path_params["token"], request.client.host if request.client else "")
+        name = request.path_params["name"].partition(".")[0]
+        function = self._page.calls.get(name)
+        if guest is None:
+            return PlainTextResponse("The host has started again. Try once more.", 403)
+        if function is None:
+            return PlainTextResponse(f"The program of this page has no call {name!r}.", 404)
+        try:
+            arguments = _checked(function, await _arguments(request), set(request.query_params))
+        except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
+            return PlainTextResponse(f"The call {name!r} is wrong: {error}.", 400)
+        try:
+            if inspect.iscoroutinefunction(function):
+                result = await function(guest, **arguments)
+            else:
+                result = await run_in_threadpool(function, guest, **arguments)
+            if isinstance(result, Path):
+                result.stat()
+                return FileAnswer(result)
+        except Refusal as refusal:
+            return PlainTextResponse(str(refusal), 409)
+        except OSError as error:
+            return PlainTextResponse(f"The computer cannot use the file: {error.strerror}.", 507)
+        return result if isinstance(result, Response) else JSONResponse(result, headers={"Cache-Control": "no-store"})
+
+
+async def _arguments(request: Request) -> dict[str, Any]:
+    body = bytearray()
+    async for piece in request.stream():
+        body += piece
+        if len(body) > _LONGEST:
+            raise ValueError(f"it has over {_LONGEST >> 20} MiB")
+    if request.headers.get("content-type") == "application/octet-stream":
+        return {**request.query_params, "body": bytes(body)}
+    fields = json.loads(body or "{}")
+    json.dumps(fields, ensure_ascii=False, allow_nan=False).encode()  # half of an emoji would fail later, in a file
+    return {**request.query_params, **fields}
+
+
+def _checked(function: Callable[..., Any], arguments: Mapping[str, Any], texts: set[str]) -> dict[str, Any]:
+    """Return the arguments for a function, with the types that it names. Those in ``texts`` come from a query, and are
+    converted. The argument ``version`` only changes an address, so that browsers do not use their cache."""
+    signature = inspect.signature(function)
+    given = {name: value for name, value in arguments.items() if name != "version" or name in signature.parameters}
+    signature.bind(None, **given)
+    for name, parameter in signature.parameters.items():
+        hint = parameter.annotation
+        kind = _TYPES.get((hint if isinstance(hint, str) else getattr(hint, "__name__", "")).partition("[")[0])
+        if kind is None or name not in given:
+            continue
+        value = json.loads(given[name]) if name in texts and kind is not str else given[name]
+        given[name] = value = float(value) if kind is float and type(value) is int else value
+        if type(value) is not kind or (isinstance(value, float) and not math.isfinite(value)):
+            raise TypeError(f"{name} must be of the type {kind.__name__}")
+    return given

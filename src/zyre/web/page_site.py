@@ -1,0 +1,190 @@
+"""Serves pages with their programs: one of them directly, or several behind a home page.
+
+All pages share one gateway, so a phone is one guest with one name. Each page has its path, its group and its files.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+import re
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from html.parser import HTMLParser
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import quote
+
+from starlette.responses import RedirectResponse
+from starlette.routing import BaseRoute, Mount, Route
+
+from zyre.errors import InvalidConfig, how_to_install
+from zyre.support.textfiles import decode_text, read_bytes
+from zyre.web.app import PAGES, WebApp
+from zyre.web.invitation import Invitation
+from zyre.web.page import Page, Surroundings
+from zyre.web.page_calls import Calls
+from zyre.web.page_sources import PAGE_TYPES, Sources
+from zyre.web.server import Link, Listening, Site, start_site
+from zyre.web.single_page import SinglePage, group_of
+from zyre.web.site_files import SiteFiles
+
+__all__ = ["READY", "own_page", "ready_page", "serve_pages", "start_program", "tile_of"]
+
+#: The ready pages, in the order of the home page.
+READY: Final = (
+    *("photos", "films", "music", "game", "vote", "chat", "notes"),
+    *("talk", "camera", "review", "inbox", "door", "map"),
+)
+_PROGRAM: Final = "program.py"
+#: Names that the home page needs for itself.
+_RESERVED: Final = ("home", "calls", "files", "documents")
+
+
+def ready_page(name: str, surroundings: Surroundings) -> Page:
+    """Return a page that comes with this package."""
+    page = Page(name, PAGES / name, surroundings)
+    page.stores_state, page.rights = False, "maps"
+    return page
+
+
+def own_page(path: Path, surroundings: Surroundings) -> Page:
+    """Return the page of a user: a folder with an index.html, or one file. Raises InvalidConfig."""
+    source = path.resolve()
+    if not (source / "index.html").is_file() and not (source.is_file() and source.suffix.lower() in PAGE_TYPES):
+        raise InvalidConfig(f"{str(path)!r} is neither a folder with an index.html, nor a file with the ending .html")
+    named = source if source.is_file() else source.with_name(f"{source.name}.html")
+    name = re.sub(r"[^\w-]+", "-", group_of(named).lower())
+    page = Page(f"my-{name}" if name in _RESERVED else name, source, surroundings)
+    page.group = group_of(named)
+    return page
+
+
+def start_program(page: Page, **options: Any) -> None:
+    """Call ``start`` in the program of a page, if it has one. Raises InvalidConfig, and the errors of the program."""
+    path = page.source / _PROGRAM
+    if page.source.parent == PAGES:
+        try:
+            module = importlib.import_module(f"zyre.web.pages.{page.name}.program")
+        except ModuleNotFoundError as error:
+            raise InvalidConfig(f"the page {page.name} needs {error.name}; {how_to_install('web')}") from None
+    elif path.is_file() and (spec := importlib.util.spec_from_file_location(f"zyre_page_{page.name}", path)):
+        module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+        assert spec.loader is not None
+        spec.loader.exec_module(module)
+    else:
+        return
+    if not callable(getattr(module, "start", None)):
+        raise InvalidConfig(f"{path} has no function start(page); see docs/own-pages.md")
+    module.start(page, **options)
+
+
+def _first_file(page: Page) -> Path:
+    return page.source if page.source.is_file() else page.source / "index.html"
+
+
+class _Head(HTMLParser):
+    """Collects the title of a page, and its meta elements."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.found: dict[str, str] = {}
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        fields = dict(attrs)
+        if tag == "meta":
+            self.found.setdefault((fields.get("name") or "").lower(), fields.get("content") or "")
+
+    def handle_data(self, data: str) -> None:
+        if self.lasttag == "title":
+            self.found.setdefault("title", data.strip())
+
+
+def tile_of(page: Page) -> dict[str, str]:
+    """Return the texts with which the home page shows a page. Raises OSError."""
+    head, data = _Head(), read_bytes(_first_file(page))
+    try:
+        head.feed(decode_text(data))
+    except UnicodeDecodeError:
+        head.feed(data.decode("cp1252", "replace"))
+    found = head.found
+    title, icon = found.get("title") or page.name, found.get("zyre-icon") or "\N{PAGE FACING UP}"
+    return {"name": page.name, "title": title, "about": found.get("description", ""), "icon": icon}
+
+
+class _PageFiles(SiteFiles):
+    """The folder of a page, without its program."""
+
+    def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
+        found, about = super().lookup_path(path)
+        return ("", None) if found.lower().endswith((".py", ".pyc")) else (found, about)
+
+
+class _Mounted:
+    """A page in a site."""
+
+    def __init__(self, page: Page, prefix: str, app: WebApp, is_household: bool) -> None:
+        self.group, self._page, self._app = page.group, page, app
+        self._about = {"name": page.name, "hasHome": bool(prefix), "isHousehold": is_household}
+        self._calls = Calls(page, app.gateway.name_of)
+        if page.files is not None:
+            app.gateway.stores.files[prefix] = page.files
+            page.files.on_name = self._on_file
+        if not page.stores_state:
+            app.gateway.stores.unstored.add(page.group)
+        if page.rights == "maps":
+            app.gateway.stores.guarded.add(page.group)
+        app.gateway.pages[prefix] = self
+
+    @property
+    def routes(self) -> list[BaseRoute]:
+        source, files = self._page.source, self._page.files
+        pages: SiteFiles
+        if source.is_file():
+            pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
+        else:
+            pages = _PageFiles(source, None if files is None else files.folder)
+        mounts = [Mount(f"/{path}", app) for path, app in self._page.mounts.items()]
+        return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", pages)]
+
+    def welcome(self, uuid: str, invitation: Invitation) -> Mapping[str, Any]:
+        # Any node of an open cluster can announce a host's link, so the program does not obey such a link.
+        is_host = invitation.is_host and invitation.key not in self._app.gateway.site.received
+        places = {} if self._page.files is None else self._page.files.places
+        about = {**self._about, "isHost": invitation.is_host, "token": self._calls.token(uuid, is_host)}
+        return {**places, "rights": invitation.rights_in(self.group), "page": about}
+
+    def _on_file(self, name: str, query: Mapping[str, str]) -> None:
+        if (guest := self._calls.caller(query.get("by", ""))) is not None:
+            self._page.on_file(guest, name)
+
+
+def _groups_of(page: Page) -> frozenset[str]:
+    """Return the group of a page, and those that a user's page names."""
+    first = _first_file(page)
+    return frozenset({page.group, *(() if page.source.parent == PAGES else Sources(first.parent).groups(first))})
+
+
+def serve_pages(
+    pages: Sequence[Page], invitation: Invitation, host_key: str, listening: Listening
+) -> tuple[Site, Link]:
+    """Serve the first page at the link, and the others below it. Returns the site, and the link for its host. Raises
+    InvalidConfig, AddressInUse, NetworkError."""
+    first, *others = pages
+    groups = {page: _groups_of(page) for page in pages}
+    free = frozenset(group for page in pages if page.rights == "all" for group in groups[page])
+    guarded = {page.group for page in pages if page.rights != "all"}
+    guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)
+    host = replace(guests, key=host_key, only_own=False, is_host=True)
+    app = WebApp(first.node, None, [guests, host], hosts=listening.hosts, store=first.surroundings.data)
+    app.public_keys[host_key] = guests.key
+    for page in others:
+        prefix = f"/{page.name}"
+        routes = _Mounted(page, prefix, app, bool(listening.household)).routes
+        app.routes.append(Route(prefix, RedirectResponse(f"{quote(page.name)}/")))  # people type it without the "/"
+        app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
+    app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
+    private = frozenset(page.group for page in pages if page.is_private)
+    site = start_site(app, guests, f"{first.name} {first.group}", listening, private)
+    return site, site.link(host_key)

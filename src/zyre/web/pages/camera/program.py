@@ -1,0 +1,138 @@
+"""A live camera with sound: a source of ffmpeg, or the camera of one page.
+
+Each viewer asks for the picture after its last one, and gets the newest. So a slow phone sees fewer pictures, but never
+old ones. It all uses the port of the page, which works wherever the page does.
+
+A piece is a JPEG, or 16-bit samples at 16 kHz, after four zero bytes. With a secret, it is encrypted with ChaCha20
+(RFC 8439), and follows its random nonce of 12 bytes. The secret is in the link, and pages never send it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import time
+from collections import deque
+from contextlib import suppress
+from itertools import count
+from typing import Final
+
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
+from starlette.responses import Response
+
+from zyre.errors import InvalidConfig
+from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.plain_text import safe
+from zyre.web.media.ffmpeg import MISSING, has_ffmpeg
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.pages.camera.source import Source, default_webcam, inputs_of
+from zyre.web.server import new_key
+
+__all__ = ["start"]
+
+_TITLE: Final = "zyre camera 1"
+#: Characters of the secret: 99 bits, because a recording can be attacked without any limit of time.
+_SECRET: Final = 20
+#: Seconds for which a question waits for the next piece, and between two looks for it.
+_WAIT: Final = 2.0
+_LOOK: Final = 0.015
+#: Age in seconds above which a piece is not sent: a picture must be live, and late sound delays all that follows.
+_OLDEST: Final = {"picture": 2.0, "sound": 0.6}
+#: Seconds without a piece after which another page may be the camera.
+_RESERVED: Final = 5.0
+
+_log = logging.getLogger("zyre")
+
+
+def start(page: Page, source: str = "", format: str = "") -> None:
+    """Show a source of ffmpeg. Without one, a page that is opened directly shows the webcam, if there is one. Otherwise
+    a phone can be the camera. Raises InvalidConfig."""
+    page.keep_private()
+    if not source and page.surroundings.is_direct and has_ffmpeg():
+        source, format = default_webcam()
+    if source and not has_ffmpeg():
+        raise InvalidConfig(f"the camera cannot be read: {MISSING}")
+    if source and not format and ":" not in source and not os.path.exists(source):
+        raise InvalidConfig(
+            f"there is no camera {source!r}; give a device such as /dev/video0, an address such as rtsp://..., or a "
+            "file. Other sources of ffmpeg need --format, as in '--format lavfi testsrc'"
+        )
+    secret = _secret(page) if page.surroundings.is_direct and not page.surroundings.is_encrypted else ""
+    page.link_end = secret and f".{secret}"
+    camera = _Camera(page, secret, has_source=bool(source))
+    page.call(camera.next)
+    page.call(camera.put)
+    page.status = camera.status
+    if source:
+        reader = Source(inputs_of(source, format), camera.on_data, camera.on_problem)
+        page.on_end(reader.close)
+        page.every(1, reader.check)
+
+
+def _secret(page: Page) -> str:
+    """Return the secret that belongs to the key of the link. Raises OSError."""
+    path, key = page.data / "camera.secret", ascii(page.surroundings.key)
+    with suppress(FileNotFoundError, ValueError):
+        secret, _, former = read_checked(path, _TITLE).partition(" ")
+        if former == key:
+            return secret
+    write_checked(path, _TITLE, f"{(secret := new_key(_SECRET))} {key}")
+    return secret
+
+
+class _Camera:
+    """The latest pieces, each with a number and the time of its arrival."""
+
+    def __init__(self, page: Page, secret: str, has_source: bool) -> None:
+        self._key = secret.encode().ljust(32, b"\0") if secret else b""
+        self._has_source, self._problem, self._sender = has_source, "", ""
+        self._pieces: dict[str, deque[tuple[int, float, bytes]]] = {
+            "picture": deque(maxlen=1),
+            "sound": deque(maxlen=64),
+        }
+        self._numbers = count(1)
+        page.state.update(hasSource=has_source, hasSecret=bool(secret))
+
+    def _age(self) -> float:
+        pictures = tuple(self._pieces["picture"])
+        return time.monotonic() - pictures[0][1] if pictures else float("inf")
+
+    def status(self) -> str:
+        """Return whether there is a live picture."""
+        return "camera is live" if self._age() < _RESERVED else "camera has no picture" if self._has_source else ""
+
+    def on_data(self, kind: str, data: bytes) -> None:
+        """Add a piece from ffmpeg."""
+        piece = bytes(4) + data
+        if self._key:
+            nonce = os.urandom(12)
+            piece = nonce + Cipher(algorithms.ChaCha20(self._key, bytes(4) + nonce), None).encryptor().update(piece)
+        self._problem = ""
+        self._pieces[kind].append((next(self._numbers), time.monotonic(), piece))
+
+    def on_problem(self, problem: str) -> None:
+        """Tell the host why there is no picture, once."""
+        if not self._problem:
+            self._problem = problem
+            _log.warning("the camera has no picture, and is tried again: %s", safe(problem))
+
+    async def put(self, guest: Caller, kind: str, body: bytes) -> None:
+        """Add a piece from a page, which has encrypted it."""
+        if self._has_source or (guest.uuid != self._sender and self._age() < _RESERVED):
+            raise Refusal("Another device is the camera.")
+        if kind in self._pieces:
+            self._sender = guest.uuid
+            self._pieces[kind].append((next(self._numbers), time.monotonic(), body))
+
+    async def next(self, guest: Caller, kind: str, last: int) -> Response:
+        """Return the pieces after the number ``last``, each after its number and its size in four bytes."""
+        end = time.monotonic() + _WAIT
+        while True:
+            pieces, now = tuple(self._pieces.get(kind, ())), time.monotonic()
+            last = last if pieces and last <= pieces[-1][0] else 0  # the number is from before a restart
+            news = [(number, data) for number, at, data in pieces if number > last and now - at < _OLDEST[kind]]
+            if news or now > end:
+                body = b"".join(number.to_bytes(4) + len(data).to_bytes(4) + data for number, data in news)
+                return Response(body, media_type="application/octet-stream", headers={"Cache-Control": "no-store"})
+            await asyncio.sleep(_LOOK)

@@ -1,0 +1,117 @@
+"""Reads pictures and sound from a camera, with ffmpeg."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import IO, Final
+
+from zyre.web.media.ffmpeg import FFMPEG
+
+__all__ = ["Source", "default_webcam", "inputs_of"]
+
+#: Twelve pictures a second, at most 960 pixels wide, take about 3 Mbit/s. The sound is that of a telephone.
+_CODING: Final = (
+    *("-vf", "fps=12,scale='min(960,iw)':-2", "-pix_fmt", "yuvj420p", "-c:v", "mjpeg", "-q:v", "7"),
+    *("-c:a", "pcm_s16le", "-ar", "16000", "-ac", "1"),
+    *("-max_interleave_delta", "100000", "-flush_packets", "1", "-f", "avi", "-"),
+)
+#: Seconds without a picture after which ffmpeg is started again, and the longest pause before that.
+_STALLED: Final = 20.0
+_RETRY: Final = 5.0
+_MICROPHONES: Final = (("-f", "pulse", "-i", "default"), ("-f", "alsa", "-i", "default"))
+
+
+def default_webcam() -> tuple[str, str]:
+    """Return the source and the format of this computer's webcam, or empty texts if none is known."""
+    if sys.platform == "darwin":
+        return "default:default", "avfoundation"
+    return ("/dev/video0", "") if os.path.exists("/dev/video0") else ("", "")
+
+
+def inputs_of(source: str, format: str) -> list[tuple[str, ...]]:
+    """Return the arguments for ffmpeg to read a source. If there are several lists, the first that works is used."""
+    given = ("-f", format) if format else ()
+    own = ("-map", "0:v:0", "-map", "0:a:0?")
+    if source.startswith("/dev/video"):  # its microphone is another device
+        camera = ("-f", format or "v4l2", "-i", source)
+        return [*((*camera, *sound, "-map", "0:v:0", "-map", "1:a:0") for sound in _MICROPHONES), (*camera, *own)]
+    if os.path.isfile(source):
+        return [("-re", "-stream_loop", "-1", *given, "-i", f"file:{source}", *own)]
+    options = {
+        "lavfi": ("-re",),
+        "avfoundation": ("-framerate", "30"),
+        "rtsp": ("-rtsp_transport", "tcp"),
+    }.get(format or source.partition(":")[0], ())
+    return [(*options, "-probesize", "1000000", "-analyzeduration", "1000000", *given, "-i", source, *own)]
+
+
+def _chunks(stream: IO[bytes]) -> Iterator[tuple[bytes, bytes]]:
+    """Yield the name and the content of each chunk of an AVI stream."""
+    while len(head := stream.read(8)) == 8:
+        size = 4 if head[:4] in (b"RIFF", b"LIST") else int.from_bytes(head[4:], "little")  # lists contain chunks
+        yield head[:4], stream.read(size + size % 2)[:size]
+
+
+class Source:
+    """Runs ffmpeg until ``close``, and starts it again when it ends. ``on_data`` gets "picture" and a JPEG, or "sound"
+    and its samples. ``on_problem`` gets the last words of ffmpeg when all ``inputs`` have failed."""
+
+    def __init__(
+        self, inputs: list[tuple[str, ...]], on_data: Callable[[str, bytes], None], on_problem: Callable[[str], None]
+    ) -> None:
+        self._inputs, self._on_data, self._on_problem = inputs, on_data, on_problem
+        self._end, self._guard = threading.Event(), threading.Lock()
+        self._process: subprocess.Popen[bytes] | None = None
+        self._heard = time.monotonic()
+        self._thread = threading.Thread(target=self._run, name="zyre web camera", daemon=True)
+        self._thread.start()
+
+    def _run(self) -> None:
+        pause = 0.0
+        while not self._end.wait(pause):
+            for arguments in self._inputs:
+                had_picture, said = self._read(arguments)
+                if had_picture:
+                    break
+            if not self._end.is_set():
+                self._on_problem(re.sub(r"://[^/\s]*@", "://", said or "it sends no pictures"))  # without a password
+            pause = 0.5 if had_picture else min(_RETRY, 2 * pause + 0.5)
+
+    def _read(self, arguments: tuple[str, ...]) -> tuple[bool, str]:
+        """Run ffmpeg once. Returns whether it has sent a picture, and its last line."""
+        had_picture, command = False, [*FFMPEG, *arguments, *_CODING]
+        with tempfile.TemporaryFile() as log:
+            with self._guard:
+                if self._end.is_set():
+                    return False, ""
+                self._heard = time.monotonic()
+                self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+            with self._process as process:
+                assert process.stdout is not None
+                for name, data in _chunks(process.stdout):
+                    if name == b"00dc" and data:
+                        had_picture, self._heard = True, time.monotonic()
+                        self._on_data("picture", data)
+                    elif name == b"01wb":
+                        self._on_data("sound", data)
+            log.seek(max(0, log.seek(0, os.SEEK_END) - 1000))
+            return had_picture, "".join(log.read().decode("utf-8", "replace").strip().splitlines()[-1:])
+
+    def check(self) -> None:
+        """End an ffmpeg that waits for a camera which has vanished. Call this every few seconds."""
+        with self._guard:
+            if self._process is not None and (self._end.is_set() or time.monotonic() - self._heard > _STALLED):
+                self._process.kill()
+
+    def close(self) -> None:
+        """Stop ffmpeg."""
+        self._end.set()
+        self.check()
+        self._thread.join()

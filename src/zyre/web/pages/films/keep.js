@@ -1,0 +1,67 @@
+// Keeps films in the storage of this browser, in pieces, so that a download continues after an interruption.
+import { sleep } from "./zyre-kit.js";
+
+const PIECE = 8 << 20;
+const done = (request) => new Promise((resolve, reject) => {
+  request.onsuccess = request.oncomplete = () => resolve(request.result);
+  request.onerror = request.onabort = () => reject(request.error);
+});
+const opening = indexedDB.open("zyre films");
+opening.onupgradeneeded = () => (opening.result.createObjectStore("films", { keyPath: "id" }), opening.result.createObjectStore("pieces"));
+const database = await done(opening).catch(() => {}); // some private windows have none
+const piecesOf = (id) => IDBKeyRange.bound([id, 0], [id, Infinity]);
+const read = (store, range) => done(database.transaction(store).objectStore(store).getAll(range));
+const change = (action) => {
+  const both = database.transaction(["films", "pieces"], "readwrite");
+  action(both.objectStore("films"), both.objectStore("pieces"));
+  return done(both);
+};
+
+/** The films that are kept or wanted, by id. Each has `name`, `total` and `have` in bytes, `poster` and `subtitles`. */
+export const kept = new Map((database ? await read("films") : []).map((film) => [film.id, film]));
+export const isComplete = (film) => film?.have > 0 && film.have === film.total;
+
+export const blobOf = async ({ id }) => new Blob(await read("pieces", piecesOf(id)), { type: "video/mp4" });
+
+export async function want(film) {
+  if (!database) throw new Error("This browser keeps nothing, perhaps because the window is private. Save the film as a file.");
+  navigator.storage?.persist?.();
+  await change((films) => films.put({ ...film, have: 0 }));
+  kept.set(film.id, { ...film, have: 0 });
+}
+
+export const forget = (id) => (kept.delete(id), change((films, pieces) => (films.delete(id), pieces.delete(piecesOf(id)))));
+
+async function fetchPiece(film, url) {
+  const headers = { Range: `bytes=${film.have}-${film.have + PIECE - 1}` };
+  const answer = await fetch(url, { headers, cache: "no-store", signal: AbortSignal.timeout?.(120_000) });
+  const total = Number(answer.headers.get("Content-Range")?.split("/")[1]), piece = await answer.blob();
+  if (film.have && total && total !== film.total) return want({ ...film, total }).then(() => change((_, pieces) => pieces.delete(piecesOf(film.id))));
+  if (answer.status !== 206) throw new TypeError("the host has started again");
+  if (kept.get(film.id) !== film) return; // it was removed in the meantime
+  const grown = { ...film, total, have: film.have + piece.size };
+  await change((films, pieces) => (pieces.put(piece, [film.id, film.have]), films.put(grown)));
+  if (kept.has(film.id)) kept.set(film.id, grown);
+}
+
+/** Fetches the wanted films, one after the other. `addressOf` returns the address of a film, or nothing if it must wait.
+ * `onChange` is called after each step, perhaps with a sentence about a film that has failed. */
+export async function fetchWanted(addressOf, onChange) {
+  for (;;) {
+    let hasWorked = false;
+    for (const film of [...kept.values()].filter((film) => !isComplete(film) && !film.hasFailed)) {
+      try {
+        const url = await addressOf(film);
+        if (url) await fetchPiece(film, url), (hasWorked = true);
+        onChange();
+      } catch (error) {
+        const isFull = error?.name === "QuotaExceededError";
+        if (!isFull && error?.why !== "call") continue; // an interruption
+        film.hasFailed = true;
+        onChange(isFull ? "This device has no room for the film. Remove another one, and try again." : error.message);
+      }
+      if (hasWorked) break;
+    }
+    if (!hasWorked) await sleep(0.5);
+  }
+}

@@ -1,0 +1,74 @@
+"""Films in a folder and its subfolders. The folder is only read."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, Final
+
+from starlette.responses import Response
+
+from zyre.support.plain_text import counted
+from zyre.support.textfiles import read_bytes
+from zyre.web.media.ffmpeg import has_ffmpeg, probe
+from zyre.web.media.previews import FILMS, serve_previews
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.page_files import Sharing
+from zyre.web.pages.films import conversion
+from zyre.web.pages.films.subtitles import as_webvtt, subtitles_of
+from zyre.web.results import home_folder
+
+__all__ = ["start"]
+
+_POSTERS: Final = (".jpg", ".png", "-poster.jpg")
+
+
+def _poster(film: Path) -> Path:
+    """Return the picture beside a film, or else the film itself."""
+    beside = (film.with_name(film.stem + ending) for ending in _POSTERS)
+    return next((path for path in beside if path.is_file() and not path.is_symlink()), film)
+
+
+def start(page: Page, folder: Path | None = None) -> None:
+    """Show the films in ``folder``. Raises OSError."""
+    if folder is None:
+        (folder := home_folder("Films")).mkdir(parents=True, exist_ok=True)
+    files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False))
+    files.files()
+    whole = conversion.WholeFilms(page.data / "converted")
+    serve_previews(page, _poster)
+    page.on_end(whole.close)
+    page.status = lambda: counted(len(files.latest), "film") if files.latest else ""
+
+    @page.call
+    def about(guest: Caller, name: str) -> dict[str, Any]:
+        media = probe(path := page.file(name))
+        return {
+            "isPlayable": not media.video or conversion.is_playable(media),
+            "isConvertible": bool(media.video and media.seconds),
+            "hasFfmpeg": has_ffmpeg(),
+            "subtitles": list(subtitles_of(path)),
+        }
+
+    @page.call
+    def subtitles(guest: Caller, name: str, label: str) -> str:
+        path = subtitles_of(page.file(name)).get(label)
+        if path is None:
+            raise Refusal("These subtitles are not there any more.")
+        return as_webvtt(read_bytes(path))
+
+    @page.call
+    def playlist(guest: Caller, name: str) -> Response:
+        text = conversion.playlist(name, probe(page.file(name)).seconds)
+        return Response(text, media_type="application/vnd.apple.mpegurl")
+
+    @page.call
+    def piece(guest: Caller, name: str, number: int) -> Response:
+        return Response(conversion.piece(page.file(name), number), media_type="video/mp2t")
+
+    @page.call
+    def convert(guest: Caller, name: str) -> float:
+        return whole.progress(page.file(name))
+
+    @page.call
+    def converted(guest: Caller, name: str) -> Path:
+        return whole.path_of(page.file(name))

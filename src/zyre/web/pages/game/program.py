@@ -1,0 +1,29 @@
+"""Saves the results of the game. The game itself is in the page, and runs without this program."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from zyre.support.plain_text import counted
+from zyre.web.page import Page
+from zyre.web.results import Rows, save_results
+
+__all__ = ["start"]
+
+
+def start(page: Page, out: Path | None = None) -> None:
+    """Save each round in the file ``out``."""
+    page.group, page.rights = "PAINT", "all"
+    results = page.state.map("results")
+
+    def rows() -> Rows:
+        rounds = [scores for _, scores in sorted(results.items()) if isinstance(scores, list)]
+        return [
+            (number, player.get("name"), player.get("fields"))
+            for number, scores in enumerate(rounds, 1)
+            for player in scores
+            if isinstance(player, dict)
+        ]
+
+    page.status = lambda: counted(len(results), "round") if results else ""
+    save_results(page, out, ("round", "player", "fields"), rows)

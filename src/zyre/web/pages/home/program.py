@@ -1,0 +1,31 @@
+"""The home page: a tile for each page, with a few words about its state."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from zyre.web.page import Caller, Page
+from zyre.web.page_site import tile_of
+
+__all__ = ["start"]
+
+#: Seconds between two questions to the pages. Phones get the last answers, so their number does not matter.
+_PAUSE: Final = 1.0
+
+
+def start(page: Page, pages: Sequence[Page]) -> None:
+    """Show the tiles of ``pages``. Raises OSError."""
+    shown = {other: tile_of(other) for other in pages}
+
+    def update() -> None:
+        for other, tile in shown.items():
+            shown[other] = tile | {"status": str(other.status())}
+
+    @page.call
+    def tiles(guest: Caller) -> list[dict[str, str]]:
+        return list(shown.values())
+
+    update()
+    page.every(_PAUSE, update)
+    page.status = lambda: ", ".join(tile["status"] for tile in shown.values() if tile["status"])

@@ -1,0 +1,103 @@
+"""An inbox for the backup apps of phones. Each guest gets an account, with a subfolder that only it can read."""
+
+from __future__ import annotations
+
+import hmac
+import json
+import re
+import threading
+from collections import Counter
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.errors import StoreError
+from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.plain_text import counted
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.pages.inbox.dav import Dav
+from zyre.web.results import home_folder
+from zyre.web.server import new_key
+
+__all__ = ["HOST", "start"]
+
+#: The account of the host, which has the whole folder.
+HOST: Final = "zyre"
+_TITLE: Final = "zyre inbox 1"
+#: Characters of a password. It is typed once, and can be tried from the whole network.
+_PASSWORD: Final = 12
+_MOST_ACCOUNTS: Final = 1000
+
+
+def start(page: Page, folder: Path | None = None) -> None:
+    """Receive files in ``folder``. Raises OSError, StoreError."""
+    page.keep_private()
+    folder = (folder or home_folder("Inbox")).resolve()
+    folder.mkdir(parents=True, exist_ok=True)
+    inbox = _Inbox(page, folder)
+    page.mounts["dav"] = Dav(folder, inbox.folder_of, inbox.on_file)
+    page.call(inbox.account)
+    page.status = inbox.status
+    if page.surroundings.is_direct:
+        page.on_link = inbox.show_account
+
+
+class _Inbox:
+    """The accounts, by the uuid of their guest. Each has a user, a password and a folder."""
+
+    def __init__(self, page: Page, folder: Path) -> None:
+        self._page, self._folder, self._path = page, folder, page.data / "accounts.secret"
+        self._guard = threading.Lock()
+        self._arrived: Counter[Path] = Counter()
+        self._accounts: dict[str, dict[str, str]] = {}
+        try:
+            self._accounts = json.loads(read_checked(self._path, _TITLE))
+        except FileNotFoundError:
+            self._add(HOST, HOST, "")
+        except ValueError:
+            raise StoreError(f"the accounts in {self._path} are damaged; move the file away to begin again") from None
+
+    def _add(self, uuid: str, user: str, folder: str) -> None:
+        accounts = self._accounts | {uuid: {"user": user, "password": new_key(_PASSWORD), "folder": folder}}
+        write_checked(self._path, _TITLE, json.dumps(accounts))
+        self._accounts = accounts
+
+    def account(self, guest: Caller) -> dict[str, Any]:
+        """Return the account of a guest, and the number of files that have arrived in it since the start."""
+        with self._guard:
+            if guest.uuid not in self._accounts:
+                if len(self._accounts) >= _MOST_ACCOUNTS:
+                    raise Refusal("This inbox has no room for another phone.")
+                wish = re.sub(r"[^\w -]", "", guest.name).strip(" -") or "Phone"
+                taken = {path.name.casefold() for path in self._folder.iterdir()}
+                taken |= {one["folder"].casefold() for one in self._accounts.values()}
+                names = (f"{wish} {number}" if number > 1 else wish for number in count(1))
+                user = re.sub(r"[^a-z]", "", wish.lower())[:12] or "phone"
+                self._add(guest.uuid, user, next(name for name in names if name.casefold() not in taken))
+            own = self._accounts[guest.uuid]
+            return {**own, "arrived": self._arrived[self._folder / own["folder"]]}
+
+    def folder_of(self, user: str, password: str) -> Path | None:
+        """Return the folder of an account. Phones often begin a word with a capital, and add a space."""
+        given = f"{user.strip()}:{password.strip()}".lower().encode()
+        for one in self._accounts.values():
+            if hmac.compare_digest(given, f"{one['user']}:{one['password']}".encode()):
+                return self._folder / one["folder"]
+        return None
+
+    def on_file(self, folder: Path) -> None:
+        """Count a file."""
+        with self._guard:
+            self._arrived[folder] += 1
+            self._page.state["arrived"] = self._arrived.total()
+
+    def status(self) -> str:
+        """Return the number of files that have arrived since the start."""
+        with self._guard:
+            return f"{counted(self._arrived.total(), 'file')} received" if self._arrived else ""
+
+    def show_account(self, url: str) -> None:
+        """Print the account of the host."""
+        address, password = f"{url.partition('#')[0]}dav/", self._accounts[HOST]["password"]
+        sentence = f"WebDAV: {address}  user {HOST}  password {password}"
+        self._page.report("webdav", sentence, url=address, user=HOST, password=password)

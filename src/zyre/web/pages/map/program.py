@@ -1,0 +1,42 @@
+"""A map of the cluster. Pages get names, groups and numbers, but no messages."""
+
+from __future__ import annotations
+
+import threading
+from typing import Any
+
+from zyre.web.page import Caller, Page
+from zyre.web.pages.map.traffic import COUNTER, Traffic
+
+__all__ = ["start"]
+
+
+def start(page: Page, groups: tuple[str, ...] = ()) -> None:
+    """Count the messages in ``groups``, by default in all. Behind a home page, this begins when the map is opened."""
+    node, own, guard = page.node, {page.group}, threading.Lock()
+    counting: list[Traffic] = []
+
+    def traffic() -> Traffic:
+        with guard:
+            if not counting:
+                counting.append(page.keep(Traffic(node, groups)))
+            return counting[0]
+
+    @page.call
+    def picture(guest: Caller) -> dict[str, Any]:
+        peers = [peer for peer in node.peers if COUNTER not in peer.headers and not (peer.via and peer.groups == own)]
+        shared = {group for peer in peers for group in peer.groups} - own  # not those of pages that no phone has open
+        described = [
+            (node.uuid, node.name, node.groups, None),
+            *((one.uuid, one.name, one.groups, one.via) for one in peers),
+        ]
+        return {
+            "peers": [
+                {"id": uuid, "name": name, "groups": sorted(shared.intersection(joined)), "isPhone": via is not None}
+                for uuid, name, joined, via in described
+            ],
+            "traffic": traffic().counts(),
+        }
+
+    if page.surroundings.is_direct:
+        traffic()

@@ -1,0 +1,149 @@
+"""Notes that all write together. They are a document of the cluster, and a text file that editors may change, too.
+
+A page sends the text that it last got, and the text that it has now. The program merges the difference into the
+document, and answers with the edits that the page lacks. So the page needs no library.
+"""
+
+from __future__ import annotations
+
+import codecs
+import threading
+from collections import OrderedDict
+from hashlib import blake2b
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.errors import InvalidConfig
+from zyre.support.plain_text import counted, safe
+from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.pages.notes.merging import edits_between, merged_edits
+from zyre.web.results import home_folder, replace_file
+
+__all__ = ["start"]
+
+#: Size limit in characters: about 200 printed pages. A page sends its whole text with each change.
+_LONGEST: Final = 500_000
+#: Seconds between two comparisons of the document with the file.
+_PAUSE: Final = 0.25
+#: Number of changes that are remembered, because a page repeats one if it gets no answer.
+_REMEMBERED: Final = 10_000
+_MARKS: Final = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
+
+
+def start(page: Page, path: Path | None = None) -> None:
+    """Let all write the file ``path``. Raises InvalidConfig, StoreError."""
+    path = path or home_folder("Notes.md")
+    page.group += " " + path.name[:50].encode("utf-8", "replace").decode()
+    notes = _Notes(page, path)
+    page.call(notes.sync)
+    page.status = notes.status
+    page.on_end(notes.finish)
+    page.every(_PAUSE, notes.compare)
+
+
+def _units(text: str) -> int:
+    """Return the length of a text in JavaScript."""
+    return len(text.encode("utf-16-le")) // 2
+
+
+class _Notes:
+    """Keeps the document and the file equal."""
+
+    def __init__(self, page: Page, path: Path) -> None:
+        self._page, self._path = page, path
+        self._guard = threading.RLock()
+        self._done: OrderedDict[str, None] = OrderedDict()
+        self._encoding, self._line_end = "utf-8", "\n"
+        self._seen = self._read_at = file_state(path)
+        text = self._read()
+        stem = blake2b(ascii(path.resolve()).encode(), digest_size=6).hexdigest()
+        self._copy = page.data / f"{stem}.txt"
+        """The text of the file when it was last equal to the document."""
+        self._saved = self._copy.read_bytes().decode("utf-8", "replace") if self._copy.exists() else text
+        self._document = page.keep(page.node.document(page.group, initial=text, store=page.data / f"{stem}.document"))
+        self._has_written = False
+        self._version = ""
+        if self._read_at:
+            self._take(text)
+        page.state["name"] = safe(path.name)
+
+    def _read(self) -> str:
+        try:
+            data = read_bytes(self._path)
+            text = decode_text(data)
+        except FileNotFoundError:
+            return ""
+        except OSError as error:
+            raise InvalidConfig(f"{self._path} cannot be read: {error.strerror}") from None
+        except UnicodeDecodeError as error:
+            raise InvalidConfig("{}, line {} {}".format(self._path, *not_utf8(error))) from None
+        if len(text) > _LONGEST or "\0" in text:
+            raise InvalidConfig(f"{self._path} is no plain text of at most {_LONGEST:,} characters")
+        self._encoding = next((name for mark, name in _MARKS.items() if data.startswith(mark)), "utf-8")
+        self._line_end = "\r\n" if "\r\n" in text else "\n"
+        return text.replace("\r\n", "\n").replace("\r", "\n")
+
+    def _text(self) -> str:
+        return str(self._document["text"])
+
+    def _merge(self, base: str, mine: str, is_repeated: bool = False) -> None:
+        with self._document.new_transaction():
+            shared, now = self._document["text"], self._text()
+            for start, end, text in reversed(merged_edits(base, mine, now, is_repeated)):
+                first, last = len(now[:start].encode()), len(now[:end].encode())  # pycrdt counts bytes
+                del shared[first:last]
+                shared.insert(first, text)
+
+    def _take(self, text: str) -> None:
+        """Merge the text of the file into the document."""
+        if text != self._saved or not self._copy.exists():
+            self._merge(self._saved, text, is_repeated=True)
+            self._saved = text
+            replace_file(self._copy, text.encode())
+
+    def _announce(self, text: str) -> str:
+        version = blake2b(text.encode(), digest_size=8).hexdigest()
+        if version != self._version:
+            self._page.state["version"] = self._version = version
+        return version
+
+    def sync(self, guest: Caller, base: str, text: str, ticket: str = "", repeated: bool = False) -> dict[str, Any]:
+        """Merge the change from ``base`` to ``text`` once for each ``ticket``. Returns the edits for the page."""
+        with self._guard:
+            if len(text) > len(base) and len(self._text()) + len(text) - len(base) > _LONGEST:
+                raise Refusal(f"The notes are full: they have at most {_LONGEST:,} characters.")
+            if base != text and ticket[:64] not in self._done:
+                self._merge(base, text.replace("\0", ""), repeated)
+                self._done[ticket[:64]] = None
+                if len(self._done) > _REMEMBERED:
+                    self._done.popitem(last=False)
+            version = self._announce(now := self._text())
+        edits = [(_units(text[:start]), _units(text[:end]), new) for start, end, new in edits_between(text, now)]
+        return {"edits": edits, "version": version}
+
+    def compare(self, is_last: bool = False) -> None:
+        """Take the changes of the file, and then write those of the document. Raises InvalidConfig, OSError."""
+        with self._guard:
+            is_calm, self._seen = self._seen == (seen := file_state(self._path)) or is_last, seen
+            if seen and seen != self._read_at:  # a missing file deletes nothing
+                if not is_calm:  # an editor writes it at this moment
+                    return
+                self._take(self._read())
+                self._read_at = seen
+            self._announce(text := self._text())
+            if text != self._saved:
+                replace_file(self._path, text.replace("\n", self._line_end).encode(self._encoding))
+                replace_file(self._copy, text.encode())
+                self._saved, self._has_written = text, True
+                self._seen = file_state(self._path)  # it is read once more: an editor may just have saved it
+
+    def status(self) -> str:
+        """Return the number of words."""
+        return counted(len(self._saved.split()), "word") if self._saved.strip() else ""
+
+    def finish(self) -> None:
+        """Save the last changes, and name the file."""
+        self.compare(is_last=True)
+        if self._has_written:
+            self._page.report("saved", f"Saved: {safe(str(self._path))}", page=self._page.name, path=str(self._path))

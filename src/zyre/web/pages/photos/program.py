@@ -1,0 +1,118 @@
+"""A wall of photos. They arrive and leave as originals, without the place where they were taken."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import threading
+import time
+from collections import Counter
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from starlette.responses import Response, StreamingResponse
+
+from zyre.files.landing import take_name
+from zyre.support.plain_text import counted
+from zyre.web.media.archive import archive
+from zyre.web.media.previews import serve_previews
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.page_files import Sharing
+from zyre.web.pages.photos.arrivals import Arrivals
+from zyre.web.results import home_folder, save_results
+
+__all__ = ["start"]
+
+_TRASH: Final = ".zyre-trash"
+#: Seconds for which a removed picture can be brought back. Pages offer it for ten; the rest is for a slow network.
+_UNDO: Final = 20.0
+
+
+def start(
+    page: Page, folder: Path | None = None, group: str = "PHOTOS", hearts: bool = False, out: Path | None = None
+) -> None:
+    """Show the files in ``folder``. With ``hearts``, guests vote on them, and other computers with the same group have
+    the same files. Raises InvalidConfig."""
+    page.group, page.stores_state = group, hearts
+    files = page.share(folder or home_folder("Photos"), Sharing(hides_place=True))
+    wall = _Wall(page, files.folder, hearts)
+    for function in (wall.about, wall.remove, wall.restore, wall.all):
+        page.call(function)
+    serve_previews(page)
+    page.on_file = wall.on_file
+    page.status = lambda: counted(len(files.latest), "picture") if files.latest else ""
+    page.keep(Arrivals(page.node, group, files))
+    page.node.join(group)
+    page.on_end(lambda: shutil.rmtree(files.folder / _TRASH, ignore_errors=True))
+    page.every(1, wall.empty_trash)
+    if hearts:
+        given = page.state.map("hearts")
+        page.keep(page.node.files.share(files.folder, f"photos {group}"))
+
+        def rows() -> list[tuple[str, int]]:
+            counts = Counter(key.partition(" ")[2] for key in sorted(given.copy()))
+            names = {file["name"] for file in files.latest}
+            return [(name, count) for name, count in counts.most_common() if name in names]
+
+        save_results(page, out, ("picture", "hearts"), rows)
+
+
+class _Removed(NamedTuple):
+    """A file in the trash."""
+
+    path: Path
+    owner: str
+    until: float
+
+
+class _Wall:
+    """Knows the guest that has added each file, so that it can remove the file again."""
+
+    def __init__(self, page: Page, folder: Path, has_hearts: bool) -> None:
+        self._page, self._folder, self._has_hearts = page, folder, has_hearts
+        self._owners: dict[str, str] = {}
+        self._removed: dict[str, _Removed] = {}
+        self._guard = threading.Lock()
+
+    def on_file(self, guest: Caller, name: str) -> None:
+        """Note the owner of a new file."""
+        self._owners[name] = guest.uuid
+
+    def about(self, guest: Caller) -> dict[str, object]:
+        """Return whether there are hearts, and the files that a guest has added."""
+        own = [name for name, owner in tuple(self._owners.items()) if owner == guest.uuid]
+        return {"hasHearts": self._has_hearts, "own": own}
+
+    def all(self, guest: Caller) -> Response:
+        """Return all files as an archive."""
+        assert self._page.files is not None
+        paths = [self._folder / file["name"] for file in self._page.files.files()]
+        headers = {"Content-Disposition": 'attachment; filename="photos.zip"'}
+        return StreamingResponse(archive(paths), media_type="application/zip", headers=headers)
+
+    def remove(self, guest: Caller, name: str) -> str:
+        """Move a file to the trash, and return the text with which it is restored."""
+        with self._guard:
+            path, ticket = self._page.file(name), os.urandom(8).hex()
+            if not guest.is_host and self._owners.get(name) != guest.uuid:
+                raise Refusal("You can remove only pictures that you have added.")
+            (trash := self._folder / _TRASH / ticket).mkdir(parents=True)
+            moved = path.rename(trash / path.name)
+            self._removed[ticket] = _Removed(moved, self._owners.pop(name, ""), time.monotonic() + _UNDO)
+            return ticket
+
+    def restore(self, guest: Caller, ticket: str) -> str:
+        """Bring a file back, and return its name."""
+        with self._guard:
+            if (removed := self._removed.get(ticket)) is None or not removed.path.exists():
+                raise Refusal("Too late: this picture is deleted.")
+            name = os.path.basename(take_name(str(removed.path), str(self._folder / removed.path.name)))
+            self._owners[name] = removed.owner
+            return name
+
+    def empty_trash(self) -> None:
+        """Delete the files that were not brought back in time."""
+        with self._guard:
+            for ticket, removed in tuple(self._removed.items()):
+                if removed.until < time.monotonic():
+                    shutil.rmtree(self._removed.pop(ticket).path.parent, ignore_errors=True)

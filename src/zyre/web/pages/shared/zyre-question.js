@@ -1,0 +1,106 @@
+// One question of a vote or a talk, with its answers: see questions.py. No interface for other pages.
+import { each, make } from "./page.js";
+import { counted, stage, write } from "./zyre-kit.js";
+
+const MOST_WORDS = 3, MOST_SHOWN = 60;
+const listOf = (answer) => [answer].flat().filter((text) => typeof text === "string" && text);
+
+/** Returns the number of guests for each option or text, and the number of all that have answered. */
+function count({ options, kind, result }, answers) {
+  if (result) return [new Map(Object.entries(result)), Object.values(result).reduce((sum, number) => sum + number, 0)];
+  const counts = new Map(options.map((option) => [option, 0]));
+  let total = 0;
+  for (const [uuid, answer] of Object.entries(answers)) {
+    if (!/^[0-9A-F]{32}$/.test(uuid) || (Array.isArray(answer) && !["several", "words"].includes(kind))) continue;
+    const given = [...new Set(listOf(answer))].filter((text) => !options.length || counts.has(text));
+    given.forEach((text) => counts.set(text, (counts.get(text) ?? 0) + 1));
+    total += given.length > 0;
+  }
+  return [counts, total];
+}
+
+function choices({ options, kind, text }, answer) {
+  const rows = options.map((option) => {
+    const percent = make("span", { className: "percent" }), number = make("small"), bar = make("i"), mark = make("em");
+    const toggled = (own) => (own.includes(option) ? own.filter((other) => other !== option) : [...own, option]);
+    const onclick = () => answer((own) => (kind === "several" ? toggled(own) : option));
+    const button = make("button", { onclick }, make("bdi", {}, option), make("b", {}, percent, number), bar, mark);
+    return { option, button, percent, number, bar, mark };
+  });
+  const element = make("div", { className: `options ${kind}`, role: "group", ariaLabel: text }, ...rows.map(({ button }) => button));
+  const draw = ({ counts, total, own, isClosed, right }) => rows.forEach(({ option, button, percent, number, bar, mark }) => {
+    const part = `${Math.round((100 * counts.get(option)) / (total || 1))}%`;
+    write(percent, part);
+    write(number, counted(counts.get(option), "vote"));
+    write(mark, right.includes(option) ? "Right" : "");
+    bar.style.setProperty("--part", part);
+    button.ariaPressed = own.includes(option);
+    if (isClosed !== button.wasClosed) button.disabled = button.wasClosed = isClosed;
+  });
+  return [element, draw];
+}
+
+function texts({ kind }, answer) {
+  const isWords = kind === "words", label = isWords ? "A word" : "Your answer";
+  const input = make("input", { ariaLabel: label, placeholder: label, dir: "auto", maxLength: isWords ? 30 : 280, required: true, autocomplete: "off" });
+  const form = make("form", { className: "row" }, input, make("button", { className: "main" }, "Send"));
+  const list = make("ul", { className: `answers ${kind}`, ariaLabel: "Answers" });
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    const text = input.value.trim().normalize().replace(/\s+/g, " "), word = text.toLowerCase();
+    if (text) answer((own) => (isWords ? [...own.filter((other) => other !== word), word].slice(-MOST_WORDS) : text));
+    input.value = "";
+  };
+  const draw = ({ counts, own }) => {
+    const best = [...counts].sort(([, one], [, other]) => other - one).slice(0, MOST_SHOWN), most = best[0]?.[1];
+    each(list, best.map(([text]) => text).sort(), (text) => make("li", { dir: "auto" }, text), (item, text) => {
+      if (isWords) item.style.fontSize = `${1 + (most > 1 ? (1.6 * (counts.get(text) - 1)) / (most - 1) : 0.3)}em`;
+      item.classList.toggle("own", own.includes(text));
+    });
+  };
+  return [make("div", {}, form, list), draw];
+}
+
+/** Shows a question in `parent`. Results appear after the own answer, on a stage, and at the end. Returns `update`,
+ * which takes the question with its `result` or its `right` options, and `close`. */
+export function showQuestion(parent, { room, state, question, isHost, onAnswer = () => {} }) {
+  const answers = state.map(`answers ${question.id}`), status = make("p", { className: "soft status", role: "status" });
+  const total = make("p", { className: "total" });
+  let last, isOver = false;
+  const answer = (choose) => {
+    answers.set({ [room.uuid]: (last = choose(listOf(answers.data[room.uuid]))) });
+    onAnswer(last);
+    draw();
+  };
+  const [element, drawAnswers] = (question.options.length ? choices : texts)(question, answer);
+
+  const draw = () => {
+    const own = listOf(answers.data[room.uuid]), [counts, number] = count(question, answers.data);
+    const isClosed = Boolean(question.result || question.right), isUnsure = room.unsent > 0 && own.length > 0;
+    const isShown = own.length > 0 || isClosed || isOver || isHost || stage.matches;
+    parent.classList.toggle("counts", isShown);
+    parent.classList.toggle("unsure", isUnsure);
+    drawAnswers({ counts, total: number, own, isClosed, right: question.right ?? [] });
+    const mean = [...counts].reduce((sum, [option, votes]) => sum + option * votes, 0) / number;
+    const noun = question.kind === "one" ? "vote" : "answer";
+    write(total, isShown ? counted(number, noun) + (question.kind === "scale" && number ? `, on average ${mean.toFixed(1)}` : "") : "");
+    const invitation = { several: "Tap all that apply.", words: `Send up to ${MOST_WORDS} words.`, text: "Your name is not shown." }[question.kind];
+    write(status, isUnsure ? "Not counted yet: yours is on its way."
+      : isClosed || isOver ? "This is the result."
+      : own.length ? "Yours counts. You can still change it."
+      : stage.matches ? "" : (invitation ?? "Tap your choice."));
+  };
+
+  // A host that has started again knows no answers. Another tab of this guest may have changed its answer.
+  const repeat = () => {
+    last = answers.data[room.uuid] ?? last;
+    if (last !== undefined && !(room.uuid in answers.data) && room.online) queueMicrotask(() => answers.set({ [room.uuid]: last }));
+  };
+  room.on("offline", ({ code }) => ((isOver = code === 4002), parent.contains(element) && draw()));
+  room.on("welcome", () => (isOver = false));
+  parent.classList.add("question");
+  parent.replaceChildren(element, total, status);
+  const timer = setInterval(draw, 250), ends = [room.subscribe(draw), () => clearInterval(timer)];
+  answers.subscribe(repeat);
+  return { update: (newer) => ((question = newer), draw()), close: () => ends.forEach((end) => end()) };
+}

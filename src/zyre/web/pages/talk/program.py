@@ -1,0 +1,103 @@
+"""A talk. The speaker's page writes the number of the slide to the state, and phones write their answers."""
+
+from __future__ import annotations
+
+from collections import Counter
+from hashlib import blake2b
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.errors import InvalidConfig
+from zyre.support.plain_text import counted
+from zyre.support.textfiles import file_state, not_utf8, read_text
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.pages.talk.slides import Slide, read_slides
+from zyre.web.questions import answers_name, count_answers
+from zyre.web.results import Rows, save_results
+
+__all__ = ["start"]
+
+_EXAMPLE: Final = Path(__file__).with_name("example.md")
+#: Seconds between two checks whether the file was saved.
+_LOOK: Final = 0.5
+#: Characters of the file's name in the name of the group, which has at most 255 bytes.
+_LONGEST_NAME: Final = 50
+
+
+def start(page: Page, path: Path | None = None, out: Path | None = None) -> None:
+    """Show the slides in the file ``path``, by default an example. Raises InvalidConfig."""
+    path = path or _EXAMPLE
+    page.group += " " + path.stem[:_LONGEST_NAME].encode("utf-8", "replace").decode()
+    talk = _Talk(page, path)
+    page.call(talk.slides)
+    page.call(talk.picture)
+    page.status = talk.status
+    page.every(_LOOK, talk.load)
+    save_results(page, out, ("slide", "question", "answer", "votes"), talk.rows)
+
+
+def _read(path: Path) -> list[Slide]:
+    try:
+        slides = read_slides(read_text(path))
+    except OSError as error:
+        raise InvalidConfig(f"{path} cannot be read: {error.strerror}") from None
+    except UnicodeDecodeError as error:
+        number, problem = not_utf8(error)
+        raise InvalidConfig(f"{path}, line {number} {problem}. Slides are Markdown, not PDF or PowerPoint") from None
+    except ValueError as error:
+        raise InvalidConfig(f"{path}, {error}") from None
+    if not slides:
+        raise InvalidConfig(f"{path} is empty; write a slide such as '# Hello', and '---' before the next one")
+    return slides
+
+
+class _Talk:
+    """The slides in a file, as it was last saved."""
+
+    def __init__(self, page: Page, path: Path) -> None:
+        self._state, self._path = page.state, path
+        self._read: tuple[int, ...] | None = None
+        self._slides: list[Slide] = []
+        self._questions: dict[str, tuple[int, dict[str, Any]]] = {}
+        """All questions with the numbers of their slides. Answers stay if their question is taken out."""
+        self.load()
+
+    def load(self) -> None:
+        """Read the file if it has changed. Raises InvalidConfig, and then keeps the former slides."""
+        if self._read != (read := file_state(self._path)):
+            self._read = read
+            self._slides = slides = _read(self._path)
+            asked = {one.question["id"]: (number, one.question) for number, one in enumerate(slides, 1) if one.question}
+            self._questions = self._questions | asked
+            self._state["version"] = blake2b(ascii(slides).encode(), digest_size=8).hexdigest()
+
+    def slides(self, guest: Caller) -> list[dict[str, Any]]:
+        """Return all slides."""
+        fields = ("title", "html", "question", *(("right", "notes") if guest.is_host else ()))
+        return [{name: getattr(slide, name) for name in fields} for slide in self._slides]
+
+    def picture(self, guest: Caller, name: str) -> Path:
+        """Return a file that a slide shows."""
+        path = self._path.parent / name
+        if not any(name in slide.pictures for slide in self._slides) or not path.is_file():
+            raise Refusal("The slides have no such picture.")
+        return path
+
+    def status(self) -> str:
+        """Return the number of the slide, and of the answers to it."""
+        number, slides = self._state.get("slide"), self._slides
+        if not isinstance(number, int) or not 0 <= number < len(slides):
+            return ""
+        question = slides[number].question
+        answers = f", {counted(len(self._state.map(answers_name(question))), 'answer')}" if question else ""
+        return f"slide {number + 1} of {len(slides)}{answers}"
+
+    def rows(self) -> Rows:
+        """Return the answers to all questions, and then the questions of the room."""
+        rows: list[tuple[object, ...]] = []
+        for number, question in self._questions.values():
+            counts = count_answers(question, self._state.map(answers_name(question)).copy())
+            rows += [(number, question["text"], *pair) for pair in counts.items() if any(counts.values())]
+        likes = Counter(key.partition(" ")[2] for key in self._state.map("likes").copy())
+        asked = [(key, text) for key, text in self._state.map("asked").items() if isinstance(text, str)]
+        return rows + [("", "Asked by the room", text, likes[key]) for key, text in asked]

@@ -1,0 +1,98 @@
+"""Reads slides from Markdown; docs/situations.md has the format."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final, NamedTuple
+from urllib.parse import unquote
+
+from markdown_it import MarkdownIt
+
+from zyre.web.questions import new_question
+
+__all__ = ["Slide", "read_slides"]
+
+_FRONT_MATTER: Final = re.compile(r"\A---[ \t]*\n(?:[\w-]+:.*\n|[ \t]+.*\n)+---[ \t]*\n")
+_FENCE: Final = re.compile(r" {0,3}(```+|~~~+)")
+_RULE: Final = re.compile(r"\s*(?:---+|\N{EM DASH})\s*\Z")  # word processors turn three hyphens into a dash
+_HEADING: Final = re.compile(r"#{1,2} ")
+_OPTION: Final = re.compile(r"\s*[-*+] +\[( ?|[xX])\] +(\S.*)")
+_KIND: Final = re.compile(r"\s*\? *(\w+)(?: +(\d{1,2}) *(?:-|\N{EN DASH}|to) *(\d{1,2}))?\s*\Z")
+_KINDS: Final = ("one", "several", "scale", "words", "text")
+_NOTE: Final = re.compile(r"<!--(.*?)-->", re.DOTALL)
+#: Raw HTML stays text, and links to scripts are not made.
+_MARKDOWN: Final = MarkdownIt("js-default")
+
+
+class Slide(NamedTuple):
+    """One slide. Only the speaker gets ``notes``, and the ``right`` options of a quiz."""
+
+    title: str
+    html: str
+    question: dict[str, Any] | None
+    right: list[str]
+    notes: str
+    pictures: list[str]
+    """The files beside the slides that it shows."""
+
+
+class _Line(NamedTuple):
+    number: int
+    text: str
+    is_code: bool
+
+
+def read_slides(text: str) -> list[Slide]:
+    """Return the slides in a text. Raises ValueError with the number of a wrong line."""
+    text = _FRONT_MATTER.sub(lambda found: "\n" * found[0].count("\n"), text)
+    lines, fence = [], ""
+    for number, line in enumerate(text.split("\n"), 1):
+        found = _FENCE.match(line)
+        lines.append(_Line(number, line, bool(fence or found)))
+        if found:
+            fence = found[1] if not fence else "" if found[1].startswith(fence) else fence
+    has_rules = any(_RULE.match(line.text) for line in lines if not line.is_code)
+    parts: list[list[_Line]] = [[]]
+    for one in lines:
+        begins = not one.is_code and (_RULE if has_rules else _HEADING).match(one.text)
+        parts += [[]] if begins else []
+        parts[-1] += [] if begins and has_rules else [one]
+    slides: list[Slide] = []
+    for part in parts:
+        if any(line.text.strip() for line in part):
+            slides.append(_slide(part, [slide.title for slide in slides]))
+    return slides
+
+
+def _slide(lines: list[_Line], titles: list[str]) -> Slide:
+    options: dict[str, bool] = {}
+    kind, kept = "", []
+    for number, line, is_code in lines:
+        if not is_code and (found := _OPTION.match(line)):
+            options[found[2].strip()] = bool(found[1].strip())
+        elif not is_code and (found := _KIND.match(line)):
+            if (kind := found[1].lower()) not in _KINDS:
+                raise ValueError(f"line {number}: there is no question '? {kind}'; the kinds are {', '.join(_KINDS)}")
+            if kind == "scale":
+                first, last = sorted((int(found[2] or 1), int(found[3] or 5)))
+                options = dict.fromkeys(map(str, range(first, last + 1)), False)
+        else:
+            kept.append(line.replace("<!--", "<\0!--") if is_code else line)  # code may show a comment
+    if kind in ("one", "several") and not options:
+        raise ValueError(f"line {lines[0].number}: this question needs options, such as '- [ ] Yes'")
+    body = "\n".join(kept)
+    tokens = _MARKDOWN.parse(_NOTE.sub("", body).replace("\0", ""))
+    inner = [child for token in tokens for child in token.children or ()]
+    pictures = []
+    for image in (token for token in inner if token.type == "image"):
+        if not re.match(r"\w+:", source := str(image.attrs["src"])):  # the page knows the address of this file
+            pictures.append(unquote(source))
+            image.attrs = {"data-file": pictures[-1], "alt": ""}
+    first_line = next((token.children for token in tokens if token.children), [])
+    title = "".join(child.content or " " * (child.type == "softbreak") for child in first_line)
+    right = [option for option, is_right in options.items() if is_right]
+    kind = kind or ("several" if len(right) > 1 else "one" if options else "")
+    choices = () if kind in ("words", "text") else list(options)
+    question = new_question(title, choices, kind, titles.count(title)) if kind else None
+    notes = "\n".join(note.strip() for note in _NOTE.findall(body))
+    return Slide(title, _MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}), question, right, notes, pictures)

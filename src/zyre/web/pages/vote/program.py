@@ -1,0 +1,123 @@
+"""A vote. The state has the question of the command as ``first``, and a later one as ``question``."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.errors import InvalidConfig, PayloadError
+from zyre.events import Event, Shout
+from zyre.support.plain_text import counted, safe
+from zyre.web.page import Caller, Page, Refusal
+from zyre.web.questions import answers_name, count_answers, new_question
+from zyre.web.results import Rows, save_results
+
+__all__ = ["start"]
+
+#: Bytes of the question in the name of its group, which has at most 255.
+_LONGEST_NAME: Final = 200
+#: Characters of a question with its options, so that it fits into one value of the state, also with its result.
+_LONGEST: Final = 4000
+
+
+def start(page: Page, question: str = "", options: Sequence[str] = (), out: Path | None = None) -> None:
+    """Ask a question, or wait for one from a page. Raises InvalidConfig."""
+    if question:  # each question has its own group, so several votes can run in one cluster
+        page.group += " " + question.replace("\0", "").encode("utf-8", "replace")[:_LONGEST_NAME].decode(
+            "utf-8", "ignore"
+        )
+    vote = _Vote(page)
+    if question:
+        if problem := _problem(question, options):
+            raise InvalidConfig(problem)
+        page.state["first"] = new_question(question, options)
+    page.call(vote.ask)
+    page.call(vote.close)
+    page.on_event, page.status = vote.on_event, vote.status
+    save_results(page, out, ("question", "answer", "votes"), vote.rows)
+    page.on_end(vote.report)
+
+
+def _problem(text: str, options: Sequence[str]) -> str:
+    if len(set(options)) < len(options) or len(options) < 2 or not all(options):
+        return "A vote needs at least two different options."
+    if len(text) + sum(len(option) + 8 for option in options) > _LONGEST:
+        return f"A question with its options has at most {_LONGEST:,} characters."
+    return "" if text.strip() else "The question is missing."
+
+
+class _Vote:
+    """The questions of one run."""
+
+    def __init__(self, page: Page) -> None:
+        self._page, self._state = page, page.state
+        self._asked: dict[str, dict[str, Any]] = {}
+        self._guard = threading.RLock()
+
+    def _current(self) -> dict[str, Any] | None:
+        with self._guard:
+            question: dict[str, Any] | None = self._state.get("question") or self._state.get("first")
+            if question is not None:
+                self._asked[question["id"]] = question
+            return question
+
+    def _count(self, question: dict[str, Any]) -> dict[str, int]:
+        return question.get("result") or count_answers(question, self._state.map(answers_name(question)).copy())
+
+    def _check_rights(self, guest: Caller) -> None:
+        """The question of the command belongs to the host. Otherwise any guest may ask, but not interrupt another."""
+        now = self._current()
+        is_free = "first" not in self._state and (now is None or "result" in now or now.get("by") == guest.uuid)
+        if not (guest.is_host or is_free):
+            raise Refusal("Only the host may end this question.")
+
+    def ask(self, guest: Caller, text: str, options: list[Any]) -> None:
+        """Replace the question on all phones."""
+        texts = [str(option).strip() for option in options]
+        if problem := _problem(text, texts):
+            raise Refusal(problem)
+        with self._guard:
+            self.close(guest)
+            self._state["question"] = new_question(text.strip(), texts, salt=os.urandom(8)) | {"by": guest.uuid}
+
+    def close(self, guest: Caller) -> None:
+        """End the question. Its result stays, whatever arrives later."""
+        with self._guard:
+            self._check_rights(guest)
+            if (now := self._current()) is not None:
+                self._state["question"] = self._asked[now["id"]] = now | {"result": self._count(now)}
+
+    def on_event(self, event: Event) -> None:
+        """Count the shout ``{"vote": option}`` of a program. A page adds the ``id`` of the question to its shout, and
+        writes its vote itself."""
+        if isinstance(event, Shout) and event.group == self._page.group and (now := self._current()) is not None:
+            with suppress(PayloadError):
+                message = event.json()
+                if isinstance(message, dict) and message.get("vote") in now["options"] and "id" not in message:
+                    self._state.map(answers_name(now))[event.peer] = message["vote"]
+
+    def status(self) -> str:
+        """Return the number of votes."""
+        now = self._current()
+        return "" if now is None else counted(sum(self._count(now).values()), "vote")
+
+    def _results(self) -> list[tuple[str, dict[str, int]]]:
+        with self._guard:
+            self._current()
+            return [(question["text"], self._count(question)) for question in self._asked.values()]
+
+    def rows(self) -> Rows:
+        """Return the results of the questions that have votes."""
+        return [(text, *pair) for text, votes in self._results() if any(votes.values()) for pair in votes.items()]
+
+    def report(self) -> None:
+        """Print the result of each question."""
+        results = self._results()
+        for text, votes in results:
+            sentence = ", ".join(f"{option}: {count}" for option, count in votes.items())
+            is_known = len(results) == 1 and "first" in self._state
+            self._page.report("votes", safe(sentence if is_known else f"{text} {sentence}"), question=text, votes=votes)

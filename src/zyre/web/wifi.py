@@ -1,0 +1,113 @@
+"""The Wi-Fi that phones must join: its code, and a hotspot. NetworkManager is asked through its command ``nmcli``."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Final, NamedTuple
+
+from zyre.errors import NetworkError
+
+__all__ = ["Wifi", "current_wifi", "hotspot"]
+
+#: Name of the profile for the hotspot. It is kept, so that phones know the password at the next start.
+_PROFILE: Final = "zyre-hotspot"
+#: Timeouts in seconds for a question, and for starting a hotspot.
+_QUESTION: Final = 3.0
+_START: Final = 60.0
+_OTHERWISE: Final = "Switch on the hotspot of a phone instead, and let this computer join it."
+
+
+class Wifi(NamedTuple):
+    """A wireless network. ``address`` is that of this computer in it, if it is known."""
+
+    name: str
+    password: str = ""
+    is_hidden: bool = False
+    is_for_guests: bool = False
+    """Whether pages show the password to all guests. Otherwise only the host sees it."""
+    address: str = ""
+
+    @property
+    def code(self) -> str:
+        """The text of a QR code with which phones join."""
+        name, password = (re.sub(r'([\\;,:"])', r"\\\1", text) for text in (self.name, self.password))
+        key = f"T:WPA;S:{name};P:{password};" if password else f"T:nopass;S:{name};"
+        return f"WIFI:{key}{'H:true;' * self.is_hidden};"
+
+
+def _nmcli(*arguments: str, timeout: float = _QUESTION) -> list[str]:
+    """Return the lines that nmcli prints. Raises NetworkError with its message."""
+    try:
+        done = subprocess.run(
+            ["nmcli", "--escape", "no", *arguments],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=timeout,
+            env=os.environ | {"LC_ALL": "C.UTF-8", "LANGUAGE": ""},  # states and values are translated otherwise
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        raise NetworkError("NetworkManager does not answer") from None
+    if done.returncode:
+        said = done.stderr.decode("utf-8", "replace").strip().splitlines()
+        raise NetworkError((said or ["nmcli has failed"])[-1].removeprefix("Error: ").rstrip("."))
+    return done.stdout.decode("utf-8", "replace").splitlines()
+
+
+def _read(profile: str) -> Wifi | None:
+    """Return the network of a profile, or None if a code cannot express it, or if its password is not readable."""
+    fields = (
+        "802-11-wireless.ssid,802-11-wireless.hidden,802-11-wireless-security.key-mgmt,802-11-wireless-security.psk"
+    )
+    lines = _nmcli("--show-secrets", "--terse", "--fields", fields, "connection", "show", profile)
+    values = {name.rpartition(".")[2]: value for name, _, value in (line.partition(":") for line in lines)}
+    kind, password = values.get("key-mgmt", ""), values.get("psk", "")
+    is_known = kind in ("", "owe") or (kind in ("wpa-psk", "sae") and password not in ("", "<hidden>"))
+    return Wifi(values["ssid"], password, values.get("hidden") == "yes") if is_known and values.get("ssid") else None
+
+
+def current_wifi() -> Wifi | None:
+    """Return the Wi-Fi of this computer, if NetworkManager tells its name and password."""
+    with suppress(NetworkError):
+        for line in _nmcli("--terse", "--fields", "UUID,TYPE", "connection", "show", "--active"):
+            uuid, _, kind = line.partition(":")
+            if kind == "802-11-wireless":
+                return _read(uuid)
+    return None
+
+
+@contextmanager
+def hotspot(name: str = "", password: str = "") -> Iterator[Wifi]:
+    """Let this computer be a Wi-Fi during a ``with`` block. Without a ``password``, NetworkManager makes one, or keeps
+    that of the last time. Raises NetworkError with the cause and the remedy."""
+    if shutil.which("nmcli") is None:
+        raise NetworkError(f"a hotspot needs NetworkManager, which this computer does not have. {_OTHERWISE}")
+    name = name or f"zyre-{socket.gethostname().partition('.')[0]}".encode()[:32].decode("utf-8", "ignore")
+    try:
+        lines = _nmcli("--terse", "--fields", "DEVICE,TYPE,STATE", "device", "status")
+        radios = [(state, device) for device, kind, state in (line.rsplit(":", 2) for line in lines) if kind == "wifi"]
+        usable = [radio for radio in radios if radio[0] not in ("unavailable", "unmanaged")]
+        if not usable:
+            raise NetworkError("its Wi-Fi is switched off; try 'nmcli radio wifi on'" if radios else "it has no Wi-Fi")
+        _, device = min(usable, key=lambda radio: radio[0] != "disconnected")  # a free one keeps the Internet
+        given = ("password", password) if password else ()
+        _nmcli(
+            "device", "wifi", "hotspot", "ifname", device, "con-name", _PROFILE, "ssid", name, *given, timeout=_START
+        )
+    except NetworkError as error:
+        raise NetworkError(f"this computer cannot be a hotspot: {error}. {_OTHERWISE}") from None
+    try:
+        wifi = _read(_PROFILE)
+        if wifi is None:
+            raise NetworkError(f"the hotspot of this computer has no WPA password that phones can use. {_OTHERWISE}")
+        addresses = _nmcli("--get-values", "IP4.ADDRESS", "device", "show", device)
+        yield wifi._replace(is_for_guests=True, address="".join(addresses).partition("/")[0])
+    finally:
+        with suppress(NetworkError):  # NetworkManager then returns to the former Wi-Fi by itself
+            _nmcli("connection", "down", _PROFILE, timeout=_START)
