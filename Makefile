@@ -49,6 +49,7 @@ install-check: $(BIN)/python
 lab: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
 	@-$(BIN)/python -m tests.web.npm_setup
+	@-$(BIN)/python -m tests.pages.nmcli_setup
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
 	$(PYTEST) -m "slow or hypothesis" --hypothesis-profile=thorough
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) tests/test_node.py tests/engine/storage tests/engine/transport/test_probing.py

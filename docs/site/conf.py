@@ -13,7 +13,6 @@ html_title = "zyre"
 
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinx.ext.viewcode"]
 root_doc = "README"
-exclude_patterns = ["examples/wishes/*/*"]  # pages only link to these files
 html_theme = "furo"
 html_static_path: list[str] = []
 html_show_copyright = False  # the licence is among the pages

@@ -21,8 +21,9 @@ CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shuti
 
 #: Longest time in seconds for one step. Most take a fraction of a second, but many browsers may start at the same time.
 PATIENCE = 120.0
-#: The sizes of the screens of a phone and of a projector.
+#: The sizes of screens. All but the projector have touch.
 PHONE = (390, 780)
+TABLET = (1024, 700)
 PROJECTOR = (1280, 720)
 
 _OPTIONS = (
@@ -39,6 +40,14 @@ _OPTIONS = (
 
 #: The error of an expression that runs while the page is loaded again. Its value is then undefined.
 _LEFT = "Inspected target navigated or closed"
+
+#: Marks the first control with a text that is shown, and not behind a dialog.
+_MARK = """(text) => {
+    document.querySelector("[data-tap]")?.removeAttribute("data-tap");
+    const controls = [...(document.querySelector(":modal") ?? document).querySelectorAll("button:enabled, a")];
+    const shown = controls.filter((one) => one.checkVisibility({ visibilityProperty: true }));
+    return shown.find((one) => `${one.innerText} ${one.ariaLabel}`.includes(text))?.toggleAttribute("data-tap");
+}"""
 
 
 class _Tools:
@@ -82,6 +91,7 @@ class Page:
             "Emulation.setDeviceMetricsOverride",
             width=width, height=height, deviceScaleFactor=2 if is_phone else 1, mobile=is_phone,
         )  # fmt: skip
+        self._tools.call("Emulation.setTouchEmulationEnabled", enabled=width < PROJECTOR[0])
         self._tools.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
     def go(self, url: str) -> None:
@@ -114,7 +124,7 @@ class Page:
 
     def press(self, key: str = "Enter") -> None:
         """Press a key."""
-        codes = {"Enter": (13, "\r"), "Tab": (9, ""), " ": (32, " ")}
+        codes = {"Enter": (13, "\r"), "Tab": (9, ""), " ": (32, " "), "Escape": (27, ""), "ArrowRight": (39, "")}
         code, text = codes[key]
         for kind in ("keyDown", "keyUp"):
             self._tools.call(
@@ -132,13 +142,29 @@ class Page:
         """Tap the middle of an element, or move a finger over it. Points are parts of its width and height."""
         element = f"document.querySelector({selector!r})"
         self.until(f"{element}?.checkVisibility()")
-        box = self.run(f"{element}.scrollIntoView({{ block: 'nearest' }}), {element}.getBoundingClientRect().toJSON()")
+        self.run(f"{element}.scrollIntoView({{ block: 'center', inline: 'nearest' }})")
+        box = self.run(f"{element}.getBoundingClientRect().toJSON()")
         for number, (x, y) in enumerate(points or [(0.5, 0.5)]):
             finger = {"x": box["x"] + x * box["width"], "y": box["y"] + y * box["height"]}
             self.call("Input.dispatchTouchEvent", type="touchMove" if number else "touchStart", touchPoints=[finger])
         if len(points) > 1:
             time.sleep(0.3)  # after a finger that has not stopped, Chromium ignores the next tap
         self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
+
+    def tap(self, text: str) -> None:
+        """Tap the control with a text or label, as soon as a finger could."""
+        self.until(f"({_MARK})({json.dumps(text)})")
+        self.touch("[data-tap]")
+
+    def choose(self, *files: Path) -> None:
+        """Choose files in the page's field for files, as soon as it is ready."""
+        self.until("document.querySelector('input[type=file]')?.onchange")
+        field = self.call("Runtime.evaluate", expression="document.querySelector('input[type=file]')")["result"]
+        self.call("DOM.setFileInputFiles", files=list(map(str, files)), objectId=field["objectId"])
+
+    def says(self, text: str) -> None:
+        """Wait until people see a text on the page."""
+        self.until(f"document.body.innerText.includes({json.dumps(text)})")
 
     def call(self, method: str, **parameters: Any) -> dict[str, Any]:
         """Call a DevTools method."""
@@ -181,6 +207,10 @@ class Browser:
         self._pages[page] = context
         page.go(url)
         return page
+
+    def allow(self, page: Page, permission: str) -> None:
+        """Answer a page's question for a permission, such as "geolocation", with yes."""
+        self._tools.call("Browser.grantPermissions", permissions=[permission], browserContextId=self._pages[page])
 
     def __enter__(self) -> Self:
         return self

@@ -1,27 +1,18 @@
-"""What the examples in this folder share: devices as processes, phones as pages in Chromium, and the last picture.
+"""What the examples in this folder share: computers as processes, phones as pages in Chromium, and the last picture.
 
-    def camera(name):                       # a device; its result goes to the main program
-        with zyre.Node(name) as node: ...
-
-    if __name__ == "__main__":
-        with Demo(__doc__, phones=2) as demo:
-            device = demo.start(camera, "garden")
-            demo.end("One sentence.", {"caption": picture}, pictures=device.result())
-
-Nothing here uses zyre: that part stands in each example.
+with Demo(__doc__) as demo:
+    laptop = demo.zyre("web", "photos", demo.new_folder("party"))
+    phone = demo.open(laptop.url)
+    demo.end("One sentence.", {"The phone": phone})
 """
 
 from __future__ import annotations
 
 import argparse
 import base64
-import ctypes
-import inspect
 import json
-import multiprocessing
 import os
 import queue
-import random
 import shlex
 import shutil
 import signal
@@ -31,110 +22,77 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Self
 
 try:
-    from browser import CHROMIUM, PHONE, PROJECTOR, Browser, Page
+    from browser import CHROMIUM, PHONE, TABLET, Browser, Page
     from drawing import sheet
 except ModuleNotFoundError as error:
-    sys.exit(
-        f"The examples need {error.name}: run pip install '.[web,share,security,pictures]' in the project's folder."
-    )
+    sys.exit(f"The examples need {error.name}: run pip install '.[web]' in the project's folder.")
 
-#: Size of a tablet's screen.
-TABLET = (700, 480)
+__all__ = ["TABLET", "Computer", "Demo", "shot"]
 
-__all__ = ["PATIENCE", "PHONE", "PROJECTOR", "TABLET", "Demo", "Device", "choose", "shot", "tap"]
-
-#: Longest time in seconds to wait for a device. Most need a few seconds; a busy, slow machine needs much longer.
+#: Longest time in seconds to wait for a computer. Most need a few seconds; a busy, slow machine needs much longer.
 PATIENCE = 240.0
 
-#: The flag of Linux for a network namespace. Python has it since version 3.12.
-_CLONE_NEWNET = 0x40000000
 
-_SPAWN = multiprocessing.get_context("spawn")  # devices must not inherit the threads and sockets of the main program
+class Computer:
+    """A process that runs a command of zyre with ``--json``."""
 
+    def __init__(self, command: list[str], home: Path) -> None:
+        environment = os.environ | {"HOME": str(home), "USERPROFILE": str(home)}
+        self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=environment)
+        self._records: queue.SimpleQueue[dict[str, Any] | None] = queue.SimpleQueue()
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
 
-class Device:
-    """A process that runs one function. If that is a generator, each value that it yields is a result."""
+    def _read(self) -> None:
+        assert self._process.stdout is not None
+        with self._process.stdout as lines:
+            for line in lines:
+                if line.endswith(b"\n"):  # not the last one of a killed process
+                    self._records.put(json.loads(line))
+        self._records.put(None)
 
-    def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...], network: str) -> None:
-        self._results: queue.SimpleQueue[Any] = queue.SimpleQueue()
-        pipe, end = _SPAWN.Pipe(duplex=False)
-        target = (end, function, arguments, network)
-        self.process = _SPAWN.Process(target=_run_device, args=target, daemon=True)
-        self.process.start()
-        end.close()
-        threading.Thread(target=self._read, args=(pipe,), daemon=True).start()
+    def printed(self, kind: str) -> dict[str, Any]:
+        """Wait for the next object of a type that the command prints."""
+        while (record := self._records.get(timeout=PATIENCE)) is not None:
+            if record["type"] == kind:
+                return record
+        raise RuntimeError("a computer has ended; if it failed, its error is printed above")
 
-    def _read(self, pipe: Any) -> None:
-        """Take all results at once: a device would have to wait in front of a full pipe."""
-        with pipe, suppress(EOFError, OSError):
-            while True:
-                self._results.put((pipe.recv(),))
-        self._results.put(())
+    @cached_property
+    def url(self) -> str:
+        """The link in its code."""
+        return str(self.printed("serving")["url"])
 
-    def result(self) -> Any:
-        """Wait for the next result."""
-        try:
-            (result,) = self._results.get(timeout=PATIENCE)
-        except queue.Empty:
-            raise TimeoutError("a device did not finish") from None
-        except ValueError:
-            raise RuntimeError("a device has ended; if it failed, its error is printed above") from None
-        return result
-
-    def newest(self) -> Any:
-        """Return the last result so far, after waiting for a first one."""
-        result = self.result()
-        while not self._results.empty():
-            try:
-                result = self.result()
-            except RuntimeError:  # it has ended; the next call says so
-                self._results.put(())
-                break
-        return result
-
-    def until(self, condition: Callable[[Any], bool]) -> Any:
-        """Wait for a result that fulfils the condition."""
-        while not condition(result := self.result()):
-            pass
-        return result
+    def press_ctrl_c(self) -> None:
+        """End the command in the ordinary way."""
+        self._process.send_signal(signal.SIGINT)
+        self._process.wait(PATIENCE)
 
     def kill(self) -> None:
         """End the process at once (SIGKILL), as if its battery were empty."""
-        self.process.kill()
-        self.process.join()
+        self._process.kill()
+        self._process.wait()
+        self._reader.join()
 
     def sleep(self) -> None:
         """Stop the process until `wake`, like a closed laptop."""
-        os.kill(self.process.pid or 0, signal.SIGSTOP)
+        self._process.send_signal(signal.SIGSTOP)
 
     def wake(self) -> None:
         """Continue after `sleep`."""
-        os.kill(self.process.pid or 0, signal.SIGCONT)
-
-
-def _run_device(results: Any, function: Callable[..., Any], arguments: tuple[Any, ...], network: str) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # after Ctrl-C, the main program ends its devices
-    if network:
-        with open(network) as namespace:  # before any thread exists: a namespace belongs to threads
-            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), _CLONE_NEWNET) != 0:
-                raise OSError(ctypes.get_errno(), "a device cannot enter its own network")
-    parent = multiprocessing.parent_process()
-    assert parent is not None
-    threading.Thread(target=lambda: (parent.join(), os._exit(1)), daemon=True).start()
-    result = function(*arguments)
-    for value in result if inspect.isgenerator(result) else [result]:
-        results.send(value)
+        self._process.send_signal(signal.SIGCONT)
 
 
 def _new_lab() -> Any:
-    """Create the network of an example that cuts a cable. It is the network of this project's tests: each device gets a
-    network namespace of its own."""
+    """Create the network of an example that cuts a cable. It is the network of this project's tests: each computer gets
+    a network namespace of its own."""
     sys.path.append(str(Path(__file__).parents[2]))
     from tests.lan.lab import Lab
     from tests.support.network import enter_private_network
@@ -146,26 +104,21 @@ def _new_lab() -> Any:
 
 
 class Demo:
-    """Options, devices, phones and the result of one example. Use it in a ``with`` block."""
+    """Options, computers, phones and the result of one example. Use it in a ``with`` block."""
 
-    def __init__(self, text: str, phones: int = 0, *, has_cables: bool = False) -> None:
+    def __init__(self, text: str, *, has_cables: bool = False) -> None:
         self.name = Path(sys.argv[0]).stem
         parser = argparse.ArgumentParser(description=text, formatter_class=argparse.RawDescriptionHelpFormatter)
-        parser.add_argument("--phones", type=int, default=phones, metavar="N", help="pages in Chromium; 0: no browser")
-        parser.add_argument("--seed", type=int, default=1, metavar="N", help="for everything that is random")
         parser.add_argument("--folder", type=Path, metavar="DIR", help="keep the picture and all files here")
         parser.add_argument("--json", action="store_true", help="print only the result, as JSON")
-        parser.add_argument(
-            "--step", action="store_true", help="wait for Enter at each step, and show codes for phones"
-        )
         self.options = parser.parse_args()
-        self.random = random.Random(self.options.seed)
-        self.phones: int = self.options.phones if CHROMIUM else 0
+        if not CHROMIUM:
+            sys.exit("This example needs Chromium for its phones: install it, for example with 'apt install chromium'.")
         self._began = time.monotonic()
         self._stack = ExitStack()
         self._browser: Browser | None = None
         self._lab = _new_lab() if has_cables else None
-        # Devices of this run meet only each other. Set these variables to let other computers and phones take part.
+        # The computers of this run meet only each other.
         os.environ.setdefault("ZYRE_INTERFACE", "lo")
         os.environ.setdefault("ZYRE_CLUSTER", f"{self.name}-{os.getpid()}")
 
@@ -174,8 +127,6 @@ class Demo:
         self.folder.mkdir(parents=True, exist_ok=True)
         if self._lab:
             self._stack.enter_context(self._lab)
-        if self.options.phones and not CHROMIUM:
-            self.say("No browser was found, so no phone shows a page. Install Chromium, or use --phones 0.")
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -197,20 +148,6 @@ class Demo:
         if not self.options.json:
             print(f"{time.monotonic() - self._began:5.1f} s  {text}", flush=True)
 
-    def pause(self, seconds: float) -> None:
-        """Give people time to watch, unless ``--json`` was given."""
-        if self.options.step:
-            input("         Enter goes on. ")
-        elif not self.options.json:
-            time.sleep(seconds)
-
-    def invite(self, link: Any) -> None:
-        """Show the link of a site, so that people can take part with their own phones and browsers."""
-        if self.options.step:
-            print(link.qr)
-        self.say(f"Join at {link.url}")
-        self.pause(0)
-
     def wait(self, condition: Callable[[], bool]) -> None:
         """Wait until a condition is true."""
         deadline = time.monotonic() + PATIENCE
@@ -219,31 +156,39 @@ class Demo:
                 raise TimeoutError("a condition did not become true")
             time.sleep(0.05)
 
-    def start(self, function: Callable[..., Any], *arguments: Any) -> Device:
-        """Start a device: a process that calls a function of the example."""
-        network = ""
+    def zyre(self, *arguments: str | Path) -> Computer:
+        """Start a computer that runs ``zyre ARGUMENTS``."""
+        words, prefix = list(map(str, arguments)), []
+        self.say(f"$ zyre {shlex.join(word.removeprefix(f'{self.folder}/') for word in words)}")
         if self._lab:
-            network = f"/proc/{self._lab.host(f'{len(self._lab.hosts)}', 'lan').pid}/ns/net"
-            if len(self._lab.hosts) == 1:  # phones reach the first LAN, too
+            prefix = self._lab.host(f"{len(self._lab.hosts)}", "lan").prefix
+            if len(self._lab.hosts) == 1:  # phones reach the LAN, too
                 self.tool(f"ip address add {self._lab.new_address('lan')}/24 brd + dev zlan0")
-        device = Device(function, arguments, network)
-        self._stack.callback(device.kill)
-        return device
+        home = Path(tempfile.mkdtemp(prefix="home-", dir=self.folder))
+        computer = Computer([*prefix, sys.executable, "-m", "zyre", *words, "--json"], home)
+        self._stack.callback(computer.kill)
+        return computer
 
-    def cut(self) -> None:
-        """Cut the connections between all devices. Phones still reach each of them."""
+    @contextmanager
+    def cut_cable(self) -> Iterator[None]:
+        """Cut the connections between all computers during a ``with`` block. Phones still reach each of them."""
         self._lab.block(self._lab.hosts.values(), self._lab.hosts.values())
-
-    def mend(self) -> None:
-        """Connect the devices again."""
+        yield
         self._lab.unblock()
 
-    def record(self, device: int, size: int) -> bytes:
-        """Return the next ``size`` bytes of traffic on the cable of a device, as another device in this network could
-        record them. The first device has the number 0."""
+    @contextmanager
+    def cut_wifi(self) -> Iterator[None]:
+        """Drop all packets to the phones during a ``with`` block."""
+        self.tool("nft 'table inet wifi { chain cut { type filter hook input priority 0; iifname zlan0 drop; }; }'")
+        yield
+        self.tool("nft delete table inet wifi")
+
+    def record(self, computer: int, size: int) -> bytes:
+        """Return the next ``size`` bytes of traffic on the cable of a computer, as another device in this network could
+        record them. The first computer has the number 0."""
         recording = bytearray()
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)) as tap:  # 3: all protocols
-            tap.bind((self._lab.hosts[str(device)].cables[0].plug, 0))
+            tap.bind((self._lab.hosts[str(computer)].cables[0].plug, 0))
             tap.settimeout(PATIENCE)
             while len(recording) < size:
                 recording += tap.recv(1 << 16)
@@ -257,55 +202,31 @@ class Demo:
         return path
 
     def tool(self, *command: str | Path) -> None:
-        """Run a program such as ffmpeg, which makes films or music. Texts are split as in a shell, paths are not."""
+        """Run a program such as ffmpeg. Texts are split as in a shell, paths are not."""
         words = [word for part in command for word in ([part] if isinstance(part, Path) else shlex.split(part))]
         if shutil.which(words[0]) is None:
             sys.exit(f"This example needs {words[0]}: install it, for example with 'apt install {words[0]}'.")
         subprocess.run(words, check=True, stdin=subprocess.DEVNULL, capture_output=True)
 
-    def open(self, url: str, size: tuple[int, int] = PHONE) -> Page:
-        """Open a page in Chromium, as a phone of its own."""
+    def open(self, url: str, size: tuple[int, int] = PHONE, name: str = "") -> Page:
+        """Open a page in Chromium, as a phone of its own. If the page asks for a ``name``, enter it."""
         if self._browser is None:
-            self._browser = self._stack.enter_context(Browser("--autoplay-policy=no-user-gesture-required"))
-        return self._browser.open(url, size)
-
-    def frame(self, film: Path, second: float = 1) -> Path:
-        """Return a picture from a film."""
-        picture = film.with_suffix(".png")
-        self.tool(f"ffmpeg -y -ss {second} -i", film, "-frames:v 1", picture)
-        return picture
-
-    def wave(self, sound: Path, rate: int, start: float = 0) -> Path:
-        """Draw a recording of 16-bit samples, from the second ``start`` to its end."""
-        picture = sound.with_suffix(".png")
-        self.tool(
-            f"ffmpeg -y -f s16le -ar {rate} -ac 1 -ss {max(0, start)} -i", sound,
-            "-filter_complex showwavespic=s=420x300:colors=teal -frames:v 1", picture,
-        )  # fmt: skip
-        return picture
+            self._browser = self._stack.enter_context(Browser("--mute-audio"))
+        page = self._browser.open(url, size)
+        if name:
+            page.fill("#name", name)
+            page.tap("Join")
+        return page
 
     def end(self, sentence: str, panels: Mapping[str, Any], **facts: Any) -> None:
         """Save the last picture: panels with captions, side by side. Then print the sentence, or all facts as JSON."""
-        sheet(sentence, panels).save(self.picture)
+        sheet(sentence, {name: shot(one) if isinstance(one, Page) else one for name, one in panels.items()}).save(
+            self.picture
+        )
         if self.options.json:
             print(json.dumps({"sentence": sentence, "picture": str(self.picture), **facts}), flush=True)
         else:
             print(f"\n{sentence}\nPicture: {self.picture}", flush=True)
-        self.pause(0)
-
-
-def tap(page: Page, title: str) -> None:
-    """Tap the button with a title that begins with this text, as soon as it is there."""
-    button = f"document.querySelector({json.dumps(f'[title^={json.dumps(title)}]')})"
-    page.until(button)
-    page.run(f"{button}.click()")
-
-
-def choose(page: Page, files: list[Path]) -> None:
-    """Choose files in the page's field for files, as soon as it is there."""
-    page.until("document.querySelector('input[type=file]')?.checkVisibility()")
-    field = page.call("Runtime.evaluate", expression="document.querySelector('input[type=file]')")["result"]
-    page.call("DOM.setFileInputFiles", files=list(map(str, files)), objectId=field["objectId"])
 
 
 def shot(page: Page) -> bytes:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import io
 import math
 import random
-import textwrap
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from PIL import Image, ImageDraw, ImageFont
 
-__all__ = ["album", "bars", "photo", "scene", "screen", "sheet"]
+__all__ = ["album", "photo", "scene", "sheet"]
 
 _INK, _PAPER, _ACCENT = "#1d2330", "#ffffff", "#0b6e69"
 
@@ -53,14 +52,6 @@ def scene(text: str, size: tuple[int, int] = (600, 800)) -> Image.Image:
     return picture
 
 
-def screen(text: str, size: tuple[int, int] = (400, 480)) -> Image.Image:
-    """Draw a text, as a device without a page would show it."""
-    picture = Image.new("RGB", size, _PAPER)
-    text = textwrap.fill(text, 26)
-    ImageDraw.Draw(picture).multiline_text((20, 30), text, fill=_INK, font=ImageFont.load_default(26), spacing=10)
-    return picture
-
-
 def album(folder: Path, size: tuple[int, int] = (640, 480)) -> Image.Image:
     """Draw all photos in a folder, the oldest first."""
     photos = sorted(folder.glob("*.jpg"), key=lambda path: path.stat().st_mtime_ns)
@@ -71,18 +62,6 @@ def album(folder: Path, size: tuple[int, int] = (640, 480)) -> Image.Image:
         with Image.open(path) as one:
             place = (number % columns * width, number // columns * height)
             picture.paste(one.convert("RGB").resize((width, height)), place)
-    return picture
-
-
-def bars(counts: Mapping[str, int], size: tuple[int, int] = (640, 400)) -> Image.Image:
-    """Draw numbers as bars."""
-    picture = Image.new("RGB", size, _PAPER)
-    draw, step, most = ImageDraw.Draw(picture), size[1] // max(1, len(counts)), max([1, *counts.values()])
-    for row, (name, count) in enumerate(counts.items()):
-        top = row * step + step // 8
-        width = int((size[0] - 20) * count / most)
-        draw.rectangle((10, top + step // 3, 10 + width, top + 2 * step // 3), fill=_ACCENT)
-        draw.text((10, top), f"{name}: {count}", fill=_INK, font=ImageFont.load_default(step // 4))
     return picture
 
 

@@ -1,76 +1,44 @@
-"""Films for the children in the car: python examples/wishes/films.py
+"""A film goes on when its computer dies: python examples/wishes/films.py
 
-A computer in the car has the film, and three tablets play it while it arrives. Then the computer is killed. The film
-goes on, because the tablets get the rest from another one.
+Two computers in the car run ``zyre web films``, and three tablets watch from the first. Then it is killed. The tablets
+continue from the other one, each at its own place.
 """
 
-import hashlib
-import time
-import urllib.request
+from demo import TABLET, Demo
 
-from demo import TABLET, Demo, shot
-
-import zyre
-
-FILM, CHILDREN = "film.mp4", ["Mia", "Ben", "Zoe"]
-TIME = "document.querySelector('video')?.currentTime"
-
-
-def computer(name, folder):
-    """Offers the films in its folder."""
-    with zyre.Node(name) as node, node.files.share(folder, "films", direction="send") as films:
-        all(films.changes())  # until the end
-
-
-def tablet(name, folder):
-    """Plays a film that it does not have yet."""
-    with zyre.Node(name) as node, node.files.share(folder, "films", direction="receive") as films:
-        while not films.knows(FILM):
-            time.sleep(0.1)
-        yield films.url(FILM)  # for any video player
-        seen = hashlib.sha256()
-        with urllib.request.urlopen(films.url(FILM)) as player:  # checks each byte that a player gets
-            while part := player.read(1 << 22):
-                seen.update(part)
-                yield films.status.coming_size
-        yield seen.hexdigest()
-        time.sleep(600)  # the player needs this address until the end
+CHILDREN = {"Mia": 60, "Ben": 600, "Zoe": 1500}  # the second at which each one is
+VIDEO = "document.querySelector('video')"
 
 
 def make_film(demo, path):
-    """A film of two minutes, with a voice."""
-    voice, scene = demo.folder / "voice.wav", demo.folder / "scene.mp4"
-    demo.tool("espeak-ng -w", voice, "'The film goes on, and on, and on.'")
-    picture = "testsrc2=size=640x360:rate=24,noise=alls=20:allf=t"
-    coding = "-t 10 -pix_fmt yuv420p -c:v libx264 -preset ultrafast -crf 22 -af apad"
-    demo.tool(f"ffmpeg -y -f lavfi -i {picture} -i", voice, coding, scene)
-    demo.tool("ffmpeg -y -stream_loop 11 -i", scene, "-c copy -movflags +faststart", path)
+    """Half an hour, with a clock in the picture that repeats."""
+    scene = demo.folder / "scene.mp4"
+    sources = "-f lavfi -i testsrc2=size=480x270:rate=12 -f lavfi -i sine"
+    demo.tool(f"ffmpeg -y {sources} -t 10 -g 24 -pix_fmt yuv420p -c:v libx264 -preset ultrafast", scene)
+    demo.tool("ffmpeg -y -stream_loop 179 -i", scene, "-c copy -movflags +faststart", path)
 
 
 def main():
-    with Demo(__doc__, phones=3) as demo:
-        boxes = demo.new_folder("front"), demo.new_folder("boot")
-        make_film(demo, boxes[0] / FILM)
-        (boxes[1] / FILM).hardlink_to(boxes[0] / FILM)
-        original = (boxes[0] / FILM).read_bytes()
-        demo.say(f"The film has {len(original) / 1e6:.0f} MB.")
-        front, _ = (demo.start(computer, box.name, box) for box in boxes)
-        screens = [demo.open("about:blank", TABLET) for _ in range(demo.phones)]
-        tablets = [demo.start(tablet, name, demo.new_folder(name)) for name in CHILDREN]
-        for screen, url in zip(screens, [one.result() for one in tablets], strict=False):
-            screen.go(url)
-        for screen in screens:
-            screen.until(f"{TIME} > 0.5")
-        lacking = [one.newest() for one in tablets]
+    with Demo(__doc__) as demo:
+        disks = demo.new_folder("front"), demo.new_folder("boot")
+        make_film(demo, disks[0] / "The long way.mp4")
+        (disks[1] / "The long way.mp4").hardlink_to(disks[0] / "The long way.mp4")
+        front, boot = (demo.zyre("web", "films", disk) for disk in disks)
+        spare = boot.url.partition("#")[0]
+        boot.printed("enter")  # the computers have met
+        tablets = {name: demo.open(front.url, TABLET) for name in CHILDREN}
+        for name, tablet in tablets.items():
+            tablet.tap("The long way")
+            tablet.until(f"{VIDEO}.currentTime > 0")
+            tablet.run(f"{VIDEO}.currentTime = {CHILDREN[name]}")
+            tablet.until(f"{VIDEO}.currentTime > {CHILDREN[name] + 1}")
         front.kill()
-        demo.say(f"The computer in front is dead. The tablets still lack {max(lacking) / 1e6:.0f} MB.")
-        seen = [one.until(lambda result: isinstance(result, str)) for one in tablets]
-        for screen in screens:
-            screen.until(f"{TIME} > {screen.run(TIME) + 2}")
-        panels = {f"The tablet of {name}": shot(one) for name, one in zip(CHILDREN, screens, strict=False)}
-        panels = panels or {"The film": demo.frame(boxes[1] / FILM)}
-        facts = {"original": hashlib.sha256(original).hexdigest(), "seen": seen, "lacking": lacking}
-        demo.end("The computer with the film died, and the film went on for all three.", panels, **facts)
+        demo.say("The computer in front is dead.")
+        for name, tablet in tablets.items():
+            tablet.until(f"{VIDEO}.src.startsWith({spare!r})")
+            tablet.until(f"{VIDEO}.readyState > 2 && !{VIDEO}.paused && {VIDEO}.currentTime > {CHILDREN[name] + 3}")
+        places = {name: tablet.run(f"{VIDEO}.currentTime") for name, tablet in tablets.items()}
+        demo.end("The computer with the film died, and the film went on for all three.", tablets, places=places)
 
 
 if __name__ == "__main__":

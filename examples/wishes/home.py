@@ -1,7 +1,8 @@
 """Photos go home by themselves: python examples/wishes/home.py
 
-The phone shares its photos with the laptop, which is a bridge to a cloud in another network. While the laptop is
-closed, the phone takes ten photos. When it is open again, all of them go to the cloud.
+A phone sends photos to ``zyre web inbox`` on the laptop, and ``zyre share`` carries that folder to the computer at
+home. That one sleeps while ten photos arrive. When it wakes up it has them all, and rclone copies them to a cloud
+folder.
 """
 
 import hashlib
@@ -9,29 +10,7 @@ import hashlib
 from demo import Demo
 from drawing import album, photo
 
-import zyre.bridge
-
 PHOTOS = 10
-
-
-def cloud(folder, keys):
-    """Keeps the photos that it gets. In its own network it is alone."""
-    with zyre.Node("cloud", port=0, groups=["HOME"]) as node:
-        photos = node.files.receive(folder, accept="always")
-        bridge = zyre.bridge.trunk(node, groups=["HOME"], port=0, keys=keys)
-        yield bridge.port, bridge.code
-        for count, incoming in enumerate(photos, 1):
-            incoming.wait()
-            yield count
-
-
-def laptop(folder, keys, port, code):
-    """Gets the photos of the phone, and sends each one to the cloud."""
-    with zyre.Node("laptop", groups=["HOME"]) as node, node.files.share(folder, "photos") as photos:
-        zyre.bridge.trunk(node, "localhost", groups=["HOME"], port=port, keys=keys, code=code, rate=250_000)
-        for change in photos.changes():
-            node.group("HOME").wait_for(1)
-            node.files.send("cloud", folder / change.path).wait()
 
 
 def digests(folder):
@@ -39,24 +18,28 @@ def digests(folder):
 
 
 def main():
-    with Demo(__doc__) as demo, zyre.Node("phone") as phone:
-        folders = {name: demo.new_folder(name) for name in ("phone", "laptop", "cloud", "keys")}
-        far = demo.start(cloud, folders["cloud"], folders["keys"] / "cloud")
-        near = demo.start(laptop, folders["laptop"], folders["keys"] / "laptop", *far.result())
-        with phone.files.share(folders["phone"], "photos"):
-            photo("At the airport").save(folders["phone"] / "At the airport.jpg")
-            demo.say(f"{far.result()} photo is in the cloud. The laptop is closed, and the phone takes {PHOTOS} more.")
-            near.sleep()
-            for number in range(PHOTOS):
-                photo(f"Beach {number + 1}").save(folders["phone"] / f"Beach {number + 1}.jpg")
-            demo.pause(3)
-            count, before = len(digests(folders["cloud"])), album(folders["cloud"])
-            near.wake()
-            demo.say(f"The laptop is open again. {far.until(lambda count: count > PHOTOS)} photos are in the cloud.")
+    with Demo(__doc__) as demo:
+        camera, laptop, home, cloud = (demo.new_folder(name) for name in ("phone", "laptop", "home", "cloud"))
+        for text in ("At the airport", *(f"Beach {number + 1}" for number in range(PHOTOS))):
+            photo(text).save(camera / f"{text}.jpg")
+        first, *others = sorted(camera.iterdir())
+        inbox = demo.zyre("web", "inbox", laptop)
+        _, server = (demo.zyre("share", folder, "photos") for folder in (laptop, home))
+        phone = demo.open(inbox.url, name="Mia")
+        phone.choose(first)
+        demo.wait((home / "Mia" / first.name).exists)
+        server.sleep()
+        demo.say(f"One photo is at home. That computer sleeps, and the phone sends {PHOTOS} more.")
+        phone.choose(*others)
+        phone.says(f"On the computer: {PHOTOS} files")
+        before = len(digests(home / "Mia"))
+        server.wake()
+        demo.wait(lambda: len(digests(home / "Mia")) > PHOTOS)
+        demo.tool("rclone copy --exclude '.zyre-*' --exclude '.zyre-*/**'", home, cloud)
         demo.end(
-            f"All {PHOTOS} photos went to the cloud by themselves when the laptop was open again.",
-            {"The cloud while the laptop is closed": before, "The cloud later": album(folders["cloud"])},
-            phone=digests(folders["phone"]), cloud=digests(folders["cloud"]), before=count,
+            f"All {PHOTOS} photos went to the cloud when the computer at home was awake again.",
+            {"The phone": phone, "The cloud": album(cloud / "Mia")},
+            phone=digests(camera), cloud=digests(cloud / "Mia"), before=before,
         )  # fmt: skip
 
 

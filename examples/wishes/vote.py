@@ -1,79 +1,44 @@
-"""A vote on the pictures of the game, in two stands of a stadium: python examples/wishes/vote.py
+"""Hearts in two stands of a stadium count once: python examples/wishes/vote.py
 
-Each stand has a gateway for its phones. While the cable between the stands is cut, both go on voting. Later all votes
-are there, each once. The cable is real, so this example needs Linux.
+Each stand runs ``zyre web photos --hearts`` for its phones. While the cable between them is cut, both go on voting.
+Later all hearts are there, each once. The cable is real, so this example needs Linux.
 """
 
-import random
-from collections import Counter
-from pathlib import Path
+from demo import Demo, shot
+from drawing import scene
 
-from demo import Demo, shot, tap
-from drawing import bars, scene
-
-import zyre.web
-from zyre.streams import Stream
-
-PAGE = Path(__file__).parent / "vote"
-FANS = 80
+HEARTS = "[...document.querySelectorAll('#wall .heart')].map((heart) => heart.ariaLabel)"
 
 
-def stand(name, folder, seed):
-    """One gateway. Besides the phones, one of its fans votes every 0.2 s."""
-    chance, fans = random.Random(f"{name} {seed}"), [f"{name} {number}" for number in range(FANS)]
-    with (
-        zyre.Node(name, groups=["GAME"]) as node,
-        node.files.share(folder, "photos"),
-        zyre.web.serve(node, PAGE, groups=["GAME"], files=folder) as site,
-    ):
-        votes = node.state("GAME").map("votes")  # the same in both stands; one vote for each voter
-        yield site.url
-        for item in Stream.merge(node.stream().of(zyre.Whisper), Stream.every(0.2)):
-            photos = sorted(path.name for path in folder.glob("*.jpg"))
-            if isinstance(item, zyre.Whisper) and item.text in photos:
-                votes[item.peer] = item.text
-            elif photos and fans:
-                votes[fans.pop()] = chance.choice(photos)
-            board = {"photos": photos, "votes": Counter(votes.values()), "is_alone": not node.peers.nodes}
-            node.shout("GAME", board, codec="json")
-            yield board
+def counts(phone):
+    return {text.partition(" for ")[2]: int(text.split()[0]) for text in phone.run(HEARTS)}
 
 
 def main():
-    with Demo(__doc__, phones=4, has_cables=True) as demo:
+    with Demo(__doc__, has_cables=True) as demo:
         folders = demo.new_folder("north"), demo.new_folder("south")
-        for text in ("Kick-off", "The save", "Goal!", "The cup"):
-            scene(text).save(folders[0] / f"{text}.jpg")  # the south stand gets the pictures from the north
-        stands = [demo.start(stand, folder.name, folder, demo.options.seed) for folder in folders]
-        phones = [demo.open(url) for url in [one.result() for one in stands] * 2][: demo.phones]
-
-        def vote(phone):
-            tap(phone, demo.random.choice(["Goal!", "The cup"]))
-            phone.until("document.querySelector('[aria-pressed=true]')")
-
-        for one in stands:
-            one.until(lambda board: not board["is_alone"] and len(board["photos"]) == 4)
-        for phone in phones[:2]:
-            vote(phone)
-        demo.pause(3)
-        demo.cut()
-        demo.say("The cable between the stands is cut. Both go on voting.")
-        apart = [one.until(lambda board: board["is_alone"]) for one in stands]
-        for phone in phones[2:]:
-            vote(phone)
-        alone = {
-            f"{name}, during the cut": shot(one) for name, one in zip(("North", "South"), phones[2:], strict=False)
-        }
-        demo.say(f"Votes in the north: {apart[0]['votes'].total()}, in the south: {apart[1]['votes'].total()}")
-        demo.mend()
+        for text in ("Kick-off", "The save", "Goal", "The cup"):
+            scene(text, (600, 600)).save(folders[0] / f"{text}.jpg")  # the south stand gets them from the north
+        stands = [demo.zyre("web", "photos", folder, "--hearts") for folder in folders]
+        north, south = phones = [demo.open(stand.url) for stand in stands]
+        for phone in phones:
+            phone.until(f"{HEARTS}.length === 4")
+        north.tap("for Goal.jpg")
+        south.until(f"{HEARTS}[0] === '1 heart for Goal.jpg'")
+        with demo.cut_cable():
+            demo.say("The cable between the stands is cut. Both go on voting.")
+            for phone, name in ((south, "Goal"), (south, "The save"), (north, "The cup"), (north, "The save")):
+                phone.tap(f"for {name}.jpg")
+                phone.until(f"document.querySelector('[aria-label$=\"for {name}.jpg\"]').ariaPressed === 'true'")
+            for phone in phones:  # each stand confirms alone, once it has noticed the cut
+                phone.until("!document.querySelector('.unsure')")
+            apart = [counts(phone) for phone in phones]
+            panels = {"North, during the cut": shot(north), "South, during the cut": shot(south)}
         demo.say("The cable is back.")
-        everyone = 2 * FANS + len(phones)
-        north, south = (one.until(lambda board: board["votes"].total() == everyone)["votes"] for one in stands)
-        demo.end(
-            f"All {everyone} votes count, also those from the time of the cut.",
-            alone | {"Later": shot(phones[-1]) if phones else bars(north)},
-            north=north, south=south, during_cut=[board["votes"].total() for board in apart], voters=everyone,
-        )  # fmt: skip
+        demo.wait(lambda: all(sum(counts(phone).values()) == 5 for phone in phones))
+        south.until(f"{HEARTS}[3].startsWith('0') && {HEARTS}[2].startsWith('1')")
+        sentence = "All 5 hearts count, also those from the time of the cut."
+        demo.end(sentence, panels | {"Later": south}, apart=apart, north=counts(north), south=counts(south))
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ def test_all_ready_pages_are_known_without_extras():
         (["lgos"], "Did you mean 'logs'?"),
         (["vote", "Encore?", "yes", "no"], "Did you mean 'web vote'?"),
         (["web", "photo", "party"], "Did you mean 'photos'?"),
-        (["web", "my-paeg"], "The ready pages are: chat, map, photos, vote"),
+        (["web", "my-paeg"], "The ready pages are: camera, chat, door, films"),
         (["peers", "--header", "role"], "not of the form NAME=VALUE"),
         (["peers", "--name", "n" * 256], "the limit is 255"),
         (["listen", "--count", "0"], "0 is not in the range"),

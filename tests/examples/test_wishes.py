@@ -1,6 +1,6 @@
-"""The examples in examples/wishes, each checked by a count, a hash or a time.
+"""The examples in examples/wishes, each checked by a count or a hash.
 
-Devices are processes, phones are pages in Chromium.
+Computers are processes, phones are pages in Chromium.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from tests.web.browser import CHROMIUM
 WISHES = Path(__file__).parents[2] / "examples" / "wishes"
 LONGEST = 80
 
-pytestmark = [pytest.mark.slow, pytest.mark.lan]
+pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.skipif(not CHROMIUM, reason="needs Chromium")]
 
 
 def run(name: str, folder: Path, *options: str) -> dict[str, Any]:
     """Run an example, and return the facts that it prints."""
     command = [sys.executable, "-W", "error", str(WISHES / f"{name}.py"), "--json", "--folder", str(folder), *options]
     environment = {name: value for name, value in os.environ.items() if name != "ZYRE_INTERFACE"}
-    done = subprocess.run(command, capture_output=True, text=True, timeout=patience(60), env=environment, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=patience(120), env=environment, check=False)
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
     facts = json.loads(done.stdout)
@@ -66,79 +66,40 @@ def test_examples_are_short():
     assert {name: length for name, length in lengths.items() if length > LONGEST} == {}
 
 
-def test_every_phone_in_the_room_has_one_vote(tmp_path):
-    facts = run("talk", tmp_path, "--phones", "2")
-    assert sum(facts["votes"].values()) == 200 + facts["phones"]
-    for option, count in facts["balcony"].items():
-        assert 0 <= facts["votes"][option] - count <= facts["phones"]
-
-
 @needs("ip", "nft", "unshare", "nsenter")
-def test_votes_from_both_sides_of_a_cut_count_once(tmp_path):
+def test_hearts_from_both_sides_of_a_cut_count_once(tmp_path):
     facts = run("vote", tmp_path)
-    assert facts["north"] == facts["south"]
-    assert sum(facts["north"].values()) == facts["voters"]
-    assert max(facts["during_cut"]) < facts["voters"]
+    assert facts["north"] == facts["south"] == {"Goal.jpg": 2, "The save.jpg": 2, "The cup.jpg": 1, "Kick-off.jpg": 0}
+    assert [sum(counts.values()) for counts in facts["apart"]] == [3, 3]
 
 
-@needs("ffmpeg", "espeak-ng")
+@needs("ffmpeg")
 def test_a_film_goes_on_when_its_computer_is_killed(tmp_path):
-    facts = run("films", tmp_path, "--phones", "1")
-    assert facts["seen"] == [facts["original"]] * 3
-    assert min(facts["lacking"]) > 0, "the computer was killed after all tablets had the film"
+    mia, ben, zoe = run("films", tmp_path)["places"].values()
+    assert 60 < mia < 600 < ben < 1500 < zoe
 
 
-@needs("ffmpeg", "sox")
-def test_phones_play_on_the_same_beat(tmp_path):
-    facts = run("music", tmp_path, "--phones", "1")
-    assert facts["played"] == ["Dubstep", "Gangnam Style", *(["Lullaby"] if CHROMIUM else [])], "the page adds a track"
-    assert facts["votes"] == 2 + (CHROMIUM is not None), "two children and the page skip the first track"
-    assert facts["apart"] <= patience(20), "measured in the recordings, in ms; on an idle machine it is less than 20"
-
-
-@pytest.mark.parametrize("phones", ["2", "0"])
-def test_a_phone_that_stops_sends_no_photo_twice(tmp_path, phones):
-    facts = run("cousin", tmp_path, "--phones", phones)
-    assert len(facts["sent"]) == 30
-    assert facts["received"] == facts["sent"]
-    most = 0 if phones == "2" and CHROMIUM else 3 * (8 << 20)  # a killed node may repeat 8 MiB
-    assert facts["arrived"] - facts["size"] <= most
-
-
-def test_photos_reach_the_cloud_when_the_laptop_is_open_again(tmp_path):
+@needs("rclone")
+def test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up(tmp_path):
     facts = run("home", tmp_path)
     assert facts["before"] == 1
     assert len(facts["phone"]) == 11
     assert facts["cloud"] == facts["phone"]
+    assert list((tmp_path / "cloud").rglob(".*")) == []
 
 
-@needs("ip", "nft", "unshare", "nsenter")
+@needs("ffmpeg", "ip", "nft", "unshare", "nsenter")
 def test_only_viewers_see_the_room_and_what_they_see_is_live(tmp_path):
     facts = run("room", tmp_path)
     open_traffic, secret_traffic = facts["found"]
     assert open_traffic > 0
     assert secret_traffic == 0
-    assert min(facts["after"]) >= facts["missed"] - 20, "at most two seconds old, with ten pictures a second"
-
-
-def test_photos_are_deleted_and_cropped_on_a_tablet(tmp_path):
-    facts = run("review", tmp_path)
-    assert sorted(facts["tablet"]) == ["2.jpg", "3.jpg", "4.jpg", "5.jpg"]
-    assert facts["camera"] == facts["tablet"]
-    with Image.open(tmp_path / "camera" / "2.jpg") as cropped, Image.open(tmp_path / "camera" / "3.jpg") as other:
-        assert (cropped.size, other.size) == ((500, 500), (800, 600))
-    assert len(facts["seconds"]) == 5
+    assert facts["numbers"][-1] - facts["numbers"][0] > 12, "a backlog would give the next three pictures"
 
 
 @needs("nft")
-def test_a_game_with_lost_packets_goes_on_with_the_next_move(tmp_path):
-    with lost_packets(3):
+def test_a_round_with_lost_packets_ends_without_its_computer(tmp_path):
+    with lost_packets(1):
         facts = run("game", tmp_path)
-    assert facts["next"] - facts["last"] in (0, 1, 2), "the last move may have reached only one of the others"
-
-
-@pytest.mark.parametrize("phones", ["2", "0"])
-def test_a_code_lets_one_phone_in(tmp_path, phones):
-    facts = run("tap", tmp_path, "--phones", phones)
-    assert facts["phone"] == "Welcome, phone."
-    assert "was used already" in facts["copy"]
+    assert sorted(facts["scores"]) == ["Ben", "Mia"]
+    assert sum(facts["scores"].values()) > facts["before"]

@@ -17,6 +17,8 @@ def home(tmp_path_factory, monkeypatch):
     folder = tmp_path_factory.mktemp("home")
     for name in ("HOME", "USERPROFILE"):
         monkeypatch.setenv(name, str(folder))
+    monkeypatch.setenv("SDL_AUDIODRIVER", "disk")  # the music of tests stays silent
+    monkeypatch.setenv("SDL_DISKAUDIOFILE", os.devnull)
     return folder
 
 
@@ -30,5 +32,5 @@ def node(port):
 def browser():
     if CHROMIUM is None and not os.environ.get("CI"):
         pytest.skip("Chromium is not installed")
-    with Browser(f"--host-resolver-rules=MAP {PARTY} 127.0.0.1") as browser:
+    with Browser(f"--host-resolver-rules=MAP {PARTY} 127.0.0.1", "--mute-audio") as browser:
         yield browser

@@ -21,7 +21,8 @@ TOOLS = ROOT / ".cache" / "javascript"
 
 def install(source, target):
     """Install the packages unless they are there. Returns the reason of a failure, or an empty text."""
-    if target.exists():
+    wanted = (source / "package.json").read_bytes()
+    if target.exists() and (target / "package.json").read_bytes() == wanted:
         return ""
     if not shutil.which("npm"):
         return "npm is not installed."
@@ -34,6 +35,7 @@ def install(source, target):
         result = subprocess.run(NPM, cwd=draft, capture_output=True, text=True, timeout=PATIENCE, check=False)
         if result.returncode:
             return result.stderr
+        shutil.rmtree(target, ignore_errors=True)
         draft.rename(target)
     except (OSError, subprocess.TimeoutExpired) as error:
         return "" if target.exists() else str(error)

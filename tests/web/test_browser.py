@@ -1,8 +1,7 @@
-"""The ready pages in Chromium. Each page is a phone of its own."""
+"""The chat, the map, and pages of users in Chromium. Each page is a phone of its own."""
 
 import json
 import re
-import time
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,6 @@ from tests.cli.command import Command
 from tests.support.nodes import expect, until
 from tests.web.browser import PROJECTOR
 from tests.web.conftest import PARTY
-from zyre.core.guests.limits import GRACE
 from zyre.support.event_json import timestamp
 from zyre.web import WebLimits, serve
 from zyre.web.app import PAGES
@@ -27,13 +25,6 @@ def start(*arguments, port):
     """Start ``zyre web``, and return the command and its link."""
     command = Command("web", *arguments, "--interface", "lo", "--port", port, "--json")
     return command, json.loads(command.wait_for('"serving"'))["url"]
-
-
-def result(command):
-    """Stop ``zyre web vote``, and return its count."""
-    command.interrupt()
-    command.end()
-    return json.loads(command.lines[-1])["votes"]
 
 
 def enter(browser, url, name, **options):
@@ -82,6 +73,20 @@ def test_a_chat_keeps_lines_and_links_and_sends_no_blank_text(browser, node):
         assert mia.run("document.querySelector('#room input').value.length") == 100_000
 
 
+def test_a_message_looks_unsent_until_the_computer_has_it(browser, node):
+    with serve(node, PAGES / "chat", groups=["CLASS"]) as site:
+        mia = enter(browser, site.url, "Mia")
+        mia.run(
+            "window.Socket = WebSocket, window.WebSocket = class { close() {} }, dispatchEvent(new Event('offline'))"
+        )
+        mia.fill("#room input", "hello")
+        mia.press()
+        mia.until("document.querySelector('.said.unsure')")
+        mia.run("window.WebSocket = Socket, dispatchEvent(new Event('online'))")
+        mia.until("document.querySelector('.said:not(.unsure)')")
+        assert expect(node, zyre.Shout).text == "hello"
+
+
 def test_a_chat_shows_what_was_said_while_a_phone_was_away(browser, node):
     def message(text, peer="A" * 32):
         return {"peer": peer, "name": "Tom", "text": text, "time": timestamp()}
@@ -104,110 +109,6 @@ def test_a_chat_shows_what_was_said_while_a_phone_was_away(browser, node):
         assert mia.run(said) == ["one", "two", "three"]
 
 
-def choose(page, option):
-    page.click(option)
-    page.until(f"document.querySelector('[aria-pressed=true]')?.innerText.includes({option!r})")
-
-
-def test_a_vote_continues_when_its_gateway_is_killed(browser, port):
-    arguments = ["vote", "Where do we eat?", "Pizza", "Ramen"]
-    first, url = start(*arguments, port=port)
-    with first:
-        phones = [browser.open(url) for _ in range(3)]
-        choose(phones[0], "Pizza")
-        choose(phones[1], "Ramen")
-        second, other_url = start(*arguments, port=port)
-        with second:
-            late = browser.open(other_url)
-            late.until(SAYS("2 votes"))  # it has the earlier votes
-            phones[2].until("performance.getEntriesByType('resource').length")
-            for phone in phones:
-                phone.until(SAYS("2 votes"))
-            killed = time.monotonic()
-            first.process.kill()
-            choose(phones[2], "Ramen")
-            choose(phones[0], "Ramen")
-            for page in (*phones, late):
-                page.until("document.body.innerText.includes('3 votes')")
-                page.until("document.querySelector('[aria-label=\"Ramen: 3 votes\"]')")
-            seconds = time.monotonic() - killed
-            assert result(second) == {"Pizza": 0, "Ramen": 3}
-            exits = [line for line in second.lines if '"exit"' in line and '"guest' in line]
-            assert exits == [] or seconds > GRACE, "the guests have moved to the other gateway in time"
-
-
-def test_a_vote_that_has_ended_says_so_and_the_next_one_replaces_it(browser, port):
-    first, url = start("vote", "Where?", "Inside", "Outside", "--key", "w7hq3mzk", port=port)
-    with first:
-        phone = browser.open(url)
-        choose(phone, "Inside")
-        first.wait_for("Inside")  # the vote has arrived
-        assert result(first) == {"Inside": 1, "Outside": 0}
-        phone.until(SAYS("has ended"))
-        assert phone.run("[...document.querySelectorAll('#options button')].every((one) => one.disabled)")
-    http = url.partition("/#")[0].rpartition(":")[2]
-    second, url = start("vote", "When?", "Today", "Never", "--key", "w7hq3mzk", "--http", http, port=port)
-    with second:
-        phone.until(SAYS("When?"))
-        options = "[...document.querySelectorAll('#options button')].map((one) => one.innerText.split('\\n')[0])"
-        assert phone.run(options) == ["Today", "Never"]
-        choose(phone, "Never")
-        phone.until("document.querySelector('[aria-label=\"Never: 1 votes\"]')")
-
-
-def test_all_tabs_of_a_phone_have_one_vote(browser, port):
-    command, url = start("vote", "Where?", "Inside", "Outside", port=port)
-    with command:
-        phone, other = browser.open(url), browser.open(url)
-        choose(phone, "Inside")
-        other.until("document.querySelector('[aria-label=\"Inside: 1 votes\"]')")
-        phone.run("window.isOld = true, sessionStorage.clear(), location.reload()")  # as in a new tab
-        phone.until("!window.isOld")
-        phone.until("document.querySelector('[aria-pressed=true]')?.innerText.includes('Inside')")
-        choose(phone, "Outside")
-        other.until("document.querySelector('[aria-label=\"Outside: 1 votes\"]')")
-        other.until("document.querySelector('[aria-label=\"Inside: 0 votes\"]')")
-        phone.run("document.body.append(Object.assign(document.createElement('iframe'), { src: location.href }))")
-        phone.until("document.querySelector('.notice').innerText.includes('open in another tab')")
-
-
-def test_a_restarted_vote_counts_only_phones_that_return(browser, port):
-    """Phones went on showing votes of the former run, which the printed result does not have."""
-    arguments = ["vote", "Where?", "Inside", "Outside", "--key", "w7hq3mzk"]
-    first, url = start(*arguments, port=port)
-    with first:
-        phone, other = browser.open(url), browser.open(url)
-        choose(phone, "Inside")
-        choose(other, "Outside")
-        phone.until(SAYS("2 votes"))
-        other.go("about:blank")
-        result(first)
-        phone.until(SAYS("has ended"))
-    second, _ = start(*arguments, "--http", url.partition("/#")[0].rpartition(":")[2], port=port)
-    with second:
-        phone.until(SAYS("1 vote"))
-        phone.until("document.querySelector('[aria-label=\"Inside: 1 votes\"]')")
-        second.wait_for("Inside")
-        assert result(second) == {"Inside": 1, "Outside": 0}
-
-
-def test_a_tab_does_not_take_back_the_vote_of_a_later_tab(browser, port):
-    """The first tab sent its old choice again when people returned to it."""
-    command, url = start("vote", "Where?", "Inside", "Outside", port=port)
-    with command:
-        phone, other = browser.open(url), browser.open(url)
-        choose(phone, "Inside")
-        phone.run("document.body.append(Object.assign(document.createElement('iframe'), { src: location.href }))")
-        phone.until(SAYS("open in another tab"))
-        tab = "document.querySelector('iframe').contentDocument.querySelector('#options button:last-child')"
-        phone.until(f"{tab} && !{tab}.disabled")
-        phone.run(f"{tab}.click()")
-        other.until("document.querySelector('[aria-label=\"Outside: 1 votes\"]')")
-        phone.run("document.querySelector('iframe').remove(), document.dispatchEvent(new Event('visibilitychange')), 1")
-        phone.until("document.querySelector('[aria-pressed=true]')?.innerText.includes('Outside')")
-        assert result(command) == {"Inside": 0, "Outside": 1}
-
-
 def lines(page, selector):
     """The number of lines that the text of an element takes."""
     page.run(f"window.range = document.createRange(), range.selectNodeContents(document.querySelector({selector!r}))")
@@ -228,80 +129,12 @@ def test_texts_fit_on_a_phone(browser, node, tmp_path):
         assert lines(page, "h1") == 1
 
 
-def test_a_count_beside_a_long_option_stays_in_one_line(browser, node):
-    option = "Plant three apple trees and build a bench around the largest of them"
-    votes = {f"{number:032X}": option for number in range(13)}
-    node.service("vote", codec="json")(lambda request: {"question": "Q", "options": [option], "votes": votes})
-    with serve(node, PAGES / "vote", groups=["CLASS"]) as site:
-        page = browser.open(site.url)
-        page.until(SAYS("13 votes"))
-        assert lines(page, "#options span:last-child") == 1
-
-
 def test_a_page_says_that_it_connects(browser, node, tmp_path):
     (tmp_path / "index.html").write_text("""<!doctype html><header></header><main id=room></main><script type=module>
         window.WebSocket = class { close() {} }; // a connection that does not come about
         (await import("./page.js")).enter({ asks: false });</script>""")
     with serve(node, tmp_path, groups=["CLASS"]) as site:
         browser.open(site.url).until(SAYS("Connecting"))
-
-
-@pytest.fixture
-def photos(browser, port, tmp_path):
-    """The link of ``zyre web photos``, a phone that has opened it, and a function that chooses files there."""
-    command, url = start("photos", tmp_path / "party", port=port)
-    with command:
-        phone = browser.open(url)
-        phone.until(
-            "document.querySelector('#add input')?.onchange && document.querySelector('#add').checkVisibility()"
-        )
-        field = phone.call("Runtime.evaluate", expression="document.querySelector('#add input')")["result"]["objectId"]
-
-        def add(*names):
-            phone.call("DOM.setFileInputFiles", files=[str(tmp_path / name) for name in names], objectId=field)
-
-        yield url, phone, add
-
-
-def test_photos_from_a_phone_appear_upright_on_all_screens(browser, photos, tmp_path):
-    image = pytest.importorskip("PIL.Image", reason="makes the photo")
-    photo = image.new("RGB", (60, 40), "red")
-    turned = image.Exif()
-    turned[0x112] = 6  # the phone was held upright
-    photo.save(tmp_path / "<b>beach.jpg", exif=turned)
-    url, _, add = photos
-    wall = browser.open(url, PROJECTOR)
-    add("<b>beach.jpg")
-    wall.until("document.querySelector('#wall img')?.naturalHeight === 60")
-    with image.open(tmp_path / "party" / "<b>beach.jpg") as kept:
-        assert (kept.size, dict(kept.getexif())) == ((60, 40), {0x112: 6})
-    photo.save(tmp_path / "party" / "camera.jpg")  # a camera copies a picture into the folder
-    wall.until("document.querySelector('[alt=\"camera.jpg\"]')?.naturalHeight === 40")
-    (tmp_path / "party" / "camera.jpg").unlink()
-    wall.until("document.images.length === 1")
-
-
-def test_a_picture_that_is_refused_does_not_keep_back_the_others(photos, tmp_path):
-    _, phone, add = photos
-    for name in ("beach.mp4.bak", "beach.mp4"):
-        (tmp_path / name).write_bytes(b"film")
-    add("beach.mp4.bak", "beach.mp4")
-    phone.until(SAYS("A file with this name is not accepted"))
-    assert (tmp_path / "party" / "beach.mp4").read_bytes() == b"film"
-
-
-def test_pictures_that_are_added_during_an_upload_wait_for_it(photos, tmp_path):
-    """The second choice removed the message about a file of the first one."""
-    _, phone, add = photos
-    for name in ("empty.jpg", "one.mp4", "two.mp4"):
-        (tmp_path / name).write_bytes(b"film" if name != "empty.jpg" else b"")
-    phone.run("window.send = fetch, window.fetch = async (...all) => (await window.gate, send(...all)), 1")
-    phone.run("window.gate = new Promise((open) => (window.open = open)), 1")
-    add("empty.jpg", "one.mp4")
-    add("two.mp4")
-    phone.run("window.open(), 1")
-    phone.until("document.querySelectorAll('#wall li').length === 2")
-    phone.until(SAYS("empty.jpg: This file is empty."))
 
 
 #: A page that keeps all events, and can lose its connection without notice, like a phone that sleeps.
@@ -381,8 +214,9 @@ def test_a_map_shows_peers_and_traffic(browser, node, port):
     command, url = start("map", port=port)
     with command:
         page = browser.open(url)
-        page.until(SAYS("CLASS"))
-        has_counted = r"/[1-9]\d* message/.test(document.body.innerText)"
+        page.until("document.querySelector('.hub')?.textContent === 'CLASS'")
+        page.touch("summary")
+        has_counted = r"/[1-9]\d* message/.test(document.body.innerText) && !!document.querySelector('#dots circle')"
         until(lambda: node.shout("CLASS", "hello") and page.run(has_counted))
 
 

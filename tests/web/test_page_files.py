@@ -13,8 +13,8 @@ import pytest
 from tests.web.page_client import welcome
 from zyre.errors import InvalidConfig
 from zyre.web import WebLimits, serve
-from zyre.web.arrivals import Arrivals
 from zyre.web.page_files import SharedFolder
+from zyre.web.pages.photos.arrivals import Arrivals
 
 ID = "0123456789abcdef"
 
@@ -170,7 +170,7 @@ def test_a_file_of_another_program_is_announced_when_it_has_stopped_growing(tmp_
             (tmp_path / "film.mp4").write_bytes(bytes(len(shouts)))
         return len(shouts) == 5
 
-    arrivals = Arrivals(node, "PHOTOS", str(tmp_path))
+    arrivals = Arrivals(node, "PHOTOS", SharedFolder(tmp_path, WebLimits()))
     arrivals._end.wait = pause
     arrivals._watch()
     assert shouts == [0, 0, 0, 1, 1]

@@ -25,7 +25,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
-from zyre.cli.web import _show_link
+from zyre.cli.web_run import show_codes
 from zyre.web import WebLimits, serve
 from zyre.web.addresses import link_hosts
 from zyre.web.app import PAGES
@@ -330,10 +330,10 @@ def test_the_link_is_an_address_and_its_host_learns_that_it_is_not_encrypted(nod
     said = []
     output = SimpleNamespace(result=lambda kind, text, **fields: said.append(text), hint=said.append)
     with serve(node) as site:
-        _show_link(site, output)
+        show_codes(output, site, None, None)
         ipaddress.ip_address(urlsplit(site.url).hostname)
-        assert site.url in said[0]
-    assert "not encrypted: anyone in this network can read" in said[1]
+        assert site.url in said[1]
+    assert "Not encrypted: others in this network can read" in said[0]
 
 
 @pytest.mark.lan

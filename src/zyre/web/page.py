@@ -34,7 +34,7 @@ _Entered = TypeVar("_Entered")
 _log = logging.getLogger("zyre")
 
 
-class Refusal(ZyreError):
+class Refusal(Exception):
     """Raised by the program of a page to refuse a call. The page gets the text, which is a sentence for people."""
 
 

@@ -135,7 +135,7 @@ class Site(Link, Closing):
     def __init__(
         self,
         app: WebApp,
-        listener: socket.socket,
+        sockets: list[socket.socket],
         hosts: list[str],
         first: Invitation,
         name: str,
@@ -149,7 +149,7 @@ class Site(Link, Closing):
         self.fingerprint = "" if setup is None else setup.fingerprint
         """With ``household``: the SHA-256 hash of its certificate, which people compare with that on the phone."""
         scheme = "http" if tls is None else "https"
-        self.port: int = listener.getsockname()[1]
+        self.port: int = sockets[0].getsockname()[1]
         self._app, self._key = app, first.key
         origins = [f"{scheme}://{host}:{self.port}" for host in hosts]
         self._places = [f"{origin}/" for origin in origins]
@@ -161,7 +161,7 @@ class Site(Link, Closing):
         """The link to the site, once for each address of this computer. ``url`` is the first one."""
         super().__init__(self.urls[0])
         largest = max(2 * gateway.limits.frame, gateway.limits.edit)
-        self._server = ServerThread(app, listener, tls, largest, self._restore, gateway.farewell)
+        self._server = ServerThread(app, sockets[0], tls, largest, self._restore, gateway.farewell)
         self._announce()
 
     def _announce(self) -> None:
@@ -328,7 +328,7 @@ def start_site(
 
             setup = stack.enter_context(Setup(household, bound, places, listener.getsockname()[1]))
             keys = setup.tls
-        site = Site(application, listener, places, first, name, keys, private, setup)
+        site = Site(application, [listener], places, first, name, keys, private, setup)
         stack.pop_all()
     return site
 

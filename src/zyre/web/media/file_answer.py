@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from starlette.datastructures import Headers
+from starlette.requests import ClientDisconnect
 from starlette.responses import FileResponse
 from starlette.types import Message, Receive, Scope, Send
 
@@ -41,6 +42,8 @@ class FileAnswer(FileResponse):
 
         async def send_patched(message: Message) -> None:
             nonlocal position
+            if waiting.done():
+                raise ClientDisconnect
             if message["type"] == "http.response.start":
                 first = re.match(r"bytes (\d+)", Headers(raw=message["headers"]).get("content-range", ""))
                 position = int(first[1]) if first else 0
@@ -56,13 +59,10 @@ class FileAnswer(FileResponse):
         if self._patches:  # an answer with several ranges has headers between them
             kept = [(name, value) for name, value in scope["headers"] if not (name == b"range" and b"," in value)]
             scope = {**scope, "headers": kept, "extensions": {}}
-        sending = asyncio.create_task(super().__call__(scope, asyncio.Queue[Message]().get, send_patched))
         waiting = asyncio.create_task(wait_for_disconnection())
         try:
-            await asyncio.wait((sending, waiting), return_when=asyncio.FIRST_COMPLETED)
+            await super().__call__(scope, asyncio.Queue[Message]().get, send_patched)
+        except* ClientDisconnect:  # a cancellation could leave the file open
+            pass
         finally:
-            sending.cancel()
             waiting.cancel()
-        await asyncio.wait((sending,))
-        if not sending.cancelled():
-            sending.result()

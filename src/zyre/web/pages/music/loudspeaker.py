@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
-from typing import IO
+from typing import IO, Final
 
 from zyre.web.media.ffmpeg import input_of
 
 __all__ = ["Loudspeaker"]
+
+#: The words of ffplay on a computer without sound. Its exit code does not tell.
+_NO_SOUND: Final = re.compile(b"audio open failed|Could not initialize SDL")
 
 
 class Loudspeaker:
@@ -32,7 +36,7 @@ class Loudspeaker:
             self._playing, self._running = run, (process, log)
         elif self._running is not None and self._running[0].poll() is not None:
             self._running[1].seek(0)
-            self.works = b"SDL" not in self._running[1].read(1 << 16)  # its exit code does not tell
+            self.works = not _NO_SOUND.search(self._running[1].read(1 << 16))
             self.stop()
             self._playing = run
 

@@ -1,0 +1,53 @@
+"""``zyre web door``."""
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from websockets.exceptions import ConnectionClosed
+
+from tests.pages.test_vote import table
+from tests.web.browser import PROJECTOR
+
+pytestmark = pytest.mark.skipif(os.name == "nt", reason="the commands are for a POSIX shell")
+
+SECRET = "ab" * 16
+
+
+def test_each_guest_gets_in_once_also_after_a_restart(web, guest, tmp_path):
+    log = tmp_path / "opened"
+    arguments = ("door", "--places", 2, "--run", f'echo "$ZYRE_GUEST_NAME,$ZYRE_GUEST_ADDRESS" >> {log}; echo Room 214')
+    first = web(*arguments)
+    mia, name = guest(first.url, secret=SECRET), '"; touch x $(touch x)'
+    with ThreadPoolExecutor(4) as pool:
+        answers = list(pool.map(lambda _: mia.post("enter", name=name), range(4)))
+    assert sorted(answer.status_code for answer in answers) == [200, 409, 409, 409]
+    assert mia.call("about")["own"]["said"] == "Room 214"
+    first.process.kill()
+    first.end()
+    second = web(*arguments)
+    assert "already" in guest(second.url, secret=SECRET).post("enter", name="Mia").text
+    guest(second.url).call("enter", name="Ben")
+    assert "All places are taken" in guest(second.url).post("enter", name="Zoe").text
+    assert log.read_text().splitlines() == [f"{name},127.0.0.1", "Ben,127.0.0.1"]
+    assert [len(guest(url).call("about")["guests"]) for url in (second.url, second.host_url)] == [0, 2]
+    second.stop()
+    assert [row[1] for row in table(second.record("saved")["path"])] == ["name", "Ben"]
+    third = web(*arguments, "--new-link", "--http", second.http)
+    with pytest.raises(ConnectionClosed, match="not valid"):
+        guest(second.url)
+    guest(third.url, secret=SECRET).call("enter", name="Mia")
+
+
+@pytest.mark.slow
+def test_a_door_that_has_failed_can_be_tried_again(web, browser, tmp_path):
+    host = web("door", "--run", f"cat {tmp_path}/code")
+    phone, desk = browser.open(host.url), browser.open(host.host_url, PROJECTOR)
+    phone.fill("#guest", "Mia")
+    phone.tap("Let me in")
+    phone.says("The door did not open")
+    (tmp_path / "code").write_text("Your code is <b>4711")
+    phone.tap("Let me in")
+    phone.says("Your code is <b>4711")
+    desk.says("1 guest so far")
+    assert "ended with the code 1 for Mia: cat:" in host.stop()

@@ -1,0 +1,31 @@
+"""``zyre web game``."""
+
+import pytest
+
+from tests.pages.host import enter
+from tests.pages.test_vote import table
+
+pytestmark = pytest.mark.slow
+
+SCORES = """Object.fromEntries([...document.querySelectorAll("#scores li")].map((one) =>
+    [one.children[1].innerText, Number(one.lastChild.innerText)]))"""
+
+
+def test_a_round_goes_on_when_its_computer_dies_and_has_a_winner(web, browser):
+    first, second = web("game"), web("game")
+    mia, twin = enter(browser, first.url, "Mia"), enter(browser, first.url, "Mia")
+    watcher = enter(browser, second.url, "Ben")
+    watcher.says("Mia 2")
+    watcher.go("about:blank")
+    mia.tap("Start for all")
+    twin.until("document.querySelector('#cover').hidden")
+    first.process.kill()
+    for corner in ((0.05, 0.05), (0.95, 0.95)):  # one of them is far from the place where the brush begins
+        mia.touch("#board", corner)
+        mia.until(f"Math.abs(parseFloat(document.querySelector('.own').style.left) - {100 * corner[0]}) < 2")
+    for phone in (mia, twin):
+        phone.says("\u2068Mia\u2069 wins")
+    scores = mia.run(SCORES)
+    assert scores["Mia"] > 1
+    second.stop()
+    assert table(second.record("saved")["path"])[1] == ["1", "Mia", str(scores["Mia"])]

@@ -1,0 +1,106 @@
+"""``zyre web inbox``, with rclone as a backup app."""
+
+import base64
+import os
+import shutil
+import socket
+import subprocess
+
+import httpx
+import pytest
+
+from tests.pages.content import photo
+from tests.pages.host import below, enter
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE
+
+
+@pytest.fixture
+def app(stack):
+    """Returns a client for the account of a guest."""
+
+    def client(guest):
+        account = guest.call("account")
+        auth = (account["user"].title(), account["password"] + " ")  # as a phone's keyboard types it
+        return stack.enter_context(
+            httpx.Client(base_url=f"{guest.base}dav/", auth=auth, timeout=PATIENCE, trust_env=False)
+        )
+
+    return client
+
+
+def files(folder):
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def test_each_phone_has_its_own_folder_and_loses_nothing(web, guest, app, tmp_path):
+    (tmp_path / "mia").mkdir()
+    host = web("--only", "inbox,chat", "--inbox", tmp_path)
+    mia, ben = app(guest(host.url, "inbox")), app(guest(host.url, "inbox", name="../Ben"))
+    assert mia.request("MKCOL", "2024").status_code == 201
+    assert mia.put("2024/\u00e4 b.jpg", content=b"one", headers={"X-OC-Mtime": "1720000000"}).status_code == 201
+    assert (tmp_path / "Mia 2" / "2024" / "\u00e4 b.jpg").stat().st_mtime == 1_720_000_000
+    assert "/inbox/dav/2024/%C3%A4%20b.jpg" in mia.request("PROPFIND", "2024/", headers={"Depth": "1"}).text
+    for content in (b"one", b"two"):
+        mia.put("2024/\u00e4 b.jpg", content=content)
+    mia.put("part.tmp", content=b"<script>")
+    assert mia.request("MOVE", "part.tmp", headers={"Destination": f"{mia.base_url}page.html"}).is_success
+    assert mia.get("page.html").headers["content-disposition"] == "attachment"
+    assert [mia.delete("2024").is_success, mia.delete("").is_success] == [True, False]
+    for path in ("%2e%2e/Mia 2/page.html", "..%2FMia 2%2Fpage.html", "page.html", ".zyre-replaced/"):
+        assert ben.get(path).status_code in (403, 404)
+    assert ben.get("", auth=("mia", "wrong")).status_code == ben.get("", auth=None).status_code == 401
+    kept = files(tmp_path)
+    assert kept.pop("Mia 2/page.html") == b"<script>"
+    assert (sorted(kept.values()), {name.partition("/")[0] for name in kept}) == ([b"one", b"two"], {".zyre-replaced"})
+    assert host.stop() == ""
+
+
+def test_a_broken_upload_leaves_no_file_and_replaces_none(web, tmp_path):
+    (tmp_path / "old.jpg").write_bytes(b"whole")
+    host = web("inbox", tmp_path)
+    account = base64.b64encode(f"zyre:{host.record('webdav')['password']}".encode()).decode()
+    for name in ("old.jpg", "new.jpg"):
+        with socket.create_connection(("127.0.0.1", host.http)) as phone:
+            head = (
+                f"PUT /dav/{name} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Basic {account}\r\nContent-Length: 99"
+            )
+            phone.sendall(f"{head}\r\n\r\nhalf".encode())
+            until(lambda: len(os.listdir(tmp_path)) == 2)
+        until(lambda: os.listdir(tmp_path) == ["old.jpg"])
+    assert files(tmp_path) == {"old.jpg": b"whole"}
+    assert host.stop() == ""
+
+
+@pytest.mark.skipif(shutil.which("rclone") is None, reason="rclone is not installed")
+def test_rclone_backs_up_with_the_dates(web, tmp_path):
+    for number in range(12):
+        os.utime(
+            photo(tmp_path / "phone" / f"Day {number % 3}" / f"#{number} \u00e4.jpg", (60, 40)), (0, 1_720_000_000)
+        )
+    account = web("inbox", tmp_path / "inbox").record("webdav")
+    options = {"check": True, "text": True, "capture_output": True, "env": os.environ | {"NO_PROXY": "*"}}
+    password = subprocess.run(["rclone", "obscure", account["password"]], **options).stdout.strip()
+    server = [
+        "--webdav-url",
+        account["url"],
+        "--webdav-user",
+        "zyre",
+        "--webdav-pass",
+        password,
+        "--webdav-vendor",
+        "owncloud",
+    ]
+    subprocess.run(["rclone", "copy", tmp_path / "phone", ":webdav:Camera", *server], timeout=PATIENCE, **options)
+    assert files(tmp_path / "inbox" / "Camera") == files(tmp_path / "phone")
+    assert {path.stat().st_mtime for path in (tmp_path / "inbox").rglob("*.jpg")} == {1_720_000_000}
+
+
+@pytest.mark.slow
+def test_a_page_sends_files_unchanged(web, browser, tmp_path):
+    one, other = photo(tmp_path / "1" / "image.jpg"), photo(tmp_path / "2" / "image.jpg", (60, 40))
+    phone = enter(browser, below(web("--only", "inbox,chat", "--inbox", tmp_path / "inbox").url, "inbox"), "Mia")
+    phone.choose(one, other, one)
+    phone.says("On the computer: 3 files")
+    phone.says("2 files arrived")
+    assert files(tmp_path / "inbox") == {"Mia/image.jpg": one.read_bytes(), "Mia/image (2).jpg": other.read_bytes()}

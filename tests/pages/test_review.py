@@ -1,0 +1,92 @@
+"""``zyre web review``."""
+
+import pytest
+from PIL import Image, ImageOps
+
+from tests.pages.content import TAKEN, landscape, photo
+from tests.support.nodes import until
+from tests.web.browser import TABLET
+from zyre.web.pages.review.edits import edited, read_stars, write_stars
+
+
+def upright(path):
+    with Image.open(path) as picture:
+        return ImageOps.exif_transpose(picture)
+
+
+@pytest.mark.parametrize("orientation", range(1, 9))
+def test_a_turn_changes_one_byte_of_a_jpeg(tmp_path, orientation):
+    before = photo(path := tmp_path / "a.jpg", (60, 40), orientation).read_bytes()
+    expected = upright(path).transpose(Image.Transpose.ROTATE_270)
+    path.write_bytes(edited(path, None))
+    assert upright(path).tobytes() == expected.tobytes()
+    assert sum(old != new for old, new in zip(before, path.read_bytes(), strict=True)) == 1
+
+
+@pytest.mark.parametrize("ending", ["jpg", "png", "webp"])
+def test_a_crop_takes_the_frame_of_the_upright_photo_and_keeps_the_date(tmp_path, ending):
+    path = photo(tmp_path / f"a.{ending}", (600, 400), orientation=6)
+    path.write_bytes(edited(path, (0, 0, 0.5, 0.25)))
+    assert upright(path).size == (200, 150)
+    assert upright(path).getexif().get_ifd(0x8769)[0x9003] == TAKEN
+    landscape(1, (60, 40)).save(path)  # without any notes
+    path.write_bytes(edited(path, None))
+    assert upright(path).size == (40, 60)
+
+
+def test_stars_keep_the_notes_of_other_programs(tmp_path):
+    sidecar = tmp_path / "a.jpg.xmp"
+    sidecar.write_text('<rdf:RDF><rdf:Description darktable:history="7"/></rdf:RDF>')
+    for stars in (4, 2):
+        write_stars(tmp_path / "a.jpg", stars)
+        assert read_stars(tmp_path / "a.jpg") == stars
+    assert ('darktable:history="7"' in sidecar.read_text(), sidecar.read_text().count("Rating")) == (True, 1)
+
+
+def test_originals_survive_a_crash_until_they_are_confirmed(web, guest, tmp_path):
+    a, b = photo(tmp_path / "DCIM" / "a.jpg"), photo(tmp_path / "b.jpg")
+    (tmp_path / "half.jpg").write_bytes(b.read_bytes()[:50])
+    originals, time = [a.read_bytes(), b.read_bytes()], a.stat().st_mtime_ns
+    mia = guest((first := web("review", tmp_path)).url)
+    mia.call("crop", name="DCIM/a.jpg", box=[0, 0, 0.5, 0.5])
+    mia.call("turn", name="DCIM/a.jpg")
+    mia.call("delete", name="b.jpg")
+    assert (upright(a).size, a.stat().st_mtime_ns, b.exists()) == ((400, 600), time, False)
+    for box in ([0, 0, 2, 1], [0.5, 0, 0.5, 1], [0, 0, "1", 1], []):
+        assert mia.post("crop", name="DCIM/a.jpg", box=box).status_code == 409
+    assert "cannot be read" in mia.post("turn", name="half.jpg").text
+    first.process.kill()
+    first.end()
+    mia = guest((second := web("review", tmp_path)).url)
+    mia.call("revert", name="DCIM/a.jpg")
+    assert mia.call("restore") == ["b.jpg"]
+    assert [a.read_bytes(), b.read_bytes()] == originals
+    ticket = mia.call("delete", name="b.jpg")
+    mia.call("confirm")
+    assert "Too late" in mia.post("restore", ticket=ticket).text
+    assert second.stop() == ""
+    assert sorted(path.name for path in tmp_path.rglob("*")) == ["DCIM", "a.jpg", "half.jpg"]
+
+
+@pytest.mark.slow
+def test_a_tablet_rates_crops_and_deletes_while_the_camera_writes(web, browser, tmp_path):
+    tablet = browser.open(web("review", tmp_path).url, TABLET)
+    tablet.says("Waiting for the first photo")
+    for name in ("1.jpg", "2.jpg"):
+        path = photo(tmp_path / "100CANON" / name)
+        tablet.until(f"document.querySelector('#picture [alt=\"100CANON/{name}\"]')?.naturalWidth === 1200")
+    assert tablet.run("document.querySelector('#picture').clientHeight") > 200
+    tablet.tap("4 stars")
+    until(lambda: read_stars(path) == 4)
+    tablet.tap("Crop")
+    tablet.touch("[data-edges='23']", (0.5, 0.5), (-1, -1), (-3, -2))
+    tablet.tap("Crop to the frame")
+    tablet.until("document.querySelector('#picture img').naturalWidth % 1200")
+    assert upright(path).width < 900
+    tablet.tap("Delete")
+    until(lambda: not path.exists())
+    tablet.tap("Undo")
+    until(path.exists)
+    tablet.tap("Confirm 1")
+    tablet.tap("Keep the changes")
+    until(lambda: not (tmp_path / ".zyre-originals").exists())

@@ -1,0 +1,121 @@
+"""``zyre web talk``."""
+
+import pytest
+
+from tests.cli.command import run
+from tests.pages.content import photo
+from tests.pages.test_vote import table
+from tests.support.nodes import until
+from tests.web.browser import PROJECTOR
+from zyre.web.pages.talk.slides import read_slides
+
+SLIDES = """---
+title: Front matter
+---
+# Gr\u00fc\u00dfe <script>alert(1)</script>
+![A lake](my%20lake.jpg) [bad](javascript:alert(1))
+<!-- smile -->
+---
+## Which is a planet?
+- [ ] Moon
+- [x] Mars
+---
+## Code
+```
+---
+- [ ] no question <!-- no note -->
+```
+---
+## One word?
+? words
+---
+## How was it?
+? scale 1-3
+"""
+
+
+def test_slides_have_questions_notes_and_no_scripts():
+    first, quiz, code, words, scale = read_slides(SLIDES)
+    assert ("<script" in first.html, "href" in first.html, first.notes, first.pictures) == (
+        False,
+        False,
+        "smile",
+        ["my lake.jpg"],
+    )
+    assert (quiz.question["options"], quiz.question["kind"], quiz.right) == (["Moon", "Mars"], "one", ["Mars"])
+    assert (code.question, code.notes, "no note" in code.html) == (None, "", True)
+    assert [words.question["kind"], scale.question["options"]] == ["words", ["1", "2", "3"]]
+
+
+def test_without_rules_each_heading_begins_a_slide():
+    slides = read_slides("# One\ntext\n### Part\n## Again?\n* [ ] Yes\n## Again?\n* [ ] Yes")
+    assert [slide.title for slide in slides] == ["One", "Again?", "Again?"]
+    assert slides[1].question["id"] != slides[2].question["id"]
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"# A\n\n? cloud", "line 3: there is no question '? cloud'"),
+        (b"# A\n? several", "needs options"),
+        (b" \n", "is empty"),
+        (b"%PDF-1.7\n%\xe2\xe3\xcf", "Slides are Markdown"),
+    ],
+)
+def test_wrong_slides_are_refused_with_the_cause(tmp_path, content, cause):
+    (tmp_path / "slides.md").write_bytes(content)
+    code, _, error = run("web", "talk", tmp_path / "slides.md", "--interface", "lo", "--port", 0)
+    assert (code, cause in error) == (2, True), error
+
+
+def test_guests_get_neither_notes_nor_answers_nor_other_files(web, guest, tmp_path):
+    (tmp_path / "slides.md").write_bytes(SLIDES.replace("\n", "\r\n").encode("utf-16"))
+    photo(tmp_path / "my lake.jpg")
+    host = web("talk", tmp_path / "slides.md")
+    mia, speaker = guest(host.url), guest(host.host_url)
+    assert {*mia.call("slides")[1]} == {"title", "html", "question"}
+    assert speaker.call("slides")[1]["right"] == ["Mars"]
+    assert [mia.post("picture", name=name).status_code for name in ("my lake.jpg", "slides.md")] == [200, 409]
+    assert mia.write({"slide": 3})
+    (tmp_path / "slides.md").write_text("# Saved again")
+    until(lambda: mia.call("slides")[0]["title"] == "Saved again")
+
+
+@pytest.mark.slow
+def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
+    (tmp_path / "slides.md").write_text(SLIDES, "utf-8")
+    photo(tmp_path / "my lake.jpg")
+    host = web("talk", tmp_path / "slides.md")
+    projector, speaker, mia = (
+        browser.open(host.host_url, PROJECTOR),
+        browser.open(host.host_url),
+        browser.open(host.url),
+    )
+    mia.until("document.querySelector('#slide img')?.naturalWidth")
+    speaker.says("smile")
+    projector.until(f"document.querySelector('aside code')?.innerText === {host.url!r}")
+    assert "smile" not in projector.text()
+    speaker.tap("Next")
+    mia.tap("Moon")
+    projector.says("100%")
+    speaker.tap("Show the answer")
+    mia.until("document.querySelector('.options button:last-child:disabled')?.innerText.includes('Right')")
+    for title in ("Code", "One word?"):
+        projector.press("ArrowRight")
+        mia.says(title)
+    mia.fill("#question input", " Great ")
+    mia.press()
+    projector.says("great")
+    mia.tap("Ask the speaker")
+    mia.fill("#asking input", "Why <b>?")
+    mia.press()
+    mia.tap("\u25b2 0")
+    speaker.tap("Questions (1)")
+    speaker.says("\u25b2 1")
+    host.stop()
+    assert table(host.record("saved")["path"])[1:] == [
+        ["2", "Which is a planet?", "Moon", "1"],
+        ["2", "Which is a planet?", "Mars", "0"],
+        ["4", "One word?", "great", "1"],
+        ["", "Asked by the room", "Why <b>?", "1"],
+    ]
