@@ -65,12 +65,11 @@ def forget(path: Path) -> None:
 
 @contextmanager
 def file_server(folder: Path) -> Iterator[str]:
-    command = ["rclone", "serve", "http", "--addr", "127.0.0.1:0", "--config", "", folder]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        address = f"127.0.0.1:{free.getsockname()[1]}"
+    with subprocess.Popen(["rclone", "serve", "http", "--addr", address, "--config", "", folder]) as process:
         try:
-            yield "http://" + next(line for line in process.stderr if "http://" in line).split("http://")[1].strip(
-                "]\n"
-            )
+            yield f"http://{address}/"  # it runs long before it is needed
         finally:
             process.kill()
 

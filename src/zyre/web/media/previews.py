@@ -32,9 +32,9 @@ FILMS: Final = (
 UNREADABLE: Final = (OSError, ValueError, SyntaxError, EOFError, RuntimeError, Image.DecompressionBombError)
 #: Pillow would run Ghostscript for some other formats.
 _FORMATS: Final = ("JPEG", "PNG", "GIF", "WEBP", "AVIF", "HEIF", "TIFF", "BMP")
-#: Pixels on the longer side: for a tile, and for a whole screen.
+#: Pixels on the longer side: for a tile, and for a whole screen. A JPEG with twice as many is decoded at half its size.
 _SMALL: Final = 560
-_LARGE: Final = 2048
+_LARGE: Final = 1920
 #: Size of the cache in bytes above which the oldest pictures are deleted at the start. It holds about 10,000 tiles.
 _CACHE: Final = 512 << 20
 
@@ -101,11 +101,12 @@ def _shrink(path: Path, size: int) -> bytes:
         with open_picture(path) as picture:
             scale = min(1, size / max(picture.size))
             picture.draft("RGB", (int(scale * picture.width) + 1, int(scale * picture.height) + 1))
-            picture.thumbnail((size, size))
+            picture.thumbnail((size, size), Image.Resampling.BILINEAR)
             colours = picture.info.get("icc_profile") if picture.mode in ("RGB", "RGBA") else None
-            upright = ImageOps.exif_transpose(picture).convert("RGBA")
-            flat = Image.alpha_composite(Image.new("RGBA", upright.size, "white"), upright).convert("RGB")
-            flat.save(result, "JPEG", quality=84, icc_profile=colours)
+            upright = ImageOps.exif_transpose(picture)
+            if upright.has_transparency_data:
+                upright = Image.alpha_composite(Image.new("RGBA", upright.size, "white"), upright.convert("RGBA"))
+            upright.convert("RGB").save(result, "JPEG", quality=84, icc_profile=colours, comment=b"")
     except UNREADABLE:
         return b""
     return result.getvalue()
