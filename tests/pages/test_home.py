@@ -94,6 +94,11 @@ def test_other_nodes_neither_learn_nor_make_keys_for_private_pages():
         sessions.invited(hidden("secret"), 0)
 
 
+def test_other_nodes_never_learn_the_key_of_a_host():
+    site = ServedSite("photos", [], {"guests": Invitation("guests"), "host": Invitation("host", is_host=True)})
+    assert [one.key for one in site.announced()] == ["guests", hidden("host")]
+
+
 @pytest.mark.slow
 def test_a_second_computer_takes_over_all_but_its_private_pages(web, guest):
     first, second = web("--only", "photos,door"), web("--only", "photos,door")
@@ -109,6 +114,7 @@ def test_a_second_computer_takes_over_all_but_its_private_pages(web, guest):
     until(is_admitted)
     guest(second.url, "photos").upload("a.jpg", b"picture")
     assert guest(link, "photos").post("remove", name="a.jpg").status_code == 409
+    assert httpx.post(link.partition("#")[0] + "zyre.qr", content=link, trust_env=False).json()["url"] == second.url
     with pytest.raises(ConnectionClosed, match="does not open this page"):
         guest(link, "door")
 

@@ -13,7 +13,7 @@ SLIDES = """---
 title: Front matter
 ---
 # Gr\u00fc\u00dfe <script>alert(1)</script>
-![A lake](my%20lake.jpg) [bad](javascript:alert(1))
+![A lake](my lake.jpg) [bad](javascript:alert(1))
 <!-- smile -->
 ---
 ## Which is a planet?
@@ -45,6 +45,21 @@ def test_slides_have_questions_notes_and_no_scripts():
     assert (quiz.question["options"], quiz.question["kind"], quiz.right) == (["Moon", "Mars"], "one", ["Mars"])
     assert (code.question, code.notes, "no note" in code.html) == (None, "", True)
     assert [words.question["kind"], scale.question["options"]] == ["words", ["1", "2", "3"]]
+
+
+def test_a_list_of_tasks_need_not_be_a_quiz():
+    (slide,) = read_slides("# Done\n- [x] shipped\n- [ ] docs\n? none")
+    assert (slide.question, "shipped" in slide.html, "none" in slide.html) == (None, True, False)
+
+
+@pytest.mark.slow
+def test_a_full_slide_fits_on_the_projector(web, browser, tmp_path):
+    table = "|" + " Quarter |" * 12 + "\n|" + "---|" * 12 + "\n|" + " 12,000 |" * 12
+    (tmp_path / "slides.md").write_text("# Long\n" + "- an item\n" * 15 + f"\n{table}\n\nLast")
+    projector = browser.open(web("talk", tmp_path / "slides.md").url, PROJECTOR)
+    projector.says("Last")
+    projector.until("document.documentElement.scrollHeight <= innerHeight + 1")
+    assert projector.run("document.querySelector('th:last-child').getBoundingClientRect().right < innerWidth")
 
 
 def test_without_rules_each_heading_begins_a_slide():
@@ -97,15 +112,20 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
     assert "smile" not in projector.text()
     speaker.tap("Next")
     mia.tap("Moon")
-    projector.says("100%")
+    projector.says("1 vote")
+    assert "100%" not in projector.text()
     speaker.tap("Show the answer")
+    projector.says("100%")
+    mia.says("Your answer is not right")
     mia.until("document.querySelector('.options button:last-child:disabled')?.innerText.includes('Right')")
     for title in ("Code", "One word?"):
         projector.press("ArrowRight")
         mia.says(title)
-    mia.fill("#question input", " Great ")
+    mia.fill("#question input", " Great, rude ")
     mia.press()
-    projector.says("great")
+    projector.says("rude")
+    speaker.tap("rude")
+    projector.until("document.querySelector('.answers').innerText === 'great'")
     mia.tap("Ask the speaker")
     mia.fill("#asking input", "Why <b>?")
     mia.press()
@@ -117,5 +137,6 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
         ["2", "Which is a planet?", "Moon", "1"],
         ["2", "Which is a planet?", "Mars", "0"],
         ["4", "One word?", "great", "1"],
+        ["4", "One word?", "rude", "1"],
         ["", "Asked by the room", "Why <b>?", "1"],
     ]

@@ -115,7 +115,8 @@ def serve_folder(
     When you save a page, all phones show the new one. Errors in its script are printed here.
     """
     if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
-        raise click.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html")
+        hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
+        raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
     path, develop = Path(folder).resolve(), not options.pop("no_reload")
     with (
         Screen(site.as_json, site.events) as screen,

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import click
 
+from zyre.cli.output import make_output, safe
 from zyre.cli.web_options import SiteSettings, site_options
 from zyre.cli.web_run import run_pages
 from zyre.support.textfiles import user_path
@@ -19,7 +20,10 @@ class _Place(click.Path):
     """A path in which ``~`` is replaced."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
-        return Path(str(super().convert(user_path(value), param, ctx)))
+        path = Path(str(super().convert(user_path(value), param, ctx)))
+        if not self.file_okay and not path.exists() and not (ctx and ctx.resilient_parsing):  # perhaps it is misspelt
+            make_output(False).hint(f"There is no folder {safe(str(path))} yet, so it is made.")
+        return path
 
 
 _FOLDER: Final = _Place(exists=True, file_okay=False)
@@ -183,6 +187,8 @@ def vote(site: SiteSettings, question: str, options: tuple[str, ...], out: Path 
 
     Each guest has one vote, and may change it. Without a QUESTION, it is typed on the page.
     """
+    if " " not in question and not question.endswith("?") and any(option.endswith("?") for option in options[:-2]):
+        make_output(False).hint(f"The question is only {safe(question)!r}. Put one of several words in quotes.")
     run_pages(site, {"vote": {"question": question, "options": options, "out": out}})
 
 

@@ -58,7 +58,7 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
         screen.hint(f"In another network of this computer: {url}")
     steps = [Code(f"Join the Wi-Fi {wifi.name}", wifi.code)] if wifi else []
     steps += [Code("Only once for each phone", site.setup.url)] if site.setup else []
-    steps += [Code("Open the page" if steps else "Scan with a phone in this Wi-Fi", urls[0])]
+    steps += [Code("Open the page" if steps else "Scan this in the same Wi-Fi", urls[0])]
     codes = [Code(f"{number}. {words}" if steps[1:] else words, text) for number, (words, text) in enumerate(steps, 1)]
     codes += [Code(host.caption, host.url)] if host and host.caption else []
     lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
@@ -67,7 +67,7 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
         lines += [f"Wi-Fi {safe(wifi.name)}, password {safe(wifi.password)}"] * bool(wifi.address)
         fields["wifi"] = wifi.name
     if site.setup:
-        lines += [f"Once: {site.setup.url}, and its check begins with {site.fingerprint[:23]}"]
+        lines += [f"Once: {site.setup.url}  Fingerprint: {site.fingerprint[:29]} ..."]
         fields |= {"setup": site.setup.url, "fingerprint": site.fingerprint}
     screen.result("serving", "\n".join(lines), **fields)
     if host:
@@ -124,7 +124,7 @@ def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], ow
         site.show_wifi(wifi := None if settings.no_wifi else wifi)
         stack.callback(site.close)
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
-        host = HostLink(words, link.url, "Only for the speaker's phone" * (name == "talk")) if words else None
+        host = HostLink(words, link.url, "Only for the speaker" * (name == "talk")) if words else None
         show_codes(screen, site, wifi, host, pages[0].link_end)
         for page in pages:
             page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))

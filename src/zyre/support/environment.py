@@ -14,6 +14,7 @@ _SETTINGS: Final = (
     "BRIDGES",
     "CLUSTER",
     "DASK_LOG",
+    "WIFI_PASSWORD",
     "EXTENSIONS",
     "FLIGHT_RECORDER",
     "INTERFACE",

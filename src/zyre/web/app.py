@@ -23,12 +23,13 @@ from zyre.web.cross_site import Guard
 from zyre.web.development import Development
 from zyre.web.documents import Documents
 from zyre.web.gateway import Gateway
-from zyre.web.invitation import Invitation
+from zyre.web.invitation import Invitation, steady_time
 from zyre.web.limit_settings import WebLimits
 from zyre.web.page_files import SharedFolder
 from zyre.web.page_socket import serve_page
 from zyre.web.page_sources import Sources
 from zyre.web.qr import qr_svg
+from zyre.web.sessions import NotAdmitted
 from zyre.web.single_page import SinglePage
 from zyre.web.site_files import SiteFiles
 from zyre.web.wifi import Wifi
@@ -72,6 +73,8 @@ class WebApp:
         contain the address that the page itself uses."""
         self.public_keys: dict[str, str] = {}
         """For the keys of private links: the key that QR codes on their pages contain instead."""
+        self.guest_key = ""
+        """The key that QR codes on the pages of a host contain."""
         self.wifi: Wifi | None = None
         """The Wi-Fi for which pages show a code."""
         starlette = Starlette(routes=found)
@@ -113,14 +116,18 @@ class WebApp:
             link = urlsplit((await request.body()).decode("utf-8", "replace")[:_LONGEST_LINK])
         except ValueError:
             return PlainTextResponse("This is not the address of a page.\n", 400)
-        link = link._replace(fragment=quote(self.public_keys.get(key := unquote(link.fragment), key)))
+        try:
+            invitation = self.gateway.sessions.invited(key := unquote(link.fragment), steady_time())
+        except NotAdmitted:
+            invitation = None
+        is_host = invitation is not None and invitation.is_host  # perhaps that of another computer
+        link = link._replace(fragment=quote(self.guest_key if is_host else self.public_keys.get(key, key)))
         url = link._replace(scheme=request.url.scheme, netloc=self.host or request.url.netloc).geturl()
-        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(key)})
+        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(invitation)})
 
-    def _wifi_for(self, key: str) -> dict[str, str] | None:
+    def _wifi_for(self, invitation: Invitation | None) -> dict[str, str] | None:
         """Return the Wi-Fi for a page. Guests get its password only if the host has meant it for them."""
-        wifi, invitation = self.wifi, self.gateway.sessions.invitations.get(key)
-        if wifi is None or invitation is None or key in self.gateway.site.received:
+        if (wifi := self.wifi) is None or invitation is None or invitation.key in self.gateway.site.received:
             return None
         is_shown = wifi.is_for_guests or invitation.is_host
         return {"name": wifi.name, "password": wifi.password, "svg": qr_svg(wifi.code)} if is_shown else None

@@ -26,7 +26,7 @@ EVERY_GROUP: Final = "*"
 #: Stands for all documents of the cluster.
 EVERY_DOCUMENT: Final = "*"
 
-#: Begins the text that other nodes get in place of a key, if the key also opens private pages.
+#: Begins the text that other nodes get in place of a key, if the key is that of a host, or opens private pages.
 HIDDEN: Final = "\0"
 #: Rounds of PBKDF2 for that text. Keys are short, so each guess must be expensive: about 10 ms.
 _ROUNDS: Final = 30_000

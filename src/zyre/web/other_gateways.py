@@ -54,14 +54,15 @@ class ServedSite:
         read those that others announce."""
 
     def announced(self) -> list[Invitation]:
-        """Return the invitations that other nodes get."""
+        """Return the invitations that other nodes get. They cannot use the keys of hosts and of private pages here."""
         now = steady_time()
         valid = [one for one in tuple(self.invitations.values()) if not one.once and one.expires > now]
-        if not self.private:
-            return valid
-        return [self._public(one if one.key in self.received else replace(one, key=hidden(one.key))) for one in valid]
+        secret = {one.key for one in valid if (self.private or one.is_host) and one.key not in self.received}
+        return [self._public(replace(one, key=hidden(one.key)) if one.key in secret else one) for one in valid]
 
     def _public(self, invitation: Invitation) -> Invitation:
+        if not self.private:
+            return invitation
         return replace(invitation, groups=invitation.groups - self.private - {EVERY_GROUP}, documents=frozenset())
 
     @property
@@ -77,7 +78,7 @@ class ServedSite:
             self.origins[place] = None
         for invitation in invitations:
             if invitation.key not in self.invitations:
-                self.invitations[invitation.key] = self._public(invitation) if self.private else invitation
+                self.invitations[invitation.key] = self._public(invitation)
                 self.received[invitation.key] = peer
         if len(self.invitations) > _MOST:
             drop_expired(self.invitations)

@@ -178,7 +178,7 @@ def serve_pages(
     guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)
     host = replace(guests, key=host_key, only_own=False, is_host=True)
     app = WebApp(first.node, None, [guests, host], hosts=listening.hosts, store=first.surroundings.data)
-    app.public_keys[host_key] = guests.key
+    app.guest_key = guests.key
     for page in others:
         prefix = f"/{page.name}"
         routes = _Mounted(page, prefix, app, bool(listening.household)).routes

@@ -156,6 +156,8 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   find("header").after(notice);
   document.body.classList.add("entering");
   addEventListener("hashchange", () => isOver && location.reload()); // a new code may differ only behind "#"
+  const home = make("a", { className: "zyre-home", href: `../${location.hash}`, ariaLabel: "All pages" }, "‹");
+  if (location.pathname !== "/" && remembered("zyre-home") === home.href) find("header").prepend(home); // also beside the question
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === location.hash;
   const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
   say(CONNECTING);
@@ -164,9 +166,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     const room = await join(groups, { name, ...options });
     say("");
     if (asks) inviting.before(nameButton(room));
-    if (room.page?.hasHome) {
-      find("header").prepend(make("a", { className: "zyre-home", href: `../${location.hash}`, ariaLabel: "All pages" }, "‹"));
-    }
+    if (room.page?.hasHome) find("header").prepend(home);
     if (room.page?.isHousehold) keepOffline().catch(() => {}); // a private window has no storage for it
     const sayRefusal = (error) => error instanceof RoomError && say(error.message, error.why !== "store" && 8);
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));

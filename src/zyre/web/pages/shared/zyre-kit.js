@@ -23,6 +23,7 @@ let toasts;
 export function toast(text, label, action) {
   const button = label ? [make("button", { onclick: () => (element.remove(), action()) }, label)] : [];
   const element = make("div", { className: "toast" }, make("bdi", {}, text), ...button);
+  document.querySelector(".progress.closes")?.click(); // it has the same place
   toasts ??= make("div", { className: "toasts", role: "status" });
   const parent = document.querySelector("dialog[open]") ?? document.querySelector("main"); // all else is behind a dialog
   if (toasts.parentNode !== parent) parent.append(toasts);
@@ -81,6 +82,7 @@ export function sendFiles(input, output, send, done = () => "") {
     files.push(...chosen);
     input.value = "";
     if (isBusy || !files.length) return;
+    output.classList.remove("closes");
     for (const [index, file] of files.entries()) {
       const progress = (part) => write(output, `${index + 1} of ${files.length}: ${Math.round(100 * part)} %`);
       progress(0);
@@ -94,9 +96,10 @@ export function sendFiles(input, output, send, done = () => "") {
     const words = done(files.length - problems.length);
     files.length = 0;
     write(output, problems.join("\n") || words);
+    if (!output.classList.toggle("closes", problems.length > 0) && output.matches(".progress")) setTimeout(() => output.textContent === words && output.click(), 4000);
   };
   input.onchange = () => add([...input.files]);
-  output.onclick = () => files.length || write(output, "");
+  output.onclick = () => files.length || (write(output, ""), output.classList.remove("closes"));
   addEventListener("beforeunload", (event) => files.length && event.preventDefault());
   addEventListener("dragover", (event) => event.preventDefault());
   addEventListener("drop", (event) => (event.preventDefault(), input.disabled || add([...event.dataTransfer.files])));

@@ -1,8 +1,8 @@
 // One question of a vote or a talk, with its answers: see questions.py. No interface for other pages.
 import { each, make } from "./page.js";
-import { counted, stage, write } from "./zyre-kit.js";
+import { counted, stage, steady, toast, write } from "./zyre-kit.js";
 
-const MOST_WORDS = 3, MOST_SHOWN = 60;
+const MOST_WORDS = 3, LONGEST_WORD = 30, MOST_SHOWN = 60;
 const listOf = (answer) => [answer].flat().filter((text) => typeof text === "string" && text);
 
 /** Returns the number of guests for each option or text, and the number of all that have answered. */
@@ -35,25 +35,31 @@ function choices({ options, kind, text }, answer) {
     write(mark, right.includes(option) ? "Right" : "");
     bar.style.setProperty("--part", part);
     button.ariaPressed = own.includes(option);
+    button.className = !right.length ? "" : right.includes(option) ? "right" : "wrong";
     if (isClosed !== button.wasClosed) button.disabled = button.wasClosed = isClosed;
   });
   return [element, draw];
 }
 
-function texts({ kind }, answer) {
+/** `hide` is a function if this page may take an answer off all screens. */
+function texts({ kind }, answer, hide) {
   const isWords = kind === "words", label = isWords ? "A word" : "Your answer";
-  const input = make("input", { ariaLabel: label, placeholder: label, dir: "auto", maxLength: isWords ? 30 : 280, required: true, autocomplete: "off" });
+  const input = make("input", { ariaLabel: label, placeholder: label, dir: "auto", maxLength: isWords ? 90 : 280, required: true, autocomplete: "off" });
   const form = make("form", { className: "row" }, input, make("button", { className: "main" }, "Send"));
   const list = make("ul", { className: `answers ${kind}`, ariaLabel: "Answers" });
   form.onsubmit = (event) => {
     event.preventDefault();
-    const text = input.value.trim().normalize().replace(/\s+/g, " "), word = text.toLowerCase();
-    if (text) answer((own) => (isWords ? [...own.filter((other) => other !== word), word].slice(-MOST_WORDS) : text));
+    const text = input.value.trim().normalize().replace(/\s+/g, " ");
+    const words = text.toLowerCase().split(/[,;]/).map((word) => [...word.trim()].slice(0, LONGEST_WORD).join("")).filter(Boolean);
+    if (text) answer((own) => (isWords ? [...new Set([...own, ...words])].slice(-MOST_WORDS) : text));
     input.value = "";
   };
-  const draw = ({ counts, own }) => {
-    const best = [...counts].sort(([, one], [, other]) => other - one).slice(0, MOST_SHOWN), most = best[0]?.[1];
-    each(list, best.map(([text]) => text).sort(), (text) => make("li", { dir: "auto" }, text), (item, text) => {
+  const item = (text) => make("li", { dir: "auto" }, hide ? make("button", { title: "Hide this answer", onclick: () => hide(text) }, text) : text);
+  const arrange = hide ? steady(() => {}) : (items) => items;
+  const draw = ({ counts, own, hidden }) => {
+    const best = [...counts].filter(([text]) => !hidden.includes(text)).sort(([, one], [, other]) => other - one).slice(0, MOST_SHOWN), most = best[0]?.[1];
+    each(list, arrange(best.map(([text]) => text).sort().map((id) => ({ id }))), ({ id }) => item(id), (item, { id: text, isGone }) => {
+      if (item.classList.toggle("gone", Boolean(isGone))) return;
       if (isWords) item.style.fontSize = `${1 + (most > 1 ? (1.6 * (counts.get(text) - 1)) / (most - 1) : 0.3)}em`;
       item.classList.toggle("own", own.includes(text));
     });
@@ -72,21 +78,28 @@ export function showQuestion(parent, { room, state, question, isHost, onAnswer =
     onAnswer(last);
     draw();
   };
-  const [element, drawAnswers] = (question.options.length ? choices : texts)(question, answer);
+  const hidden = () => state.data[`hidden ${question.id}`] ?? [];
+  const hide = (text) => {
+    state.set({ [`hidden ${question.id}`]: [...hidden(), text] });
+    toast("The answer is hidden.", "Undo", () => state.set({ [`hidden ${question.id}`]: hidden().filter((other) => other !== text) }));
+  };
+  const [element, drawAnswers] = (question.options.length ? choices : texts)(question, answer, isHost && hide);
 
   const draw = () => {
     const own = listOf(answers.data[room.uuid]), [counts, number] = count(question, answers.data);
     const isClosed = Boolean(question.result || question.right), isUnsure = room.unsent > 0 && own.length > 0;
     const isShown = own.length > 0 || isClosed || isOver || isHost || stage.matches;
-    parent.classList.toggle("counts", isShown);
+    parent.classList.toggle("counts", isShown && (!question.isQuiz || isClosed || isOver)); // else all copy the majority
     parent.classList.toggle("unsure", isUnsure);
-    drawAnswers({ counts, total: number, own, isClosed, right: question.right ?? [] });
+    drawAnswers({ counts, total: number, own, isClosed, right: question.right ?? [], hidden: hidden() });
     const mean = [...counts].reduce((sum, [option, votes]) => sum + option * votes, 0) / number;
     const noun = question.kind === "one" ? "vote" : "answer";
     write(total, isShown ? counted(number, noun) + (question.kind === "scale" && number ? `, on average ${mean.toFixed(1)}` : "") : "");
-    const invitation = { several: "Tap all that apply.", words: `Send up to ${MOST_WORDS} words.`, text: "Your name is not shown." }[question.kind];
+    const invitation = { several: "Tap all that apply.", words: `Send up to ${MOST_WORDS} words, with commas between them.`, text: "Your name is not shown." }[question.kind];
     write(status, isUnsure ? "Not counted yet: yours is on its way."
+      : question.right && own.length ? (`${[...own].sort()}` === `${[...question.right].sort()}` ? "✓ Your answer is right." : "✗ Your answer is not right.")
       : isClosed || isOver ? "This is the result."
+      : isHost && !question.options.length && !stage.matches ? "Tap an answer to hide it from all."
       : own.length ? "Yours counts. You can still change it."
       : stage.matches ? "" : (invitation ?? "Tap your choice."));
   };
@@ -97,6 +110,7 @@ export function showQuestion(parent, { room, state, question, isHost, onAnswer =
     if (last !== undefined && !(room.uuid in answers.data) && room.online) queueMicrotask(() => answers.set({ [room.uuid]: last }));
   };
   room.on("offline", ({ code }) => ((isOver = code === 4002), parent.contains(element) && draw()));
+  room.on("refused", ({ what }) => (isOver ||= !what)); // the link has expired
   room.on("welcome", () => (isOver = false));
   parent.classList.add("question");
   parent.replaceChildren(element, total, status);

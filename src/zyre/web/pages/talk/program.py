@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+import os
 from collections import Counter
 from hashlib import blake2b
 from pathlib import Path
@@ -22,6 +24,8 @@ _EXAMPLE: Final = Path(__file__).with_name("example.md")
 _LOOK: Final = 0.5
 #: Characters of the file's name in the name of the group, which has at most 255 bytes.
 _LONGEST_NAME: Final = 50
+
+_log = logging.getLogger("zyre")
 
 
 def start(page: Page, path: Path | None = None, out: Path | None = None) -> None:
@@ -69,6 +73,9 @@ class _Talk:
             self._slides = slides = _read(self._path)
             asked = {one.question["id"]: (number, one.question) for number, one in enumerate(slides, 1) if one.question}
             self._questions = self._questions | asked
+            for number, slide in enumerate(slides, 1):
+                for name in (name for name in slide.pictures if not os.path.isfile(self._path.parent / name)):
+                    _log.warning("slide %d: there is no picture %r beside %s", number, name, self._path)
             self._state["version"] = blake2b(ascii(slides).encode(), digest_size=8).hexdigest()
 
     def slides(self, guest: Caller) -> list[dict[str, Any]]:

@@ -18,7 +18,9 @@ _RULE: Final = re.compile(r"\s*(?:---+|\N{EM DASH})\s*\Z")  # word processors tu
 _HEADING: Final = re.compile(r"#{1,2} ")
 _OPTION: Final = re.compile(r"\s*[-*+] +\[( ?|[xX])\] +(\S.*)")
 _KIND: Final = re.compile(r"\s*\? *(\w+)(?: +(\d{1,2}) *(?:-|\N{EN DASH}|to) *(\d{1,2}))?\s*\Z")
-_KINDS: Final = ("one", "several", "scale", "words", "text")
+_KINDS: Final = ("one", "several", "scale", "words", "text", "none")
+#: People write the name of a picture with its spaces, which Markdown allows only within <>.
+_SPACES: Final = re.compile(r"(!\[[^]\n]*\]\()([^()<>\"\n]* [^()<>\"\n]*\.\w+)\)")
 _NOTE: Final = re.compile(r"<!--(.*?)-->", re.DOTALL)
 #: Raw HTML stays text, and links to scripts are not made.
 _MARKDOWN: Final = MarkdownIt("js-default")
@@ -67,8 +69,9 @@ def read_slides(text: str) -> list[Slide]:
 def _slide(lines: list[_Line], titles: list[str]) -> Slide:
     options: dict[str, bool] = {}
     kind, kept = "", []
+    has_options = not any((found := _KIND.match(line.text)) and found[1].lower() == "none" for line in lines)
     for number, line, is_code in lines:
-        if not is_code and (found := _OPTION.match(line)):
+        if not is_code and has_options and (found := _OPTION.match(line)):
             options[found[2].strip()] = bool(found[1].strip())
         elif not is_code and (found := _KIND.match(line)):
             if (kind := found[1].lower()) not in _KINDS:
@@ -76,8 +79,8 @@ def _slide(lines: list[_Line], titles: list[str]) -> Slide:
             if kind == "scale":
                 first, last = sorted((int(found[2] or 1), int(found[3] or 5)))
                 options = dict.fromkeys(map(str, range(first, last + 1)), False)
-        else:
-            kept.append(line.replace("<!--", "<\0!--") if is_code else line)  # code may show a comment
+        else:  # code may show a comment
+            kept.append(line.replace("<!--", "<\0!--") if is_code else _SPACES.sub(r"\1<\2>)", line))
     if kind in ("one", "several") and not options:
         raise ValueError(f"line {lines[0].number}: this question needs options, such as '- [ ] Yes'")
     body = "\n".join(kept)
@@ -93,6 +96,8 @@ def _slide(lines: list[_Line], titles: list[str]) -> Slide:
     right = [option for option, is_right in options.items() if is_right]
     kind = kind or ("several" if len(right) > 1 else "one" if options else "")
     choices = () if kind in ("words", "text") else list(options)
-    question = new_question(title, choices, kind, titles.count(title)) if kind else None
+    question = new_question(title, choices, kind, titles.count(title)) if kind and has_options else None
+    if question is not None:
+        question["isQuiz"] = bool(right)
     notes = "\n".join(note.strip() for note in _NOTE.findall(body))
     return Slide(title, _MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}), question, right, notes, pictures)
