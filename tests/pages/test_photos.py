@@ -89,8 +89,9 @@ def test_a_photo_goes_from_a_phone_to_a_cousin(web, browser, tmp_path):
     phone.choose(mine)  # again, as after an interruption
     phone.touch("#wall li:last-child .open")
     phone.tap("Remove")
-    shows(cousin, "camera.jpg")
+    until(lambda: not kept.exists())
     phone.tap("Undo")
+    until(kept.exists)
     shows(cousin, "camera.jpg", mine.name)
 
 
