@@ -24,7 +24,12 @@ from tests.web.browser import CHROMIUM
 WISHES = Path(__file__).parents[2] / "examples" / "wishes"
 LONGEST = 80
 
-pytestmark = [pytest.mark.slow, pytest.mark.lan, pytest.mark.skipif(not CHROMIUM, reason="needs Chromium")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.lan,
+    pytest.mark.timeout(patience(150)),
+    pytest.mark.skipif(not CHROMIUM, reason="needs Chromium"),
+]
 
 
 def run(name: str, folder: Path, *options: str) -> dict[str, Any]:

@@ -1,11 +1,20 @@
 """Commands that serve ready pages, with a home folder of their own."""
 
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from tests.pages.host import Guest, Host
+from tests.support.patience import patience
 from tests.web.conftest import browser, home  # noqa: F401, fixtures
+
+
+def pytest_collection_modifyitems(items):
+    """A situation has many steps in several browsers, and a round of the game alone takes 35 s."""
+    for item in items:
+        if item.path.parent == Path(__file__).parent and item.get_closest_marker("slow"):
+            item.add_marker(pytest.mark.timeout(patience(240)))
 
 
 @pytest.fixture

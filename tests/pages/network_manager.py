@@ -36,6 +36,7 @@ def empty():
 def add_and_activate(manager, settings, device, point):
     settings["connection"]["type"] = "802-11-wireless"
     profile = dbus.ObjectPath(model.SettingsAddConnection(dbusmock.get_object(model.SETTINGS_OBJ), settings))
+    dbusmock.get_object(profile).AddMethod(model.CSETTINGS_IFACE, "Update2", "a{sa{sv}}ua{sv}", "a{sv}", "ret = {}")
     return profile, model.activate_connection(manager, profile, device, point)
 
 

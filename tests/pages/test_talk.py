@@ -140,3 +140,5 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
         ["4", "One word?", "rude", "1"],
         ["", "Asked by the room", "Why <b>?", "1"],
     ]
+    late = browser.open(web("talk", tmp_path / "slides.md", "--http", host.http).url, PROJECTOR)
+    late.says("great")  # the speaker's page repeats its slide, and each phone its answer

@@ -72,7 +72,9 @@ def test_the_wifi_of_the_computer_is_found_and_shown_only_to_the_host(network_ma
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "cause"), [("none", "has no Wi-Fi"), ("off", "switched off"), ("client", "supports")])
+@pytest.mark.parametrize(
+    ("kind", "cause"), [("none", "has no Wi-Fi"), ("off", "switched off"), ("client", "access point")]
+)
 def test_a_hotspot_that_is_impossible_names_the_cause(network_manager, kind, cause):
     network_manager(kind)
     with pytest.raises(NetworkError, match=f"{cause}.*hotspot of a phone"), hotspot():
@@ -86,8 +88,10 @@ def test_a_hotspot_runs_as_long_as_the_command(network_manager):
     with Command("web", "chat", "--hotspot", "--wifi", "Car", "--interface", "lo", "--port", 0) as command:
         command.wait_for(r"1\. Join the Wi-Fi Car +2\. Open the page")
         command.wait_for("^http://127.0.0.42:")
-        command.wait_for(r"^Wi-Fi Car, password \S{8,}")
+        password = command.wait_for(r"^Wi-Fi Car, password \S{8,}").split()[-1]
         assert len(active()) == len(before) + 1
         command.interrupt()
         assert command.end() == (130, "")
     assert active() == before
+    with hotspot("Car") as wifi:
+        assert password == wifi.password, "phones still know it"

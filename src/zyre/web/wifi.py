@@ -55,8 +55,8 @@ def _nmcli(*arguments: str, timeout: float = _QUESTION) -> list[str]:
     except (OSError, subprocess.TimeoutExpired):
         raise NetworkError("NetworkManager does not answer") from None
     if done.returncode:
-        said = done.stderr.decode("utf-8", "replace").strip().splitlines()
-        raise NetworkError((said or ["nmcli has failed"])[-1].removeprefix("Error: ").rstrip("."))
+        said = re.search(r"^Error: (.*)", done.stderr.decode("utf-8", "replace"), re.MULTILINE)
+        raise NetworkError(said[1].rstrip(".:") if said else "nmcli has failed")
     return done.stdout.decode("utf-8", "replace").splitlines()
 
 
@@ -72,14 +72,32 @@ def _read(profile: str) -> Wifi | None:
     return Wifi(values["ssid"], password, values.get("hidden") == "yes") if is_known and values.get("ssid") else None
 
 
+def _active() -> dict[str, str]:
+    """Return the names of the Wi-Fi profiles in use, by uuid."""
+    lines = _nmcli("--terse", "--fields", "UUID,TYPE,NAME", "connection", "show", "--active")
+    rows = (line.split(":", 2) for line in lines)
+    return {row[0]: row[2] for row in rows if len(row) == 3 and row[1] == "802-11-wireless"}
+
+
 def current_wifi() -> Wifi | None:
     """Return the Wi-Fi of this computer, if NetworkManager tells its name and password."""
     with suppress(NetworkError):
-        for line in _nmcli("--terse", "--fields", "UUID,TYPE", "connection", "show", "--active"):
-            uuid, _, kind = line.partition(":")
-            if kind == "802-11-wireless":
-                return _read(uuid)
+        return next(map(_read, _active()), None)
     return None
+
+
+def _radio() -> str:
+    """Return a device that can be a hotspot. Raises NetworkError."""
+    lines = _nmcli("--terse", "--fields", "DEVICE,TYPE,STATE", "device", "status")
+    radios = {device: state for device, kind, state in (line.rsplit(":", 2) for line in lines) if kind == "wifi"}
+    usable = [device for device, state in radios.items() if state not in ("unavailable", "unmanaged")]
+    if not usable:
+        raise NetworkError("its Wi-Fi is switched off; try 'nmcli radio wifi on'" if radios else "it has no Wi-Fi")
+    for device in sorted(usable, key=lambda device: radios[device] != "disconnected"):  # a free one keeps the Internet
+        # With another radio, nmcli would make an ad-hoc network, which phones do not join.
+        if _nmcli("--get-values", "WIFI-PROPERTIES.AP", "device", "show", device) == ["yes"]:
+            return device
+    raise NetworkError("its Wi-Fi cannot be an access point")
 
 
 @contextmanager
@@ -90,24 +108,22 @@ def hotspot(name: str = "", password: str = "") -> Iterator[Wifi]:
         raise NetworkError(f"a hotspot needs NetworkManager, which this computer does not have. {_OTHERWISE}")
     name = name or f"zyre-{socket.gethostname().partition('.')[0]}".encode()[:32].decode("utf-8", "ignore")
     try:
-        lines = _nmcli("--terse", "--fields", "DEVICE,TYPE,STATE", "device", "status")
-        radios = [(state, device) for device, kind, state in (line.rsplit(":", 2) for line in lines) if kind == "wifi"]
-        usable = [radio for radio in radios if radio[0] not in ("unavailable", "unmanaged")]
-        if not usable:
-            raise NetworkError("its Wi-Fi is switched off; try 'nmcli radio wifi on'" if radios else "it has no Wi-Fi")
-        _, device = min(usable, key=lambda radio: radio[0] != "disconnected")  # a free one keeps the Internet
+        device = _radio()
         given = ("password", password) if password else ()
         _nmcli(
             "device", "wifi", "hotspot", "ifname", device, "con-name", _PROFILE, "ssid", name, *given, timeout=_START
         )
     except NetworkError as error:
         raise NetworkError(f"this computer cannot be a hotspot: {error}. {_OTHERWISE}") from None
+    profile = _PROFILE
     try:
-        wifi = _read(_PROFILE)
+        # Each name of the Wi-Fi has a profile of its own, and all have the same name.
+        profile = next((uuid for uuid, known in _active().items() if known == _PROFILE), _PROFILE)
+        wifi = _read(profile)
         if wifi is None:
             raise NetworkError(f"the hotspot of this computer has no WPA password that phones can use. {_OTHERWISE}")
         addresses = _nmcli("--get-values", "IP4.ADDRESS", "device", "show", device)
         yield wifi._replace(is_for_guests=True, address="".join(addresses).partition("/")[0])
     finally:
         with suppress(NetworkError):  # NetworkManager then returns to the former Wi-Fi by itself
-            _nmcli("connection", "down", _PROFILE, timeout=_START)
+            _nmcli("connection", "down", profile, timeout=_START)

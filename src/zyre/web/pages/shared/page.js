@@ -175,7 +175,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     codes.then(({ useRoom }) => useRoom(room));
     document.body.classList.remove("entering");
     if (find("#room")) find("#room").hidden = false;
-    if (isOpen && !asks && !room.page) (find("main") ?? document.body).append(make("p", { className: "soft" }, OPEN));
+    if (isOpen && !asks) (find("main") ?? document.body).append(make("p", { className: "soft zyre-open" }, OPEN));
     return room;
   } catch (error) {
     say(error.message);
