@@ -34,7 +34,9 @@ def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
     assert sorted(path.name for path in (home / "Zyre").iterdir()) == ["Films", "Inbox", "Photos", "Review"]
     second = web("--http", first.http, "--without", "door")
     assert second.url == first.url
-    assert web("--photos", home / "private").url.partition("#")[2] != first.url.partition("#")[2]
+    second.stop()
+    for option, value in (("--photos", home / "private"), ("--door", "echo open")):
+        assert web(option, value).url.partition("#")[2] != first.url.partition("#")[2]
 
 
 def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):

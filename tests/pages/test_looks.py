@@ -18,8 +18,7 @@ pytestmark = [
     pytest.mark.skipif(not AXE.exists(), reason="axe is not installed: python -m tests.web.npm_setup"),
 ]
 
-#: Films of people have no captions unless a file lies beside them.
-FINDINGS = """axe.run({ rules: { "video-caption": { enabled: false } }, resultTypes: ["violations"], preload: false })
+FINDINGS = """axe.run({ resultTypes: ["violations"], preload: false })
     .then(({ violations }) => violations.flatMap(({ id, nodes }) => nodes.map(({ target }) => `${id}: ${target}`)))"""
 TOO_WIDE = """[document.documentElement, ...document.querySelectorAll("dialog[open]")]
     .filter((one) => one.scrollWidth > Math.min(one.clientWidth, {}) + 1).map((one) => "too wide: " + one.tagName)"""

@@ -100,9 +100,10 @@ def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], ow
     get a home page."""
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
-    # A link that stays must not open other files than before.
+    # A link that stays must not open other files than before, and a home page no other door or camera.
     given = [value for options in ready.values() for option, value in options.items() if option != "out"]
     places = sorted(str(path.resolve()) for path in (*own, *given) if isinstance(path, Path))
+    places += [value for value in given if isinstance(value, str) and value and not is_direct]
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
         data, guest_key, host_key = stack.enter_context(
