@@ -9,6 +9,7 @@ import os
 import socket
 import threading
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Final
 
 import uvicorn
@@ -23,6 +24,8 @@ __all__ = ["ServerThread", "listen"]
 _PORTS: Final = range(8080, 8100)
 #: Timeout in seconds for the start and for the end of the server.
 _PATIENCE: Final = 10.0
+#: Turns of the event loop after which each accepted connection has reached uvicorn.
+_ACCEPTING: Final = 5
 _THREAD: Final = "zyre web"
 
 _warnings: set[str] = set()
@@ -78,6 +81,12 @@ class ServerThread(uvicorn.Server):
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Close all connections."""
+        # asyncio leaves a connection open if its server is closed just after accepting it, and pages reconnect at once.
+        with suppress(NotImplementedError):  # Windows
+            for listener in sockets or ():
+                asyncio.get_running_loop().remove_reader(listener)
+        for _ in range(_ACCEPTING):
+            await asyncio.sleep(0)
         await self._farewell()
         await super().shutdown(sockets)
         await self._farewell()  # for pages that have connected during the first one
