@@ -20,12 +20,12 @@ from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Mount, Route
 
 from zyre.errors import InvalidConfig, how_to_install
-from zyre.support.textfiles import decode_text, read_bytes
+from zyre.support.textfiles import read_bytes
 from zyre.web.app import PAGES, WebApp
 from zyre.web.invitation import Invitation
 from zyre.web.page import Page, Surroundings
 from zyre.web.page_calls import Calls
-from zyre.web.page_sources import PAGE_TYPES, Sources
+from zyre.web.page_sources import PAGE_TYPES, Sources, decode_for_page
 from zyre.web.server import Link, Listening, Site, start_site
 from zyre.web.single_page import SinglePage, group_of
 from zyre.web.site_files import SiteFiles
@@ -103,11 +103,8 @@ class _Head(HTMLParser):
 
 def tile_of(page: Page) -> dict[str, str]:
     """Return the texts with which the home page shows a page. Raises OSError."""
-    head, data = _Head(), read_bytes(_first_file(page))
-    try:
-        head.feed(decode_text(data))
-    except UnicodeDecodeError:
-        head.feed(data.decode("cp1252", "replace"))
+    head = _Head()
+    head.feed(decode_for_page(read_bytes(_first_file(page))))
     found = head.found
     title, icon = found.get("title") or page.name, found.get("zyre-icon") or "\N{PAGE FACING UP}"
     return {"name": page.name, "title": title, "about": found.get("description", ""), "icon": icon}

@@ -15,11 +15,11 @@ from typing import Final, NamedTuple
 from urllib.parse import unquote
 
 from zyre.errors import InvalidName
-from zyre.support.textfiles import file_state
+from zyre.support.textfiles import decode_text, file_state
 from zyre.valid_names import check_group
 from zyre.web.invitation import EVERY_GROUP
 
-__all__ = ["PAGE_TYPES", "Sources", "text_encoding"]
+__all__ = ["PAGE_TYPES", "Sources", "decode_for_page", "text_encoding"]
 
 PAGE_TYPES: Final = (".html", ".htm")
 #: Endings of the files that can name others.
@@ -51,6 +51,14 @@ class _Source(NamedTuple):
 def text_encoding(data: bytes) -> str:
     """Return an encoding with which ASCII can be found in a file, and added to it."""
     return {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(data[:2], "utf-8")
+
+
+def decode_for_page(data: bytes) -> str:
+    """Return the text of a file. One that is neither UTF-8 nor UTF-16 is read as Windows-1252, as browsers do."""
+    try:
+        return decode_text(data)
+    except UnicodeDecodeError:
+        return data.decode("cp1252", "replace")
 
 
 class Sources:

@@ -14,6 +14,7 @@ from typing import Final, TypeAlias
 from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
 from zyre.support.plain_text import safe
+from zyre.support.syncing import sync
 from zyre.support.textfiles import user_path
 from zyre.web.page import Page
 
@@ -43,7 +44,7 @@ def replace_file(path: Path, data: bytes) -> None:
         with draft.open("xb") as file:
             file.write(data)
             file.flush()
-            os.fsync(file.fileno())
+            sync(file.fileno())
         if path.exists():
             draft.chmod(path.stat().st_mode)
         draft.replace(path)

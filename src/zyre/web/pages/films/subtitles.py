@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from zyre.support.textfiles import decode_text
+from zyre.web.page_sources import decode_for_page
 
 __all__ = ["as_webvtt", "subtitles_of"]
 
@@ -27,10 +27,7 @@ def subtitles_of(film: Path) -> dict[str, Path]:
 
 def as_webvtt(data: bytes) -> str:
     """Return the text of an SRT or WebVTT file as WebVTT."""
-    try:
-        text = decode_text(data)
-    except UnicodeDecodeError:  # most older files of western languages
-        text = data.decode("cp1252", "replace")
+    text = decode_for_page(data)
     lines = re.split(r"\r\n?|\n", text)
     if text.startswith("WEBVTT"):
         return "\n".join(lines)

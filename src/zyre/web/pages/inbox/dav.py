@@ -29,6 +29,7 @@ from wsgidav.request_resolver import RequestResolver
 from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
+from zyre.support.syncing import sync
 
 __all__ = ["Dav"]
 
@@ -68,7 +69,7 @@ class _File(FileResource):  # type: ignore[misc]
                     self._file.close()
                 return
             with self._draft.open("ab") as file:  # the app may delete its copy when it gets the answer
-                os.fsync(file.fileno())
+                sync(file.fileno())
             if self._place.exists() and not cmp(self._place, self._draft, shallow=False):
                 self.delete()
             self._draft.replace(self._place)
