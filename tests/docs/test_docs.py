@@ -17,7 +17,9 @@ from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").glob("*.md")])
+PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").glob("*.md"), *(ROOT / "docs" / "topics").glob("*.md")])
+#: The manual of tasks. Measurements and names of tests belong in docs/topics.
+USER_PAGES = sorted({*ROOT.glob("docs/*.md"), *ROOT.glob("docs/sockets/*.md")} - {ROOT / "docs" / "index.md"})
 ALL_PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 FILE_BLOCK = re.compile(r"<!-- file: (\S+) -->\n```python file\n(.*?)^```", re.MULTILINE | re.DOTALL)
@@ -32,6 +34,7 @@ FIRST_PAGES = [
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]+))?\)")
 #: A file or folder of the project, such as `tests/docs`. The folder of the benchmarks' results is made by them.
 PATH = re.compile(r"`((?:bench|examples|src|tests)/(?!results)[\w./-]+)`")
+TEST_OR_BENCHMARK = re.compile(r"\btests/[\w./-]*|\bpython (?:-m )?(?:tests|bench)\b[\w./]*")
 HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
 
 
@@ -102,6 +105,11 @@ def test_links_have_targets(page: Path) -> None:
 @pytest.mark.parametrize("page", ALL_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_files_and_folders_exist(page: Path) -> None:
     assert [path for path in PATH.findall(page.read_text()) if not (ROOT / path).exists()] == []
+
+
+@pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_user_pages_name_no_tests_and_no_benchmarks(page: Path) -> None:
+    assert TEST_OR_BENCHMARK.findall(page.read_text()) == [], "move these to docs/topics"
 
 
 @pytest.mark.slow
