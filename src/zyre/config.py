@@ -15,6 +15,7 @@ from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint
 from zyre.fates import MODES
 from zyre.support.environment import from_environment
+from zyre.support.sizes import read_size
 from zyre.valid_names import check_cluster
 
 __all__ = [
@@ -115,7 +116,7 @@ _SHORTEST: Final = 0.001
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Timeouts and intervals of one node, in seconds.
+    """Timeouts and intervals of one node, in seconds. ``Timing.within(4)`` sets them from one number.
 
     ``expired`` is the longest time until a dead peer is reported as gone. A crashed process is usually detected much
     sooner, because its computer refuses connections. The default of 10 s is shorter than the 30 s of libzyre. For peers
@@ -233,9 +234,15 @@ class Timing:
         )
 
 
+#: Smallest memory budget in bytes. A busy node needs some megabytes besides its queues.
+_SMALLEST_BUDGET: Final = 16_000_000
+
+
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Limits of the memory and the work that peers can cause in one node."""
+    """Limits of the memory and the work that peers can cause in one node. ``Limits.within("64 MB")`` sets all sizes
+    from one budget.
+    """
 
     peers: int = 4096
     """Largest number of peers. Each takes a socket. Further peers are refused and counted."""
@@ -365,6 +372,31 @@ class Limits:
             raise InvalidConfig(
                 f"Limits.mailbox_reserve is {self.mailbox_reserve!r}; it is a fraction of the event queue, at most 0.5"
             )
+
+    @classmethod
+    def within(cls, memory: int | str, *, peers: int = 8) -> Limits:
+        """Create limits with which the messages in all queues of a node take at most ``memory``: a number of bytes, or
+        a text such as ``"64 MB"``. The largest message that the node accepts is a quarter of it.
+
+        Each peer has queues of its own. The budget holds while up to ``peers`` of them are slow at the same time.
+        """
+        budget = read_size(memory) if isinstance(memory, str) else memory
+        if not isinstance(budget, int | float) or not _SMALLEST_BUDGET <= budget < 1 << 62:
+            raise InvalidConfig(f"Limits.within({memory!r}) needs a size of at least 16 MB, such as '64 MB'")
+        require_positive("peers", peers)
+        quarter, default = int(budget) // 4, cls()
+        each_peer = int(quarter // (2 * peers)) or 1  # a peer has two queues
+        window = min(default.chunk_window, max(each_peer // 2, 1 << 16))
+        return cls(
+            mailbox_bytes=quarter,
+            unfinished_bytes=quarter,
+            link_bytes=each_peer,
+            kept_bytes=each_peer,
+            durable_bytes=quarter // 4,
+            service_bytes=quarter // 4,  # the last eighth is for work in progress
+            chunk_window=window,
+            chunk_bytes=window // 4,
+        )
 
 
 def peer_ports(port: int) -> range:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import os
-import re
 import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -18,6 +17,7 @@ from click.core import ParameterSource
 import zyre
 from zyre.cli.output import make_output
 from zyre.config import DISCOVERY_PORT
+from zyre.support.sizes import read_size
 from zyre.support.textfiles import user_path
 
 __all__ = [
@@ -80,8 +80,7 @@ class Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8
         self._mistake, self._least = mistake, least
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        found = re.fullmatch(r"(\d+(?:\.\d+)?) *([kmgt]?)i?b?", str(value).strip().lower())
-        size = 0 if found is None else int(float(found[1]) * 1000 ** " kmgt".index(found[2] or " "))
+        size = read_size(str(value)) or 0
         if size < self._least:
             self.fail(f"{value!r} {self._mistake}", param, ctx)
         return size
