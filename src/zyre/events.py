@@ -170,6 +170,8 @@ class Whisper(Payload):
     """The frames of the message, exactly as they were sent."""
     late: ClassVar[float] = 0.0
     """If the message was sent with ``at=`` and arrived too late: the delay in seconds."""
+    mode: ClassVar[str] = "best_effort"
+    """How the message was sent: ``best_effort``, ``reliable`` or ``durable``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +185,8 @@ class Shout(Payload):
     """The frames of the message, exactly as they were sent."""
     late: ClassVar[float] = 0.0
     """If the message was sent with ``at=`` and arrived too late: the delay in seconds."""
+    mode: ClassVar[str] = "best_effort"
+    """How the message was sent: ``best_effort``, ``reliable`` or ``durable``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,6 +195,7 @@ class ReliableWhisper(Whisper):
     sent earlier.
     """
 
+    mode: ClassVar[str] = "reliable"
     number: int
     """Sequence number of the reliable messages from this peer to this node. It starts at 0. It counts messages to this
     node alone and messages to a group together.
@@ -203,6 +208,7 @@ class ReliableShout(Shout):
     sent earlier.
     """
 
+    mode: ClassVar[str] = "reliable"
     number: int
     """Sequence number of the reliable messages from this peer to this node. It starts at 0. It counts messages to this
     node alone and messages to a group together.
@@ -220,6 +226,7 @@ class DurableWhisper(Whisper):
     message exactly once, store the pair of the latest message together with your results, as ``zyre.once`` does.
     """
 
+    mode: ClassVar[str] = "durable"
     stream: int
     """Number that the sender increases when it has lost its stored messages. Message numbers then begin at 1 again."""
     number: int
@@ -232,6 +239,7 @@ class DurableShout(Shout):
     Until then, it stays on the sender's disk, and is delivered again if this program dies.
     """
 
+    mode: ClassVar[str] = "durable"
     stream: int
     """Number that the sender increases when it has lost its stored messages. Message numbers then begin at 1 again."""
     number: int
