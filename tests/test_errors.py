@@ -3,6 +3,7 @@ import pickle
 
 import pytest
 
+import zyre
 from zyre import errors
 from zyre.errors import (
     AddressInUse,
@@ -84,6 +85,7 @@ EXAMPLES = [
     (DecodeError("name is truncated"), "name"),
     (InternalError("a defect"), "defect"),
 ]
+BASES = (UsageError, zyre.Timeout, zyre.PeerError, zyre.ResourceError, zyre.Closed)
 FAMILY = [value for value in vars(errors).values() if inspect.isclass(value) and issubclass(value, ZyreError)]
 
 
@@ -100,7 +102,7 @@ def test_pickling_keeps_all_attributes(error):
 
 
 def test_every_error_has_an_example_here():
-    assert set(FAMILY) - {ZyreError, UsageError} == {type(error) for error, _ in EXAMPLES}
+    assert set(FAMILY) - {ZyreError, *BASES} == {type(error) for error, _ in EXAMPLES}
 
 
 def test_all_names_every_error():
@@ -126,6 +128,18 @@ def test_usage_network_and_peer_errors_are_separate():
     assert not issubclass(NodeStopped, UsageError), "you stopped it: that is no wrong call"
     assert not issubclass(NetworkError, UsageError)
     assert not issubclass(DecodeError, UsageError)
+
+
+def test_five_bases_catch_every_error_that_programs_can_handle():
+    public = [value for name in zyre.__all__ if inspect.isclass(value := getattr(zyre, name))]
+    outside = {error for error in public if issubclass(error, ZyreError) and not issubclass(error, BASES)}
+    assert outside == {ZyreError, InternalError, zyre.SocketError}
+
+
+def test_a_call_that_never_waits_raises_no_error_of_the_system():
+    """Programs may catch OSError before WouldBlock."""
+    assert issubclass(WouldBlock, zyre.Timeout)
+    assert not issubclass(WouldBlock, OSError)
 
 
 def test_long_values_are_shortened_in_messages():

@@ -1,4 +1,4 @@
-"""Exceptions, sorted by cause: a wrong call, a timeout, a peer, the network or the disk.
+"""Exceptions. Five base classes say what a program can do; their subclasses say exactly what happened.
 
     ZyreError
     ├── UsageError                  the call is wrong: the message shows a correct one
@@ -11,31 +11,34 @@
     │   ├── InvalidKey              (ValueError)   not a key, or not the required one
     │   ├── NodeNotStarted                         a method that needs a running node
     │   └── ForkedNodeError                        a node of the parent process, used after a fork
-    ├── NodeStopped                 the program has stopped the node; no more events will come
-    │   └── ObjectClosed            the program has closed this shared state, event log or document
-    ├── GossipClosed                the program has closed the gossip service; no more deliveries will come
-    ├── WouldBlock                  a call that never waits found no event, or a full queue
-    ├── PlainPeer                   the peer does not support the requested mode
-    ├── RecvTimeout                 (TimeoutError) no event arrived within the timeout
-    ├── PeerTimeout                 (TimeoutError) a peer did not appear within the timeout
-    ├── BarrierBroken               (TimeoutError) not all nodes arrived at a barrier within the timeout
-    ├── GroupTimeout                (TimeoutError) a group did not reach the wanted size within the timeout
-    ├── LockTimeout                 (TimeoutError) a lock, or a leader, was not available within the timeout
-    ├── CallError                                  a request got no answer
-    │   ├── RequestTimeout          (TimeoutError) no answer within the timeout
-    │   ├── PeerGone                               the peer is not here, or left before it answered
-    │   ├── NoSuchService                          the peer offers no service of that name
-    │   ├── ServiceBusy                            the peer has reached a limit on requests
-    │   ├── ServiceError                           the service raised an exception; its text is included
-    │   └── NoQuorum                               fewer members of a group answered than required
-    ├── NetworkError                (OSError)      the network or the operating system refused
-    │   ├── NoInterface                            no usable network interface
-    │   ├── AddressInUse                           another socket uses the port or path
-    │   └── IdentityInUse                          another running node uses the identity file
-    ├── StoreError                  (OSError)      the disk cannot store durable messages: full, read-only or in use
-    ├── PayloadError                (ValueError)   a received frame is not valid for the codec; raised by ``decode``
-    ├── DecodeError                 (ValueError)   a peer sent bytes that are not a message; counted, never raised to
-    you
+    ├── Timeout                     it did not happen in time, and may happen later
+    │   ├── RecvTimeout             (TimeoutError) no event arrived
+    │   ├── PeerTimeout             (TimeoutError) a peer did not appear
+    │   ├── GroupTimeout            (TimeoutError) a group did not reach the wanted size
+    │   ├── BarrierBroken           (TimeoutError) not all nodes arrived at a barrier
+    │   ├── LockTimeout             (TimeoutError) a lock, or a leader, was not available
+    │   └── WouldBlock                             a call that never waits found no event, or a full queue
+    ├── PeerError                   another node did not do what was asked
+    │   ├── CallError                              a request got no answer
+    │   │   ├── RequestTimeout      (TimeoutError) no answer in time; also a Timeout
+    │   │   ├── PeerGone                           the peer is not here, or left before it answered
+    │   │   ├── NoSuchService                      the peer offers no service of that name
+    │   │   ├── ServiceBusy                        the peer has reached a limit on requests
+    │   │   ├── ServiceError                       the service raised an exception; its text is included
+    │   │   └── NoQuorum                           fewer members of a group answered than required
+    │   ├── PlainPeer                              the peer does not support the requested mode
+    │   ├── PayloadError            (ValueError)   a received frame is not valid for the codec; raised by ``decode``
+    │   └── DecodeError             (ValueError)   a peer sent bytes that are not a message; counted, not raised
+    ├── ResourceError               (OSError)      the network or the disk cannot be used
+    │   ├── NetworkError                           the network or the operating system refused
+    │   │   ├── NoInterface                        no usable network interface
+    │   │   ├── AddressInUse                       another socket uses the port or path
+    │   │   └── IdentityInUse                      another running node uses the identity file
+    │   └── StoreError                             a file is read-only or in use, or the disk is full
+    ├── Closed                      the program has ended the object that it now uses
+    │   ├── NodeStopped                            the node is stopped; no more events will come
+    │   │   └── ObjectClosed                       this shared state, event log or document is closed
+    │   └── GossipClosed                           the gossip service is closed
     └── InternalError               a bug in this package: please report it
 
 A peer cannot raise an exception in the application, except in a call that decodes its payload: protocol violations are
@@ -47,6 +50,10 @@ from __future__ import annotations
 __all__ = [
     "ZyreError",
     "UsageError",
+    "Timeout",
+    "PeerError",
+    "ResourceError",
+    "Closed",
     "InvalidName",
     "InvalidPeer",
     "InvalidEndpoint",
@@ -84,19 +91,28 @@ __all__ = [
 ]
 
 
-def how_to_install(extra: str) -> str:
-    """How to install an optional dependency, for error messages. The command needs a clone of the repository, because
-    the package is not on PyPI.
-    """
-    return f"in a clone of zyre, run: pip install '.[{extra}]'"
-
-
 class ZyreError(Exception):
     """Base class of all exceptions of this package."""
 
 
 class UsageError(ZyreError):
     """The call was wrong, and changed nothing."""
+
+
+class Timeout(ZyreError):
+    """The call did not complete in time. A later call may succeed."""
+
+
+class PeerError(ZyreError):
+    """Another node did not do what the call asked for, or sent something unusable."""
+
+
+class ResourceError(ZyreError, OSError):
+    """The network or the disk cannot be used."""
+
+
+class Closed(ZyreError):
+    """The program has stopped or closed the object that it now uses."""
 
 
 def require_function(method: str, given: object) -> None:
@@ -233,7 +249,7 @@ class ForkedNodeError(UsageError):
         )
 
 
-class NodeStopped(ZyreError):
+class NodeStopped(Closed):
     """The method ``verb`` was called after the program had stopped the node."""
 
     def __init__(self, verb: str) -> None:
@@ -258,7 +274,7 @@ class ObjectClosed(NodeStopped):
         return f"the result of node.{self.verb}({self.name!r}) was closed; the same call opens it again"
 
 
-class GossipClosed(ZyreError):
+class GossipClosed(Closed):
     """The method ``verb`` was called after the program had closed the gossip service."""
 
     def __init__(self, verb: str) -> None:
@@ -269,7 +285,7 @@ class GossipClosed(ZyreError):
         return f"gossip.{self.verb}() was called after gossip.close(); a service runs only once: create a new Gossip"
 
 
-class WouldBlock(ZyreError):
+class WouldBlock(Timeout):
     """A call that never waits found no event, or the queues to ``peers`` are full."""
 
     def __init__(
@@ -282,7 +298,7 @@ class WouldBlock(ZyreError):
         return str(self.args[0])
 
 
-class PlainPeer(ZyreError):
+class PlainPeer(PeerError):
     """Nothing was sent, because ``peer`` does not support the sending ``mode``."""
 
     def __init__(self, peer: object, mode: str) -> None:
@@ -298,7 +314,7 @@ class PlainPeer(ZyreError):
         )
 
 
-class RecvTimeout(ZyreError, TimeoutError):
+class RecvTimeout(Timeout, TimeoutError):
     """No event arrived within ``timeout`` seconds."""
 
     def __init__(self, timeout: float) -> None:
@@ -309,7 +325,7 @@ class RecvTimeout(ZyreError, TimeoutError):
         return f"no event within {round(self.timeout, 3):g} s"
 
 
-class CallError(ZyreError):
+class CallError(PeerError):
     """A request to ``service`` got no answer. Subclasses say why. ``peer`` is the peer that was asked, or None if a
     whole group was asked.
     """
@@ -323,7 +339,7 @@ class CallError(ZyreError):
         return f"no answer to {self.service!r}"
 
 
-class RequestTimeout(CallError, TimeoutError):
+class RequestTimeout(CallError, Timeout, TimeoutError):
     """``peer`` did not answer within ``timeout`` seconds."""
 
     def __init__(self, service: str, peer: object, timeout: float) -> None:
@@ -411,7 +427,7 @@ class NoQuorum(CallError):
         )
 
 
-class PeerTimeout(ZyreError, TimeoutError):
+class PeerTimeout(Timeout, TimeoutError):
     """The peer ``peer`` did not appear within ``timeout`` seconds. ``present`` has the names of some other peers."""
 
     def __init__(self, peer: str, timeout: float, present: tuple[str, ...]) -> None:
@@ -425,7 +441,7 @@ class PeerTimeout(ZyreError, TimeoutError):
         return f"{self.peer!r} did not appear within {round(self.timeout, 3):g} s; here: {here}"
 
 
-class GroupTimeout(ZyreError, TimeoutError):
+class GroupTimeout(Timeout, TimeoutError):
     """At the end of the timeout, ``group`` had only ``members`` members instead of ``wanted``."""
 
     def __init__(self, group: str, wanted: int, members: int) -> None:
@@ -438,7 +454,7 @@ class GroupTimeout(ZyreError, TimeoutError):
         return f"timeout: the group {self.group!r} has {self.members} of {self.wanted} members"
 
 
-class BarrierBroken(ZyreError, TimeoutError):
+class BarrierBroken(Timeout, TimeoutError):
     """Nodes of ``group`` waited for each other at the barrier ``barrier``, but only ``arrived`` of ``size`` came in
     time. ``missing`` has the names of the other members.
     """
@@ -459,7 +475,7 @@ class BarrierBroken(ZyreError, TimeoutError):
         return f"{self.arrived} of {self.size} nodes arrived at {where}; missing: {names}"
 
 
-class LockTimeout(ZyreError, TimeoutError):
+class LockTimeout(Timeout, TimeoutError):
     """The lock ``lock`` of ``group`` was not available within ``timeout`` seconds. An empty ``lock`` means that the
     caller waited for the group to have a leader. If waiting longer cannot help, the exception is raised at once, and
     ``why`` is the reason.
@@ -483,7 +499,7 @@ class LockTimeout(ZyreError, TimeoutError):
         return f"{what} in the group {self.group!r} within {self.timeout:g} s: {why}"
 
 
-class NetworkError(ZyreError, OSError):
+class NetworkError(ResourceError):
     """The network or the operating system refused what the call needs."""
 
 
@@ -517,7 +533,7 @@ class AddressInUse(NetworkError):
         return f"{self.endpoint} is in use by another program, or by another node of this program: choose another port"
 
 
-class PayloadError(ZyreError, ValueError):
+class PayloadError(PeerError, ValueError):
     """Frame number ``frame`` of a message from ``peer`` cannot be decoded with ``codec``. ``why`` is the codec's error
     message.
     """
@@ -544,11 +560,11 @@ class IdentityInUse(NetworkError):
         return f"{self.path} is the identity file of another running node: stop that node first, or use another file"
 
 
-class StoreError(ZyreError, OSError):
+class StoreError(ResourceError):
     """A file in which a node stores data cannot be used; the text says why. The file's content is kept."""
 
 
-class DecodeError(ZyreError, ValueError):
+class DecodeError(PeerError, ValueError):
     """Bytes that are not a message of the protocol; ``why`` names the invalid field."""
 
     def __init__(self, why: str) -> None:

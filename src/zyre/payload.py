@@ -14,7 +14,7 @@ import importlib
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
-from zyre.errors import InvalidConfig, InvalidFrame, InvalidPayload, PayloadError, how_to_install
+from zyre.errors import InvalidConfig, InvalidFrame, InvalidPayload, PayloadError
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
@@ -83,6 +83,8 @@ class _MsgPack:
         try:
             msgpack = importlib.import_module("msgspec.msgpack")
         except ImportError:
+            from zyre.support.installation import how_to_install  # only here, because every program loads this module
+
             raise InvalidConfig(f"the codec 'msgpack' needs msgspec; {how_to_install('codecs')}") from None
         self.encode = msgpack.encode
         self.decode = msgpack.decode

@@ -15,6 +15,8 @@ from tests.support.patience import PATIENCE
 #: The code of the installed ``zyre``. ``python -m zyre`` does the same, but if Ctrl-C interrupts code from a string,
 #: such as the methods of dataclasses, Python ends it by the signal, whatever its exit code.
 _ZYRE = "from zyre_command import main; main()"
+#: The file of ``make program``, if the commands of the tests are to be run by it.
+PROGRAM = os.environ.get("ZYRE_TEST_PROGRAM") and os.path.abspath(os.environ["ZYRE_TEST_PROGRAM"])
 
 
 def halting(owner, name, calls):
@@ -38,7 +40,7 @@ class Command:
         self.lines = []
         self._queue = queue.SimpleQueue()
         self.process = subprocess.Popen(
-            [sys.executable, "-c", first + _ZYRE, *map(str, arguments)],
+            [*([PROGRAM] if PROGRAM and not first else [sys.executable, "-c", first + _ZYRE]), *map(str, arguments)],
             stdin=subprocess.DEVNULL if stdin is None else subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

@@ -46,6 +46,13 @@ def test_help_lists_every_command():
         assert f"  {verb}" in result.output
 
 
+def test_help_has_six_headings_and_one_line_for_each_command():
+    sections = CliRunner().invoke(cli, ["--help"], terminal_width=78).output.split("\n\n")
+    listed = [section.splitlines() for section in sections if section.splitlines()[0].endswith(":")][1:]
+    assert len(listed) == 6
+    assert [line.split()[0] for lines in listed for line in lines[1:]] == list(COMMANDS)
+
+
 def test_a_shell_completes_the_names_of_commands_without_loading_them(monkeypatch):
     monkeypatch.setattr("zyre.cli.import_module", None)
     completion = ShellComplete(cli, {}, "zyre", "_ZYRE_COMPLETE")
@@ -76,7 +83,7 @@ def test_a_misspelt_command_is_corrected_without_extras(typed, meant):
 def test_all_ready_pages_are_known_without_extras():
     web = cli.get_command(click.Context(cli), "web")
     assert isinstance(web, click.Group)
-    assert {*web.commands} == {*READY_PAGES, "folder"}
+    assert {*web.commands} == {*READY_PAGES, "home", "folder"}
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,8 @@ PUBLIC = {
     # security
     "Access", "Certificate", "load_certificate", "new_certificate", "save_certificate",
     # errors
-    "ZyreError", "UsageError", "InvalidName", "InvalidPeer", "InvalidEndpoint", "InvalidFrame", "InvalidConfig",
+    "ZyreError", "UsageError", "Timeout", "PeerError", "ResourceError", "Closed",
+    "InvalidName", "InvalidPeer", "InvalidEndpoint", "InvalidFrame", "InvalidConfig",
     "InvalidKey", "InvalidPayload", "PayloadError",
     "NodeNotStarted", "NodeStopped", "WouldBlock", "RecvTimeout", "NetworkError", "NoInterface", "AddressInUse",
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",

@@ -11,10 +11,9 @@ from websockets.exceptions import ConnectionClosed
 from tests.cli.command import run
 from tests.pages.host import Guest, below
 from tests.support.nodes import until
-from zyre.cli import cli
+from zyre.cli import READY_PAGES, cli
 from zyre.web.invitation import Invitation, hidden
 from zyre.web.other_gateways import ServedSite
-from zyre.web.page_site import READY
 from zyre.web.sessions import NotAdmitted, Sessions
 
 MANUAL = Path(__file__).parents[2] / "docs" / "own-pages.md"
@@ -28,8 +27,8 @@ def start(page):
 
 def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
     first = web()
-    assert [tile["name"] for tile in guest(first.url).call("tiles")] == list(READY)
-    assert all(guest(first.url, name).welcome["page"]["name"] == name for name in READY)
+    assert [tile["name"] for tile in guest(first.url).call("tiles")] == list(READY_PAGES)
+    assert all(guest(first.url, name).welcome["page"]["name"] == name for name in READY_PAGES)
     assert first.stop() == ""
     assert sorted(path.name for path in (home / "Zyre").iterdir()) == ["Films", "Inbox", "Photos", "Review"]
     second = web("--http", first.http, "--without", "door")

@@ -8,7 +8,7 @@ from tests.pages.content import needs_ffmpeg
 from tests.pages.host import below
 from tests.web.browser import PHONE, PROJECTOR, TABLET
 from tests.web.npm_setup import TOOLS
-from zyre.web.page_site import READY
+from zyre.cli import READY_PAGES
 
 AXE = TOOLS / "node_modules" / "axe-core" / "axe.min.js"
 
@@ -62,7 +62,7 @@ def test_all_pages_are_accessible_and_fit(web, browser, tmp_path):
     host = web(*party.prepare(tmp_path))
     phone, *others = party.celebrate(browser, host, tmp_path)
     found = []
-    for name in ("game", "", *(name for name in READY if name != "game")):
+    for name in ("game", "", *(name for name in READY_PAGES if name != "game")):
         text, *controls = CONTENT[name]
         phone.go(below(host.url, name) if name else host.url)
         phone.says(text)

@@ -165,7 +165,7 @@ def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encodi
 def test_patterns_without_their_package_are_an_error_that_helps(tmp_path, monkeypatch):
     monkeypatch.setitem(__import__("sys").modules, "pathspec", None)
     (tmp_path / IGNORE_FILE).write_text("*.tmp")
-    with pytest.raises(InvalidConfig, match=r"pip install '\.\[share\]'"):
+    with pytest.raises(InvalidConfig, match=r"pip install .*\[share\]'"):
         Rules(tmp_path).refresh()
 
 

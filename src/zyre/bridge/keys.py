@@ -21,8 +21,9 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Final
 
-from zyre.errors import InvalidConfig, StoreError, how_to_install
+from zyre.errors import InvalidConfig, StoreError
 from zyre.services.own_certificate import self_signed, write_secret
+from zyre.support.installation import how_to_install
 
 __all__ = ["BridgeKeys"]
 

@@ -14,75 +14,17 @@ from _thread import interrupt_main
 from contextlib import suppress
 from difflib import get_close_matches
 from importlib import import_module
-from importlib.util import find_spec
-from typing import Any, Final, NamedTuple
+from typing import Any
 
 import click
 from click.shell_completion import CompletionItem
 
 import zyre
+from zyre.cli.command_list import COMMANDS, HEADINGS, READY_PAGES
 from zyre.cli.exit_codes import EPILOG, ExitCode, exit_codes
+from zyre.support.garbage_collection import without_collections
 
-__all__ = ["cli", "main"]
-
-
-class Subcommand(NamedTuple):
-    """The module and attribute of a subcommand, and its summary, which ``zyre --help`` prints without loading the
-    module."""
-
-    module: str
-    attribute: str
-    summary: str
-
-
-COMMANDS = {
-    "demo": Subcommand(
-        "zyre.cli.demo", "demo", "Watch four nodes meet, exchange messages and replace a killed leader."
-    ),
-    "peers": Subcommand("zyre.cli.peers", "peers", "List the nodes on the network."),
-    "listen": Subcommand(
-        "zyre.cli.listen", "listen", "Print events: nodes that enter and leave, and messages to GROUPs."
-    ),
-    "shout": Subcommand("zyre.cli.shout", "shout", "Send a message to a group."),
-    "whisper": Subcommand("zyre.cli.whisper", "whisper", "Send a message to one node."),
-    "send": Subcommand("zyre.cli.send", "send", "Send files and folders to a node or a group."),
-    "receive": Subcommand("zyre.cli.receive", "receive", "Receive files from other nodes."),
-    "share": Subcommand("zyre.cli.share", "share", "Keep a folder the same on all nodes that share it."),
-    "localsend": Subcommand("zyre.cli.localsend", "localsend", "Exchange files with the app LocalSend on phones."),
-    "filemq": Subcommand("zyre.cli.filemq", "filemq", "Publish a folder to, or copy one from, any FILEMQ program."),
-    "web": Subcommand("zyre.cli.web", "web", "Serve a page to phones and browsers, which become peers."),
-    "bridge": Subcommand("zyre.cli.bridge", "bridge", "Connect groups of this network with groups of another one."),
-    "state": Subcommand("zyre.cli.state", "state", "Read, change and watch the shared state of a group."),
-    "log": Subcommand("zyre.cli.log", "log", "Append records to the shared event log of a group, or read them."),
-    "jobs": Subcommand("zyre.cli.jobs", "jobs", "Give jobs to the workers of a group, or work on them."),
-    "dask": Subcommand("zyre.cli.dask", "dask", "Add this machine to the Dask cluster of this network."),
-    "clock": Subcommand("zyre.cli.clock", "clock", "Show the time that all nodes share, and how exact it is."),
-    "top": Subcommand("zyre.cli.top", "top", "Watch nodes, groups, rates and losses in a live table."),
-    "logs": Subcommand("zyre.cli.logs", "logs", "Show what the programs of all nodes log, in one view."),
-    "metrics": Subcommand("zyre.cli.metrics", "metrics", "Serve the metrics of this computer's nodes to Prometheus."),
-    "on": Subcommand("zyre.cli.on", "on", "Run a program whenever an event occurs."),
-    "record": Subcommand("zyre.cli.record", "record", "Record messages and presence in a file."),
-    "play": Subcommand("zyre.cli.play", "play", "Send the messages of a recording again."),
-    "collect": Subcommand("zyre.cli.collect", "collect", "Save what all nodes saw in the last minute in one file."),
-    "ping": Subcommand("zyre.cli.ping", "ping", "Greet all nodes and log all events, like libzyre's zpinger."),
-    "dir": Subcommand("zyre.cli.dir", "keep_directory", "Keep a directory with one JSON file for each node online."),
-    "doctor": Subcommand("zyre.cli.doctor", "doctor", "Find out why nodes do not see each other, and how to fix it."),
-    "gossip": Subcommand("zyre.cli.gossip", "gossip", "Run a gossip hub, or publish and print tuples."),
-    "ports": Subcommand("zyre.cli.ports", "ports", "Show which ports a firewall must open."),
-    "keys": Subcommand("zyre.cli.keys", "keys", "Create and show certificates and secrets for secured nodes."),
-    "invite": Subcommand("zyre.cli.enrolment", "invite", "Add a machine to a secured cluster: print a code for it."),
-    "enroll": Subcommand("zyre.cli.enrolment", "enroll", "Make this machine a member, with the code of 'zyre invite'."),
-    "replay": Subcommand("zyre.cli.replay", "replay", "Replay the journal of a node, and print its events."),
-    "conform": Subcommand("zyre.cli.conform", "conform", "Check a running node for conformance with the protocol."),
-    "sim": Subcommand("zyre.cli.sim", "sim", "Simulate the network of a scenario file in virtual time."),
-    "sockets": Subcommand("zyre.cli.sockets", "sockets", "Use plain ZeroMQ sockets from the shell."),
-}
-
-#: The subcommands of ``zyre web``, which cannot be loaded without its extra.
-READY_PAGES: Final = (
-    *("films", "game", "music", "review", "door", "camera", "photos"),
-    *("talk", "vote", "chat", "notes", "map", "inbox", "home"),
-)
+__all__ = ["COMMANDS", "READY_PAGES", "cli", "main"]
 
 
 class LazyGroup(click.Group):
@@ -90,13 +32,14 @@ class LazyGroup(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """The names of all subcommands, the most useful for beginners first."""
-        return [name for name, command in COMMANDS.items() if find_spec(command.module) is not None]
+        return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in self.list_commands(ctx):
             return None
         command = COMMANDS[cmd_name]
-        command = getattr(import_module(command.module), command.attribute)
+        with without_collections():
+            command = getattr(import_module(command.module), command.attribute)
         assert isinstance(command, click.Command)
         return command
 
@@ -114,7 +57,7 @@ class LazyGroup(click.Group):
 
     def _deeper(self, ctx: click.Context, name: str) -> list[str]:
         """Find the name among the subcommands of subcommands, such as ``web vote`` for ``vote``."""
-        found = [f"web {page}" for page in get_close_matches(name, READY_PAGES, n=1, cutoff=0.8)]
+        found = [f"web {page}" for page in get_close_matches(name, (*READY_PAGES, "home"), n=1, cutoff=0.8)]
         for group in ("jobs", "keys"):
             with suppress(zyre.UsageError):  # an extra for this group is not installed
                 command = self.get_command(ctx, group)
@@ -123,9 +66,11 @@ class LazyGroup(click.Group):
         return found
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the subcommands with their summaries, without loading them."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, COMMANDS[name].summary) for name in self.list_commands(ctx)])
+        """List the subcommands under their headings, without loading them."""
+        width = max(map(len, COMMANDS))
+        for heading, commands in HEADINGS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), command.summary) for name, command in commands.items()])
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
         """Complete the name of a subcommand, without loading the subcommands."""
@@ -151,7 +96,7 @@ class LazyGroup(click.Group):
 def cli() -> None:
     """Programs on one network find each other and exchange messages, without a broker or configuration.
 
-    Try `zyre demo` first: it needs no network. Every command accepts --json, for scripts.
+    'zyre COMMAND --help' explains a command. Every command accepts --json.
     """
 
 

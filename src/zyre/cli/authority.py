@@ -15,9 +15,9 @@ import zyre
 from zyre.cli.options import UserPath, combined, json_option, setting_of
 from zyre.cli.output import make_output
 from zyre.engine.security.authority import AUTHORITY, DAYS, NODE, REVOKED, Authority, join_cluster, new_request
-from zyre.errors import how_to_install
 from zyre.security.credential import NAME, SIGNING_KEY
 from zyre.support.environment import from_environment
+from zyre.support.installation import how_to_install
 
 __all__ = [
     "authority",

@@ -104,7 +104,7 @@ def exit_codes() -> Iterator[None]:
         raise click.exceptions.Exit(ExitCode.SUCCESS) from None
     except zyre.UsageError as error:
         raise WrongUsage(_for_the_shell(error)) from None
-    except (zyre.NetworkError, zyre.StoreError) as error:
+    except zyre.ResourceError as error:
         raise SystemFailure(_for_the_shell(error)) from None
     except zyre.ZyreError as error:
         raise NoResult(str(error)) from None

@@ -9,20 +9,10 @@ from typing import Any, Final
 
 import click
 
-import zyre
 from zyre.cli.options import UserPath
 from zyre.cli.output import make_output
-
-try:
-    from zyre.cli.site_store import open_site_store
-    from zyre.cli.web_options import SiteSettings, site_options
-    from zyre.cli.web_pages import COMMANDS
-    from zyre.cli.web_run import HostLink, follow, show_codes
-    from zyre.cli.web_screen import Screen
-    from zyre.web import serve
-    from zyre.web.page_sources import PAGE_TYPES
-except ImportError as error:
-    raise zyre.UsageError(str(error)) from None
+from zyre.cli.web_options import SiteSettings, site_options
+from zyre.cli.web_pages import COMMANDS
 
 __all__ = ["web"]
 
@@ -114,25 +104,6 @@ def serve_folder(
 
     When you save a page, all phones show the new one. Errors in its script are printed here.
     """
-    if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
-        hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
-        raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
-    path, develop = Path(folder).resolve(), not options.pop("no_reload")
-    with (
-        Screen(site.as_json, site.events) as screen,
-        open_site_store(path.stem, str(path), store, fresh, site.keep_link is False) as (data, guest_key, host_key),
-        site.network() as wifi,
-        site.node("web", groups, None if data is None else str(data / "node.db")) as node,
-    ):
-        key = guest_key if site.key is None and site.keeps_link(path.is_file()) else site.key
-        options |= {"seconds": site.seconds, "guests": site.guests, "key": key, "store": data, "develop": develop}
-        with serve(node, folder, groups=groups, **site.listening(wifi)._asdict(), **options) as served:
-            served.show_wifi(shown := None if site.no_wifi else wifi)
-            host = None
-            if options["rights"] != "all":
-                link = served.invite(groups, documents=options["documents"], key=host_key, private=True)
-                host = HostLink("Only for you, with all rights", link.url)
-            if develop:
-                screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
-            show_codes(screen, served, shown, host)
-            follow(node, served, screen, site.seconds)
+    from zyre.cli.web_run import run_folder  # help and completion work without the extra
+
+    run_folder(site, folder, groups, store, fresh, options)

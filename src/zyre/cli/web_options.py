@@ -7,14 +7,18 @@ import os
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, Final
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 import zyre
 from zyre.cli.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
-from zyre.web.server import Listening
-from zyre.web.wifi import Wifi, current_wifi, hotspot
+from zyre.support.garbage_collection import without_collections
+
+if TYPE_CHECKING:  # help and completion work without the extra
+    from zyre.web.server import Listening
+    from zyre.web.wifi import Wifi
 
 __all__ = ["SiteSettings", "site_options"]
 
@@ -74,6 +78,8 @@ class SiteSettings:
     @contextmanager
     def network(self) -> Iterator[Wifi | None]:
         """Return the Wi-Fi for the second code, if any. A hotspot runs during the ``with`` block."""
+        from zyre.web.wifi import Wifi, current_wifi, hotspot
+
         name, password = self.wifi or "", self.wifi_password or ""
         if password and not 8 <= len(password) <= 64:
             raise click.UsageError("the password of a Wi-Fi has 8 to 63 characters")
@@ -91,6 +97,8 @@ class SiteSettings:
 
     def listening(self, wifi: Wifi | None) -> Listening:
         """Return the arguments for the server. With a hotspot, the link has the address in it."""
+        from zyre.web.server import Listening
+
         hosts = (*self.hosts, *([wifi.address] if wifi and wifi.address else []))
         return Listening(self.http, None, hosts, self.tls, self.tls_key, self.encrypt)
 
@@ -106,10 +114,15 @@ class SiteSettings:
 
 
 def site_options(function: Command) -> Command:
-    """Add the options. The command gets them as one argument, ``site``."""
+    """Add the options. The command gets them as one argument, ``site``, and runs only if the extra is installed."""
 
     @functools.wraps(function)
     def with_site(**options: Any) -> Any:
+        try:
+            with without_collections():  # they take a tenth of the start
+                import_module("zyre.web")
+        except ImportError as error:
+            raise zyre.UsageError(str(error).replace("zyre.web", "'zyre web'", 1)) from None
         return function(site=SiteSettings(**{name: options.pop(name) for name in SiteSettings.__slots__}), **options)
 
     return combined(*_OPTIONS, node_options)(with_site)

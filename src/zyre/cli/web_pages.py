@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
+from zyre.cli.command_list import READY_PAGES
 from zyre.cli.output import make_output, safe
 from zyre.cli.web_options import SiteSettings, site_options
-from zyre.cli.web_run import run_pages
 from zyre.support.textfiles import user_path
-from zyre.web.page_site import READY
 
 __all__ = ["COMMANDS"]
 
@@ -24,6 +24,12 @@ class _Place(click.Path):
         if not self.file_okay and not path.exists() and not (ctx and ctx.resilient_parsing):  # perhaps it is misspelt
             make_output(False).hint(f"There is no folder {safe(str(path))} yet, so it is made.")
         return path
+
+
+def _run(site: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = ()) -> None:
+    from zyre.cli.web_run import run_pages  # help and completion work without the extra
+
+    run_pages(site, ready, own)
 
 
 _FOLDER: Final = _Place(exists=True, file_okay=False)
@@ -66,8 +72,10 @@ def home(
     use all pages.
     """
     wanted, unwanted = ({name.strip().lower() for one in names for name in one.split(",")} for names in (only, without))
-    if unknown := sorted((wanted - {"none"} | unwanted) - {*READY}):
-        raise click.UsageError(f"there is no page {unknown[0]!r}. The ready pages are: {', '.join(sorted(READY))}")
+    if unknown := sorted((wanted - {"none"} | unwanted) - {*READY_PAGES}):
+        raise click.UsageError(
+            f"there is no page {unknown[0]!r}. The ready pages are: {', '.join(sorted(READY_PAGES))}"
+        )
     options: dict[str, dict[str, Any]] = {
         **{name: {"folder": given[name]} for name in ("films", "review", "inbox")},
         **{name: {"path": given[name]} for name in ("talk", "notes")},
@@ -76,10 +84,12 @@ def home(
         "camera": {"source": given["camera"]},
         "music": {"is_silent": given["silent"]},
     }
-    ready = {name: options.get(name, {}) for name in READY if name in (wanted or READY) and name not in unwanted}
+    ready = {
+        name: options.get(name, {}) for name in READY_PAGES if name in (wanted or READY_PAGES) and name not in unwanted
+    }
     if not ready and not own:
         raise click.UsageError("no page is left; add one of your own with --add")
-    run_pages(site, ready, own)
+    _run(site, ready, own)
 
 
 @click.command()
@@ -90,7 +100,7 @@ def films(site: SiteSettings, folder: Path | None) -> None:
 
     With ffmpeg, each film has a picture, and formats that browsers do not play are converted.
     """
-    run_pages(site, {"films": {"folder": folder}})
+    _run(site, {"films": {"folder": folder}})
 
 
 @click.command()
@@ -98,7 +108,7 @@ def films(site: SiteSettings, folder: Path | None) -> None:
 @site_options
 def game(site: SiteSettings, out: Path | None) -> None:
     """A game for all: paint the most fields in your colour."""
-    run_pages(site, {"game": {"out": out}})
+    _run(site, {"game": {"out": out}})
 
 
 @click.command()
@@ -109,7 +119,7 @@ def music(site: SiteSettings, silent: bool) -> None:
 
     This computer plays them if it has ffplay, until a page takes over. Several pages play in step.
     """
-    run_pages(site, {"music": {"is_silent": silent}})
+    _run(site, {"music": {"is_silent": silent}})
 
 
 @click.command()
@@ -120,7 +130,7 @@ def review(site: SiteSettings, folder: Path | None) -> None:
 
     The originals stay until the changes are confirmed on the page.
     """
-    run_pages(site, {"review": {"folder": folder}})
+    _run(site, {"review": {"folder": folder}})
 
 
 @click.command()
@@ -134,7 +144,7 @@ def door(site: SiteSettings, command: str, places: int | None, out: Path | None)
     The command gets ZYRE_GUEST_NAME, ZYRE_GUEST_UUID, ZYRE_GUEST_ADDRESS and ZYRE_GUEST_MAC in its environment. The
     guest is in if it ends with the code 0, and sees what it prints.
     """
-    run_pages(site, {"door": {"command": command, "places": places, "out": out}})
+    _run(site, {"door": {"command": command, "places": places, "out": out}})
 
 
 @click.command()
@@ -147,7 +157,7 @@ def camera(site: SiteSettings, source: str, format: str) -> None:
     SOURCE is a device such as /dev/video2, an address such as rtsp://..., or a film. The default is the webcam. If
     there is none, a phone can be the camera; this needs --encrypt.
     """
-    run_pages(site, {"camera": {"source": source, "format": format}})
+    _run(site, {"camera": {"source": source, "format": format}})
 
 
 @click.command()
@@ -161,7 +171,7 @@ def photos(site: SiteSettings, folder: Path | None, group: str, hearts: bool, ou
 
     Photos keep their size and their date. The place where they were taken is removed from all that phones get or add.
     """
-    run_pages(site, {"photos": {"folder": folder, "group": group, "hearts": hearts, "out": out}})
+    _run(site, {"photos": {"folder": folder, "group": group, "hearts": hearts, "out": out}})
 
 
 @click.command()
@@ -174,7 +184,7 @@ def talk(site: SiteSettings, slides: Path | None, out: Path | None) -> None:
     SLIDES is Markdown with '---' between the slides. A list such as '- [ ] Yes' is a question; a line '? several',
     '? scale 1-5', '? words' or '? text' makes another kind. Without SLIDES, an example shows all kinds.
     """
-    run_pages(site, {"talk": {"path": slides, "out": out}})
+    _run(site, {"talk": {"path": slides, "out": out}})
 
 
 @click.command()
@@ -189,7 +199,7 @@ def vote(site: SiteSettings, question: str, options: tuple[str, ...], out: Path 
     """
     if " " not in question and not question.endswith("?") and any(option.endswith("?") for option in options[:-2]):
         make_output(False).hint(f"The question is only {safe(question)!r}. Put one of several words in quotes.")
-    run_pages(site, {"vote": {"question": question, "options": options, "out": out}})
+    _run(site, {"vote": {"question": question, "options": options, "out": out}})
 
 
 @click.command()
@@ -200,7 +210,7 @@ def chat(site: SiteSettings, group: str) -> None:
 
     'zyre listen CHAT' and 'zyre shout CHAT hello' take part.
     """
-    run_pages(site, {"chat": {"group": group}})
+    _run(site, {"chat": {"group": group}})
 
 
 @click.command()
@@ -208,7 +218,7 @@ def chat(site: SiteSettings, group: str) -> None:
 @site_options
 def notes(site: SiteSettings, file: Path | None) -> None:
     """Write the text in FILE together.  [default: ~/Zyre/Notes.md]"""
-    run_pages(site, {"notes": {"path": file}})
+    _run(site, {"notes": {"path": file}})
 
 
 @click.command("map")
@@ -219,7 +229,7 @@ def show_map(site: SiteSettings, groups: tuple[str, ...]) -> None:
 
     By default, the map counts the messages in every group; GROUPs limit it to these. The pages can only watch.
     """
-    run_pages(site, {"map": {"groups": groups}})
+    _run(site, {"map": {"groups": groups}})
 
 
 @click.command()
@@ -230,7 +240,7 @@ def inbox(site: SiteSettings, folder: Path | None) -> None:
 
     The page shows each phone its account. Files that an app replaces or deletes are kept.
     """
-    run_pages(site, {"inbox": {"folder": folder}})
+    _run(site, {"inbox": {"folder": folder}})
 
 
 COMMANDS: Final = (home, films, game, music, review, door, camera, photos, talk, vote, chat, notes, show_map, inbox)

@@ -12,17 +12,19 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import zyre
+from zyre.cli.command_list import READY_PAGES
 from zyre.cli.site_store import open_site_store
 from zyre.cli.waiting import deadline_after, handled_events
 from zyre.cli.web_options import SiteSettings
 from zyre.cli.web_screen import Code, Screen, side_by_side
 from zyre.support.plain_text import counted, safe
 from zyre.web.page import Page, Surroundings
-from zyre.web.page_site import READY, own_page, ready_page, serve_pages, start_program
-from zyre.web.server import Site, new_invitation, new_key
+from zyre.web.page_site import own_page, ready_page, serve_pages, start_program
+from zyre.web.page_sources import PAGE_TYPES
+from zyre.web.server import Site, new_invitation, new_key, serve
 from zyre.web.wifi import Wifi
 
-__all__ = ["HostLink", "follow", "run_pages", "show_codes"]
+__all__ = ["run_folder", "run_pages"]
 
 #: Seconds between two updates of the live line.
 _LIVE: Final = 0.25
@@ -95,6 +97,45 @@ def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, p
                 on_event(node.recv_nowait())
 
 
+def run_folder(
+    settings: SiteSettings,
+    folder: str,
+    groups: tuple[str, ...],
+    store: str | None,
+    fresh: bool,
+    options: dict[str, Any],
+) -> None:
+    """Serve a user's HTML file or folder. ``options`` are arguments for ``serve``, and ``no_reload``."""
+    if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
+        hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
+        raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
+    path, develop = Path(folder).resolve(), not options.pop("no_reload")
+    with (
+        Screen(settings.as_json, settings.events) as screen,
+        open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False) as (data, guest_key, host_key),
+        settings.network() as wifi,
+        settings.node("web", groups, None if data is None else str(data / "node.db")) as node,
+    ):
+        key = guest_key if settings.key is None and settings.keeps_link(path.is_file()) else settings.key
+        options |= {
+            "seconds": settings.seconds,
+            "guests": settings.guests,
+            "key": key,
+            "store": data,
+            "develop": develop,
+        }
+        with serve(node, folder, groups=groups, **settings.listening(wifi)._asdict(), **options) as site:
+            site.show_wifi(shown := None if settings.no_wifi else wifi)
+            host = None
+            if options["rights"] != "all":
+                link = site.invite(groups, documents=options["documents"], key=host_key, private=True)
+                host = HostLink("Only for you, with all rights", link.url)
+            if develop:
+                screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
+            show_codes(screen, site, shown, host)
+            follow(node, site, screen, settings.seconds)
+
+
 def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = ()) -> None:
     """Serve ``ready`` pages, each with the arguments for its program, and the ``own`` pages of a user. Several pages
     get a home page."""
@@ -146,7 +187,7 @@ def _start_programs(
     for path in own:
         page = own_page(path, surroundings)
         if any(other.name == page.name for other in pages) or page.name in ready:
-            remedy = f"add '--without {page.name}'" if page.name in READY else "rename one"
+            remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
             raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
         pages.append(start(page, {}))
     pages += [start(ready_page(name, surroundings), options) for name, options in ready.items()]

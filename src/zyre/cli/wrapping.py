@@ -12,7 +12,8 @@ __all__ = ["fit"]
 def fit(text: str, stream: IO[Any]) -> str:
     """Break the lines of a text that are wider than the terminal. A pipe gets whole lines.
 
-    Words stay whole, however long, so that people can copy addresses and keys.
+    Words stay whole, however long, so that people can copy addresses and keys. So do lines that are indented by
+    four spaces: they are commands.
     """
     if not stream.isatty():
         return text
@@ -20,4 +21,7 @@ def fit(text: str, stream: IO[Any]) -> str:
     wrapper = textwrap.TextWrapper(
         width=max(20, width), replace_whitespace=False, break_long_words=False, break_on_hyphens=False
     )
-    return "\n".join("\n".join(wrapper.wrap(line)) if len(line) > width else line for line in text.split("\n"))
+    return "\n".join(
+        line if len(line) <= width or line.startswith("    ") else "\n".join(wrapper.wrap(line))
+        for line in text.split("\n")
+    )

@@ -12,15 +12,16 @@ from typing import Final, NamedTuple
 
 from zyre.config import DISCOVERY_PORT
 from zyre.endpoint import Endpoint
-from zyre.errors import InvalidConfig, InvalidEndpoint, how_to_install
+from zyre.errors import InvalidConfig, InvalidEndpoint
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.installation import how_to_install
 from zyre.valid_names import check_cluster
 
 __all__ = [
     "DASHBOARD_HEADER",
     "GROUP",
-    "MISSING",
+    "missing_extra",
     "SCHEDULER_HEADER",
     "VERSIONS_HEADER",
     "Place",
@@ -40,7 +41,10 @@ SCHEDULER_HEADER: Final = "dask-scheduler"
 VERSIONS_HEADER: Final = "dask-versions"
 DASHBOARD_HEADER: Final = "dask-dashboard"
 
-MISSING: Final = f"computing needs distributed and cryptography; {how_to_install('compute')}"
+
+def missing_extra() -> InvalidConfig:
+    """The error for an installation without the extra ``compute``."""
+    return InvalidConfig(f"computing needs distributed and cryptography; {how_to_install('compute')}")
 
 
 class Versions(NamedTuple):
@@ -57,7 +61,7 @@ class Versions(NamedTuple):
         try:
             distributed = version("distributed")
         except PackageNotFoundError:
-            raise InvalidConfig(MISSING) from None
+            raise missing_extra() from None
         return cls(f"{sys.version_info.major}.{sys.version_info.minor}", ".".join(distributed.split(".")[:2]))
 
     @classmethod

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any, Final
 
-from zyre.compute.announcements import MISSING
+from zyre.compute.announcements import missing_extra
 from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
 from zyre.errors import InvalidConfig
 from zyre.security.secret import cluster_keys
@@ -67,7 +67,7 @@ class Authority:
             from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
             from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
         except ImportError:
-            raise InvalidConfig(MISSING) from None
+            raise missing_extra() from None
         key = Ed25519PrivateKey.generate()
         secret = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()
         return _pem(_certificate(self.keys[0], key)), secret
@@ -93,7 +93,7 @@ def _certificate(secret: bytes, subject: Any = None) -> Any:
         from cryptography import x509
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     except ImportError:
-        raise InvalidConfig(MISSING) from None
+        raise missing_extra() from None
     signer = Ed25519PrivateKey.from_private_bytes(secret)
     own = signer.public_key()
     # each secret has its own authority, and the authorities need different names

@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from zyre.compute.announcements import MISSING, Place
+from zyre.compute.announcements import Place, missing_extra
 from zyre.compute.find_scheduler import Access
-from zyre.errors import InvalidConfig, NetworkError
+from zyre.errors import NetworkError
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -52,7 +52,7 @@ def client(
 
         from zyre.compute.dask_client import ClusterClient
     except ModuleNotFoundError:
-        raise InvalidConfig(MISSING) from None
+        raise missing_extra() from None
     folder = None if membership is None else os.fspath(membership)
     access = Access(place, secret, folder, interface, timeout)
     authority = access.derived_authority()

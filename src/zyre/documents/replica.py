@@ -14,7 +14,8 @@ from collections.abc import Callable, Iterator
 from hashlib import blake2b
 from typing import Any
 
-from zyre.errors import InvalidConfig, how_to_install
+from zyre.errors import InvalidConfig
+from zyre.support.installation import how_to_install
 
 try:
     import pycrdt

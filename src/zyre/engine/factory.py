@@ -68,7 +68,7 @@ def open_host(
         from zyre.engine.storage.journal_file import Recorder
 
         record = partial(Recorder, _writable(journal.path), profile, contents=journal.contents, limit=journal.limit)
-    if record is not None or protection is not None or not POSSIBLE:  # see docs/links.md
+    if record is not None or protection is not None or not POSSIBLE:  # see docs/topics/links.md
         profile = profile._replace(extensions=profile.extensions - {"direct"})
     seeds = parse_seeds(join)
     for seed in seeds:

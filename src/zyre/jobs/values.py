@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from zyre.errors import InvalidConfig, RecvTimeout, ZyreError
+from zyre.errors import InvalidConfig, PeerError, RecvTimeout
 from zyre.identity import PeerId
 from zyre.jobs.store import State
 from zyre.jobs.wire import QUEUE_BYTES, Row
@@ -64,7 +64,7 @@ class Result(Payload):
         return f"<Result {self.text[:60]!r} of {safe(self.name)}>"
 
 
-class JobFailed(ZyreError):
+class JobFailed(PeerError):
     """The job ``id`` has reached its limit of failures. ``reason`` is the reason of the last one."""
 
     def __init__(self, id: str, reason: str) -> None:

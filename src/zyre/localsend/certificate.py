@@ -13,9 +13,10 @@ from datetime import timedelta
 from pathlib import Path
 from typing import IO, Final
 
-from zyre.errors import IdentityInUse, InvalidConfig, how_to_install
+from zyre.errors import IdentityInUse, InvalidConfig
 from zyre.services.own_certificate import self_signed, write_secret
 from zyre.support.filelock import lock
+from zyre.support.installation import how_to_install
 from zyre.support.textfiles import make_folder_of
 
 __all__ = ["Identity", "fingerprint_of"]
@@ -89,7 +90,7 @@ def _create() -> str:
         from cryptography.hazmat.primitives.asymmetric import rsa
     except ImportError:
         raise InvalidConfig(
-            f"an encrypted LocalSend device needs cryptography; {how_to_install('localsend')}, or use encrypted=False"
+            f"without encrypted=False, a LocalSend device needs cryptography; {how_to_install('localsend')}"
         ) from None
     key = rsa.generate_private_key(public_exponent=65537, key_size=_KEY_BITS)
     return self_signed(key, "LocalSend User", _LIFETIME)

@@ -12,9 +12,10 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
-from zyre.errors import UsageError, how_to_install
+from zyre.errors import UsageError
 from zyre.recording.records import SHOUTS, WHISPERS, frames_of_record, moment_of
 from zyre.support.event_json import Record, json_line, read_json
+from zyre.support.installation import how_to_install
 
 if TYPE_CHECKING:
     from mcap.writer import Writer

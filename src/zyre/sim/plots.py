@@ -10,12 +10,13 @@ from itertools import dropwhile, islice, pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zyre.errors import UsageError, how_to_install
+from zyre.errors import UsageError
 from zyre.sim.chart import Arrow, Chart, Happening, Mark, Note, names_in
 from zyre.sim.metrics import Sample
 from zyre.sim.node_names import expand
 from zyre.sim.scenario import Scenario
 from zyre.sim.scenario_run import Result
+from zyre.support.installation import how_to_install
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

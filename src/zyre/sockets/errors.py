@@ -174,7 +174,7 @@ class WouldBlock(SocketError, base.WouldBlock):
     advice = "the same method without _nowait waits"
 
 
-class SocketTimeout(SocketError, TimeoutError):
+class SocketTimeout(SocketError, base.Timeout, TimeoutError):
     """The call did not complete within ``timeout`` seconds."""
 
     def __init__(self, fault: Fault, timeout: float) -> None:
@@ -185,7 +185,7 @@ class SocketTimeout(SocketError, TimeoutError):
         return f"{self.fault}: timed out after {self.timeout:g} s"
 
 
-class UnexpectedMessage(SocketError, ValueError):
+class UnexpectedMessage(SocketError, base.PeerError, ValueError):
     """The received message is not a single frame of UTF-8. It was consumed; ``message`` has all its frames."""
 
     advice = "recv() returns messages of any number of frames, as bytes; this one is in .message"
@@ -195,19 +195,19 @@ class UnexpectedMessage(SocketError, ValueError):
         self.message = message
 
 
-class SocketClosed(SocketError):
+class SocketClosed(SocketError, base.Closed):
     """The socket was closed, here or by another thread or task."""
 
     advice = "a closed socket cannot be reopened: create a new Socket"
 
 
-class ContextTerminated(SocketError):
+class ContextTerminated(SocketError, base.Closed):
     """The context of this socket has been terminated."""
 
     advice = "close the socket, so that the context's term() can return"
 
 
-class AccessRefused(SocketError, PermissionError):
+class AccessRefused(SocketError, base.ResourceError, PermissionError):
     """``guard`` did not allow the socket to bind or connect to ``endpoint``; ``why`` is its reason."""
 
     def __init__(self, fault: Fault, guard: str, why: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 
-from zyre.errors import InvalidPayload, UsageError
+from zyre.errors import Closed, InvalidPayload, UsageError
 from zyre.payload import codec_of
 from zyre.state.wire import LONGEST_NAME
 
@@ -33,7 +33,7 @@ class StateError(UsageError, ValueError):
         return f"{self.key!r} was not written: {self.why}"
 
 
-class MapClosed(StateError):
+class MapClosed(StateError, Closed):
     """Raised for a write to a map after its time ``until`` has passed. Earlier writes remain."""
 
 

@@ -12,7 +12,7 @@ try:
     from zyre.web.page import Caller, Page, Refusal
     from zyre.web.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
-    from zyre.errors import how_to_install
+    from zyre.support.installation import how_to_install
 
     raise ImportError(f"zyre.web needs {error.name}; {how_to_install('web')}") from error
 

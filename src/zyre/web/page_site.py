@@ -19,7 +19,8 @@ from urllib.parse import quote
 from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Mount, Route
 
-from zyre.errors import InvalidConfig, how_to_install
+from zyre.errors import InvalidConfig
+from zyre.support.installation import how_to_install
 from zyre.support.textfiles import read_bytes
 from zyre.web.app import PAGES, WebApp
 from zyre.web.invitation import Invitation
@@ -30,13 +31,8 @@ from zyre.web.server import Link, Listening, Site, start_site
 from zyre.web.single_page import SinglePage, group_of
 from zyre.web.site_files import SiteFiles
 
-__all__ = ["READY", "own_page", "ready_page", "serve_pages", "start_program", "tile_of"]
+__all__ = ["own_page", "ready_page", "serve_pages", "start_program", "tile_of"]
 
-#: The ready pages, in the order of the home page.
-READY: Final = (
-    *("photos", "films", "music", "game", "vote", "chat", "notes"),
-    *("talk", "camera", "review", "inbox", "door", "map"),
-)
 _PROGRAM: Final = "program.py"
 #: Names that the home page needs for itself.
 _RESERVED: Final = ("home", "calls", "files", "documents")

@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, get_args
 from urllib.parse import quote
 
-from zyre.errors import InvalidConfig, NodeNotStarted, how_to_install
+from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
+from zyre.support.installation import how_to_install
 from zyre.support.textfiles import user_path
 from zyre.valid_names import check_collection, check_group
 from zyre.web.addresses import bind_address, link_hosts

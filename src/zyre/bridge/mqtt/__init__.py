@@ -9,7 +9,7 @@ See docs/mqtt.md. Needs the extra ``mqtt``.
 try:
     from zyre.bridge.mqtt.bridge import MqttBridge
 except ModuleNotFoundError as error:
-    from zyre.errors import how_to_install
+    from zyre.support.installation import how_to_install
 
     raise ImportError(f"zyre.bridge.mqtt needs {error.name}; {how_to_install('mqtt')}") from error
 

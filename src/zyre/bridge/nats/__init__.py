@@ -9,7 +9,7 @@ See docs/nats.md. Needs the extra ``nats``.
 try:
     from zyre.bridge.nats.bridge import NatsBridge
 except ModuleNotFoundError as error:
-    from zyre.errors import how_to_install
+    from zyre.support.installation import how_to_install
 
     raise ImportError(f"zyre.bridge.nats needs {error.name}; {how_to_install('nats')}") from error
 

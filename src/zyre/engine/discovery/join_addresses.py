@@ -27,8 +27,9 @@ from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.network.dns_lookup import look_up, look_up_services
-from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped, how_to_install
+from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped
 from zyre.support.environment import from_environment
+from zyre.support.installation import how_to_install
 from zyre.valid_names import check_collection
 
 __all__ = ["JOIN_VARIABLE", "SeedHost", "Seed", "SeedName", "Seeds", "SeedServices", "parse_seeds"]

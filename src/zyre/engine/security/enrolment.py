@@ -23,7 +23,8 @@ import json
 import struct
 from typing import Any, Final
 
-from zyre.errors import DecodeError, InvalidConfig, ZyreError, how_to_install
+from zyre.errors import DecodeError, InvalidConfig, PeerError
+from zyre.support.installation import how_to_install
 
 __all__ = [
     "ANNOUNCEMENT_SIZE",
@@ -51,10 +52,9 @@ _INVITING: Final = b"zyre invite 1"
 _ENROLLING: Final = b"zyre enroll 1"
 _LENGTH: Final = struct.Struct(">I")
 _KEY: Final = 32
-_MISSING: Final = f"inviting and enrolling need cryptography and spake2; {how_to_install('security')}"
 
 
-class EnrolmentFailed(ZyreError):
+class EnrolmentFailed(PeerError):
     """The other side refused, sent an invalid message, or does not know the code."""
 
 
@@ -80,7 +80,9 @@ class Exchange:
         try:
             from spake2 import SPAKE2_A, SPAKE2_B
         except ImportError:
-            raise InvalidConfig(_MISSING) from None
+            raise InvalidConfig(
+                f"inviting and enrolling need cryptography and spake2; {how_to_install('security')}"
+            ) from None
         side = SPAKE2_B if inviting else SPAKE2_A
         self._pake = side(code.encode(), idA=_ENROLLING, idB=_INVITING)
         self._inviting = inviting

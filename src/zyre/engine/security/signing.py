@@ -9,15 +9,18 @@ from __future__ import annotations
 import hashlib
 from typing import TYPE_CHECKING
 
-from zyre.errors import InvalidConfig, how_to_install
+from zyre.errors import InvalidConfig
 from zyre.security.keys import KeyPair, decode_key
+from zyre.support.installation import how_to_install
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 __all__ = ["SigningKey", "VerifyingKey", "signing_key_of"]
 
-_MISSING = f"a cluster with an authority needs cryptography; {how_to_install('security')}"
+
+def _missing_extra() -> InvalidConfig:
+    return InvalidConfig(f"a cluster with an authority needs cryptography; {how_to_install('security')}")
 
 
 class SigningKey:
@@ -30,7 +33,7 @@ class SigningKey:
             from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
             from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
         except ImportError:
-            raise InvalidConfig(_MISSING) from None
+            raise _missing_extra() from None
         self._key: Ed25519PrivateKey = Ed25519PrivateKey.from_private_bytes(seed)
         # ``public_bytes_raw`` would be shorter, but older versions of the library do not have it
         self.public: bytes = self._key.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
@@ -55,7 +58,7 @@ class VerifyingKey:
         try:
             from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
         except ImportError:
-            raise InvalidConfig(_MISSING) from None
+            raise _missing_extra() from None
         self.octets = octets
         self._key: Ed25519PublicKey = Ed25519PublicKey.from_public_bytes(octets)
 

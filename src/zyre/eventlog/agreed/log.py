@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from zyre.errors import InvalidConfig, UsageError, ZyreError
+from zyre.errors import InvalidConfig, Timeout, UsageError
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import Receipt
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 __all__ = ["AgreedLog", "AgreedReceipt", "NoMajority"]
 
 
-class NoMajority(ZyreError, TimeoutError):
+class NoMajority(Timeout, TimeoutError):
     """Raised if too many records of ``group`` wait for a majority of the voters. ``missing`` has the names of the
     voters that are not connected."""
 

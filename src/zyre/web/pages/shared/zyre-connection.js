@@ -1,4 +1,4 @@
-// The WebSocket to the gateway, which is opened again after each interruption: see docs/page-protocol.md.
+// The WebSocket to the gateway, which is opened again after each interruption: see docs/topics/page-protocol.md.
 
 export const random = (bytes) =>
   [...crypto.getRandomValues(new Uint8Array(bytes))].map((byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -1,0 +1,84 @@
+"""All subcommands of ``zyre``, so that help, completion and corrections need not load them."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+__all__ = ["COMMANDS", "HEADINGS", "READY_PAGES", "Subcommand"]
+
+
+class Subcommand(NamedTuple):
+    """The module and attribute of a subcommand, and a summary that fits into a terminal of 80 columns."""
+
+    module: str
+    attribute: str
+    summary: str
+
+
+HEADINGS: Final = {
+    "Start here": {
+        "demo": Subcommand("zyre.cli.demo", "demo", "Watch four nodes meet and talk. Needs no network."),
+        "web": Subcommand("zyre.cli.web", "web", "Serve pages to phones: votes, photos, films, or your own."),
+        "peers": Subcommand("zyre.cli.peers", "peers", "List the nodes on the network."),
+        "doctor": Subcommand(
+            "zyre.cli.doctor", "doctor", "Find out why nodes do not see each other, and how to fix it."
+        ),
+    },
+    "Messages": {
+        "listen": Subcommand("zyre.cli.listen", "listen", "Print nodes that enter and leave, and messages to groups."),
+        "shout": Subcommand("zyre.cli.shout", "shout", "Send a message to a group."),
+        "whisper": Subcommand("zyre.cli.whisper", "whisper", "Send a message to one node."),
+        "on": Subcommand("zyre.cli.on", "on", "Run a program whenever an event occurs."),
+        "bridge": Subcommand("zyre.cli.bridge", "bridge", "Connect groups with another network, MQTT or NATS."),
+        "sockets": Subcommand("zyre.cli.sockets", "sockets", "Use plain ZeroMQ sockets from the shell."),
+    },
+    "Files": {
+        "send": Subcommand("zyre.cli.send", "send", "Send files and folders to a node or a group."),
+        "receive": Subcommand("zyre.cli.receive", "receive", "Receive files from other nodes."),
+        "share": Subcommand("zyre.cli.share", "share", "Keep a folder the same on all nodes that share it."),
+        "localsend": Subcommand("zyre.cli.localsend", "localsend", "Exchange files with the app LocalSend on phones."),
+        "filemq": Subcommand("zyre.cli.filemq", "filemq", "Publish a folder to, or copy one from, any FILEMQ program."),
+    },
+    "Shared data and work": {
+        "state": Subcommand("zyre.cli.state", "state", "Read, change and watch the shared state of a group."),
+        "log": Subcommand("zyre.cli.log", "log", "Append records to the event log of a group, or read them."),
+        "clock": Subcommand("zyre.cli.clock", "clock", "Show the time that all nodes share, and how exact it is."),
+        "jobs": Subcommand("zyre.cli.jobs", "jobs", "Give jobs to the workers of a group, or work on them."),
+        "dask": Subcommand("zyre.cli.dask", "dask", "Add this machine to the Dask cluster of this network."),
+    },
+    "Watch and test": {
+        "top": Subcommand("zyre.cli.top", "top", "Watch nodes, groups, rates and losses in a live table."),
+        "logs": Subcommand("zyre.cli.logs", "logs", "Show what the programs of all nodes log, in one view."),
+        "metrics": Subcommand(
+            "zyre.cli.metrics", "metrics", "Serve the metrics of this computer's nodes to Prometheus."
+        ),
+        "record": Subcommand("zyre.cli.record", "record", "Record messages and presence in a file."),
+        "play": Subcommand("zyre.cli.play", "play", "Send the messages of a recording again."),
+        "collect": Subcommand("zyre.cli.collect", "collect", "Save what all nodes saw in the last minute in one file."),
+        "ping": Subcommand("zyre.cli.ping", "ping", "Greet all nodes and log all events, like libzyre's zpinger."),
+        "dir": Subcommand(
+            "zyre.cli.dir", "keep_directory", "Keep a directory with one JSON file for each node online."
+        ),
+        "replay": Subcommand("zyre.cli.replay", "replay", "Replay the journal of a node, and print its events."),
+        "conform": Subcommand("zyre.cli.conform", "conform", "Check a running node for conformance with the protocol."),
+        "sim": Subcommand("zyre.cli.sim", "sim", "Simulate the network of a scenario file in virtual time."),
+    },
+    "Security and network": {
+        "keys": Subcommand("zyre.cli.keys", "keys", "Create and show secrets and certificates, for encryption."),
+        "invite": Subcommand(
+            "zyre.cli.enrolment", "invite", "Add a machine to a secured cluster: print a code for it."
+        ),
+        "enroll": Subcommand(
+            "zyre.cli.enrolment", "enroll", "Make this machine a member, with the code of 'zyre invite'."
+        ),
+        "ports": Subcommand("zyre.cli.ports", "ports", "Show which ports a firewall must open."),
+        "gossip": Subcommand("zyre.cli.gossip", "gossip", "Run a gossip hub, or publish and print tuples."),
+    },
+}
+COMMANDS: Final = {name: command for commands in HEADINGS.values() for name, command in commands.items()}
+
+#: The ready pages of ``zyre web``, in the order of the home page.
+READY_PAGES: Final = (
+    *("photos", "films", "music", "game", "vote", "chat", "notes"),
+    *("talk", "camera", "review", "inbox", "door", "map"),
+)

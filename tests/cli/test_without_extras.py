@@ -1,0 +1,61 @@
+"""Without extras, help and completion work, and a command that needs one says how to install it."""
+
+import re
+import subprocess
+import sys
+import tomllib
+
+import pytest
+
+from tests.cli.command import Command
+from tests.house.checks import ROOT
+
+EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+FEATURES = set(EXTRAS) - {"all", "test", "bench", "docs", "dev", "fuzz", "program"}
+#: Hides the packages of all extras.
+BARE = """import sys
+sys.modules.update(dict.fromkeys('''starlette uvicorn websockets segno PIL pi_heif wsgidav a2wsgi cryptography spake2
+    pycrdt pathspec watchfiles paho nats distributed dask mcap dns msgspec matplotlib'''.split()))
+"""
+ALL_HELP = """
+import click
+from click.shell_completion import ShellComplete
+from zyre.cli import cli
+
+def visit(command, context, words):
+    assert command.get_help(context)
+    assert ShellComplete(cli, {}, "zyre", "_ZYRE_COMPLETE").get_completions(words, "--")
+    print(*words)
+    for name in command.list_commands(context) if isinstance(command, click.Group) else ():
+        if not (below := command.get_command(context, name)).hidden:
+            visit(below, click.Context(below, context, name), [*words, name])
+
+visit(cli, click.Context(cli), [])
+"""
+
+
+def test_every_command_has_help_and_completion():
+    done = subprocess.run([sys.executable, "-c", BARE + ALL_HELP], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert {"web vote", "keys secret", "dask", "localsend send"} <= set(done.stdout.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [(["web", "vote", "Q?", "a", "b"], "[web]'"), (["web"], "[web]'"), (["web", "vot"], "Did you mean 'vote'?")],
+)
+def test_pages_say_what_is_missing(arguments, words):
+    with Command(*arguments, first=BARE) as command:
+        code, error = command.end()
+    assert code == 2
+    assert words in error
+
+
+def test_all_has_every_feature():
+    assert set(re.findall(r"\w+", EXTRAS["all"][0])) - {"zyre"} == FEATURES
+
+
+@pytest.mark.parametrize("page", ["README.md"])
+def test_the_table_names_every_extra(page):
+    rows = [line for line in (ROOT / page).read_text().splitlines() if line.startswith("| `")]
+    assert {name for row in rows for name in re.findall(r"`(\w+)`", row.split("|")[1])} >= FEATURES

@@ -1,0 +1,76 @@
+"""The command in a "needs ..." message fits the way in which zyre was installed. ``make install-check`` runs them."""
+
+import shutil
+import sys
+
+import pytest
+
+from zyre.cli.wrapping import fit
+from zyre.support import installation
+from zyre.support.installation import how_to_install
+
+
+@pytest.fixture
+def command(monkeypatch, tmp_path):
+    """The command for an origin, in an environment that is activated."""
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / "env"))
+    monkeypatch.setattr(sys, "executable", "/env/bin/python")
+    monkeypatch.setattr(shutil, "which", lambda name: str(tmp_path / "env" / "bin" / name))
+    monkeypatch.setattr("importlib.util.find_spec", lambda name: object())
+
+    def command(**origin):
+        monkeypatch.setattr(installation, "_origin", lambda: origin)
+        return how_to_install("web").splitlines()[-1].strip()
+
+    return command
+
+
+def test_a_clone_is_named_from_where_the_user_is(command, tmp_path, monkeypatch):
+    (clone := tmp_path / "my zyre").mkdir()
+    assert command(url=clone.as_uri(), dir_info={}) == f"pip install '{clone}[web]'"
+    monkeypatch.chdir(clone)
+    assert command(url=clone.as_uri(), dir_info={}) == "pip install '.[web]'"
+    assert command(url=clone.as_uri(), dir_info={"editable": True}) == "pip install -e '.[web]'"
+
+
+def test_a_wheel_is_named_while_it_exists(command, tmp_path):
+    wheel = tmp_path / "zyre-0.1.0-py3-none-any.whl"
+    assert command(url=wheel.as_uri(), archive_info={}) == "pip install 'zyre[web]'"
+    wheel.touch()
+    assert command(url=wheel.as_uri(), archive_info={}) == f"pip install '{wheel}[web]'"
+
+
+def test_addresses_name_the_same_version(command):
+    git = {"vcs": "git", "commit_id": "ab12", "requested_revision": "main"}
+    assert (
+        command(url="https://a.test/z.git", vcs_info=git) == "pip install 'zyre[web] @ git+https://a.test/z.git@ab12'"
+    )
+    assert command(url="https://a.test/z.whl", archive_info={}) == "pip install 'zyre[web] @ https://a.test/z.whl'"
+
+
+def test_the_installer_is_that_of_this_environment(command, monkeypatch, tmp_path):
+    monkeypatch.setattr(shutil, "which", lambda name: f"/usr/bin/{name}")
+    assert command().startswith("/env/bin/python -m pip install ")
+    monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
+    assert command().startswith("uv pip install --python /env/bin/python ")
+    (tmp_path / "env").mkdir()
+    (tmp_path / "env" / "pipx_metadata.json").touch()
+    assert command().startswith("pipx runpip env install ")
+
+
+def test_windows_gets_its_own_quotes(command, monkeypatch):
+    monkeypatch.setattr(sys, "platform", "win32")
+    assert command() == 'pip install "zyre[web]"'
+
+
+def test_the_one_file_has_no_pip(command, monkeypatch):
+    monkeypatch.setattr(sys, "frozen", True, raising=False)
+    assert command().endswith("build it again with 'make program'")
+
+
+def test_a_terminal_does_not_break_the_command(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "20")
+    terminal = type("Terminal", (), {"isatty": lambda self: True})()
+    message = how_to_install("web")
+    assert fit(message, terminal) != message
+    assert fit(message, terminal).splitlines()[-1] == message.splitlines()[-1]
