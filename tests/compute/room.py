@@ -17,6 +17,7 @@ from typing import Any, Self
 
 import psutil
 
+from tests.cli.command import PROGRAM
 from tests.support.patience import PATIENCE
 
 #: Starting Dask's processes takes seconds, several of them at the same time.
@@ -30,8 +31,9 @@ class Machine:
         self.name = name
         self.reports: list[dict[str, Any]] = []
         self._queue: queue.SimpleQueue[dict[str, Any] | None] = queue.SimpleQueue()
+        zyre = [PROGRAM] if PROGRAM else [sys.executable, "-m", "zyre"]
         self.process = subprocess.Popen(
-            [*prefix, sys.executable, "-m", "zyre", "dask", "--json", "--name", name, "--cores", "1", *options],
+            [*prefix, *zyre, "dask", "--json", "--name", name, "--cores", "1", *options],
             stdout=subprocess.PIPE,
             env={**os.environ, **environment},
         )

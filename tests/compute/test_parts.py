@@ -119,6 +119,7 @@ def handshake(server: Authority, client: Authority) -> bytes:
     def context(authority: Authority, purpose: ssl.Purpose) -> ssl.SSLContext:
         made = ssl.create_default_context(purpose, cadata=authority.certificates)
         made.check_hostname, made.verify_mode = False, ssl.CERT_REQUIRED
+        made.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
         with tempfile.NamedTemporaryFile("w", suffix=".pem") as file:
             file.write("".join(authority.issue()))
             file.flush()
@@ -192,6 +193,8 @@ def test_an_error_names_the_package_and_the_machines_without_it() -> None:
     answers = [{"machine": "ann", "package": None}, {"machine": "ben", "package": "scikit-learn==1.5"}, OSError()]
     text = str(describe(error, answers))
     assert text.endswith("'sklearn' is missing on: ann. Run there: pip install 'scikit-learn==1.5'")
+    answers[0]["one_file"] = True
+    assert str(describe(error, answers)).endswith("first install zyre with pip on ann")
     assert look_for("ann", "pytest.mark") == {"machine": "ann", "package": f"pytest=={pytest.__version__}"}
     assert look_for("ann", "no_such_package") == {"machine": "ann", "package": None}
 

@@ -102,11 +102,18 @@ def _certificate(secret: bytes, subject: Any = None) -> Any:
     is_authority = subject is None
     name = issuer if is_authority else x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "zyre dask process")])
     public = own if is_authority else subject.public_key()
+    unused = ("content_commitment", "key_encipherment", "data_encipherment", "key_agreement", "crl_sign")
+    usage = x509.KeyUsage(
+        digital_signature=True,
+        key_cert_sign=is_authority,
+        **dict.fromkeys((*unused, "encipher_only", "decipher_only"), False),
+    )
     return (
         x509.CertificateBuilder(issuer, name, public, 1 if is_authority else x509.random_serial_number())
         .not_valid_before(_BEGIN)
         .not_valid_after(_END)
         .add_extension(x509.BasicConstraints(ca=is_authority, path_length=None), critical=True)
+        .add_extension(usage, critical=True)  # Python 3.13 and later refuse an authority without it
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(own), critical=False)
         .sign(signer, None)

@@ -8,6 +8,8 @@ from importlib.metadata import PackageNotFoundError, distribution, packages_dist
 from importlib.util import find_spec
 from typing import Any, Final
 
+from zyre.support.installation import is_one_file
+
 __all__ = ["ASK_WORKER", "describe", "look_for"]
 
 #: The operation by which a scheduler asks a worker whether it has a module.
@@ -22,7 +24,8 @@ def look_for(machine: str, module: str | None) -> dict[str, Any]:
         is_here = bool(top) and find_spec(top) is not None
     except (ImportError, ValueError):
         is_here = False
-    return {"machine": machine, "package": _package_of(top) if is_here else None}
+    answer = {"machine": machine, "package": _package_of(top) if is_here else None}
+    return {**answer, "one_file": True} if is_one_file() else answer
 
 
 def _package_of(top: str) -> str:
@@ -63,4 +66,6 @@ def describe(error: ImportError, answers: Iterable[Any]) -> ImportError:
             "If it is your own, move it into the folder of your script, or below: modules there are sent along. "
             "Otherwise install it there from the source that you have used here"
         )
+    if fixed := sorted({answer["machine"] for answer in replies if answer.get("one_file")} & {*missing}):
+        remedy += f". The one-file program takes no packages: first install zyre with pip on {', '.join(fixed)}"
     return type(error)(f"{error}. The {what} {top!r} is missing on: {', '.join(missing)}. {remedy}", name=error.name)
