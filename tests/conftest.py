@@ -43,6 +43,8 @@ os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
 
 # Before any thread exists and before anything can send: from here on, the machine's real interfaces are out of reach.
 NETWORK = enter_private_network()
+if not NETWORK:  # tests with the mark "lan" are skipped, and all other nodes stay on this computer
+    os.environ["ZYRE_INTERFACE"] = "lo"
 
 if os.environ.get("ZYRE_TEST_SYSTEM") == "windows":
     from tests.support.windows import behave_like_windows

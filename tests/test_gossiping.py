@@ -73,6 +73,7 @@ def test_restarted_node_with_an_inproc_endpoint_is_found_again():
     until(lambda: budget._taken <= before)  # less if an earlier test still had connections
 
 
+@pytest.mark.lan
 def test_gossip_and_beacons_combine(port):
     with (
         Node("both", port=port, interface="va", gossip_bind="inproc://both") as both,
@@ -109,6 +110,7 @@ def test_gossip_contains_the_advertised_endpoint():
             until(lambda: hub.tuples == {str(a.uuid): "tcp://nat.example:7"})
 
 
+@pytest.mark.lan
 @pytest.mark.parametrize("address", ["10.77.0.1", "10.77.1.1"])
 def test_gossip_contains_the_address_in_the_network_of_the_hub(address):
     """Regression test: with a VPN beside the network at home, nodes published the address at home, and never met."""

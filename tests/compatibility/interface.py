@@ -16,6 +16,7 @@ import re
 import sys
 from enum import Enum
 from pathlib import Path
+from types import UnionType
 
 import click
 
@@ -106,6 +107,8 @@ def _describe(item, name, classes):
         return "callable"
     if inspect.isroutine(item):
         return _signature(item)
+    if isinstance(item, UnionType):  # Python 3.14 has renamed its class
+        return {"constant": "UnionType"}
     return {"constant": item if isinstance(item, (str, int, float)) else type(item).__name__}
 
 

@@ -195,7 +195,7 @@ def test_pycrdt_is_named_if_it_is_missing(lan, monkeypatch):
     monkeypatch.setitem(sys.modules, "pycrdt", None)
     monkeypatch.delitem(sys.modules, "zyre.documents.replica", raising=False)
     monkeypatch.delitem(sys.modules, "zyre.documents.service", raising=False)
-    with pytest.raises(zyre.InvalidConfig, match=r"node.document\(\) needs pycrdt; .*\.\[documents\]"):
+    with pytest.raises(zyre.InvalidConfig, match=r"node.document\(\) needs pycrdt; .*\n.*\[documents\]"):
         lan.node("alice").document("notes")
 
 

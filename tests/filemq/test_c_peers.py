@@ -6,6 +6,7 @@ sources of github.com/zeromq/filemq: ``fmq_msg.c``, ``fmq_client.c`` and ``fmq_s
 
 import os
 import struct
+import sys
 from contextlib import contextmanager
 
 import pytest
@@ -188,9 +189,11 @@ def test_names_that_leave_the_folder_are_refused(open_socket, tmp_path):
         for number, name in enumerate(names):
             server.send_multipart([client, cheezburger(2 * number, 1, f"/{name}", 0, 0, b"content")])
             server.send_multipart([client, cheezburger(2 * number + 1, 1, f"/{name}", 7, 1)])
-        changes = [subscriber.next(PATIENCE) for _ in range(2)]
-        assert [(change.kind, change.name) for change in changes] == [("damaged", "taken"), ("updated", "a")]
-        assert subscriber.statistics()["refused names"] == 9
+        # Since Python 3.13, a loop of links is noticed only when the file is written.
+        expected = [("damaged", "loop/a")] * (sys.version_info >= (3, 13)) + [("damaged", "taken"), ("updated", "a")]
+        changes = [subscriber.next(PATIENCE) for _ in expected]
+        assert [(change.kind, change.name) for change in changes] == expected
+        assert subscriber.statistics()["refused names"] == len(names) - len(expected)
         server.send_multipart([client, cheezburger(30, 2, "/../keep", 0, 0)])
         server.send_multipart([client, cheezburger(31, 2, "/a", 7, 0)])
         assert subscriber.next(PATIENCE).kind == "deleted"

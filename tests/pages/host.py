@@ -9,6 +9,7 @@ import httpx
 from websockets.sync.client import connect
 
 from tests.cli.command import Command
+from tests.support.network import in_private_network
 from tests.support.patience import PATIENCE
 
 
@@ -16,6 +17,8 @@ class Host(Command):
     """Runs ``zyre web ARGUMENTS`` on loopback. ``url`` is the link for guests."""
 
     def __init__(self, *arguments, port, interface="lo"):
+        if "--http" not in arguments and not in_private_network():  # other tests would take port 8080 during a restart
+            arguments += ("--http", 0)
         super().__init__("web", *arguments, "--interface", interface, "--port", port, "--json")
         self.serving = self.record("serving")
         self.url = self.serving["url"]

@@ -75,6 +75,7 @@ def test_a_node_without_extensions_does_not_answer(ann):
         assert "plain-peer" in ann.diagnose(0.5, peer="bob").codes
 
 
+@pytest.mark.lan
 def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann, monkeypatch):
     """The sockets for questions receive the datagrams that were sent to this computer alone."""
     address = "10.77.0.1"
@@ -91,6 +92,7 @@ def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann
         server.accept()[0].close()
 
 
+@pytest.mark.lan
 def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     """Regression test: the doctor blamed the other computer if any interface, such as docker0, still had a carrier."""
     monkeypatch.setattr("zyre.remote_diagnosis.inquiry._CONTACT", 0.0)  # the other end never answers
