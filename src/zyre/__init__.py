@@ -100,17 +100,44 @@ from zyre.roster import Leadership, Peer, Roster
 from zyre.statistics import Statistics
 
 if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr__`` imports them on first access
+    from zyre import bridge as bridge
+    from zyre import clock as clock
+    from zyre import compute as compute
+    from zyre import eventlog as eventlog
+    from zyre import filemq as filemq
+    from zyre import files as files
+    from zyre import jobs as jobs
+    from zyre import localsend as localsend
+    from zyre import logs as logs
+    from zyre import metrics as metrics
+    from zyre import recording as recording
+    from zyre import share as share
+    from zyre import sockets as sockets
+    from zyre import state as state
+    from zyre import testing as testing
+    from zyre import timeline as timeline
+    from zyre import triggers as triggers
+    from zyre import web as web
     from zyre.calls.values import Reply, Request
+    from zyre.clock import Clock as Clock
     from zyre.diagnosis import Diagnosis, Finding
     from zyre.engine.security.certificate_files import load_certificate, new_certificate, save_certificate
+    from zyre.eventlog import EventLog as EventLog
+    from zyre.eventlog import Missed as Missed
+    from zyre.eventlog import Record as Record
     from zyre.eventlog.agreed.log import NoMajority
+    from zyre.files import Offer as Offer
     from zyre.gossip import AsyncGossip, Delivery, Gossip
     from zyre.groups import AsyncGroup, Group
+    from zyre.jobs import Job as Job
+    from zyre.jobs import Jobs as Jobs
+    from zyre.jobs import Ticket as Ticket
     from zyre.jobs.values import JobCancelled, JobFailed, JobTimeout
     from zyre.node.async_node import AsyncNode
     from zyre.node.exactly_once import once
     from zyre.security.access_rules import Access
     from zyre.security.certificate import Certificate
+    from zyre.share import SharedFolder as SharedFolder
     from zyre.sockets.errors import (
         AccessRefused,
         AddressNotAvailable,
@@ -134,7 +161,11 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
         WrongState,
         WrongUse,
     )
+    from zyre.state import State as State
     from zyre.state.values import MapClosed, StateError
+    from zyre.streams import AsyncStream as AsyncStream
+    from zyre.streams import Stream as Stream
+    from zyre.timeline import Timeline as Timeline
 
 __all__ = [
     "Node",
@@ -282,6 +313,21 @@ _LATER: _typing.Final = {
     "Certificate": "security.certificate",
     "once": "node.exactly_once",
     "NoMajority": "eventlog.agreed.log",
+    # Types for annotations. They are not in __all__, because "import *" would replace a program's own State or Job.
+    "Clock": "clock",
+    "EventLog": "eventlog",
+    "Missed": "eventlog",
+    "Record": "eventlog",
+    "Offer": "files",
+    "Job": "jobs",
+    "Jobs": "jobs",
+    "Ticket": "jobs",
+    "SharedFolder": "share",
+    "State": "state",
+    "AsyncStream": "streams",
+    "Stream": "streams",
+    "Timeline": "timeline",
+    # errors
     **dict.fromkeys(("JobCancelled", "JobFailed", "JobTimeout"), "jobs.values"),
     **dict.fromkeys(("MapClosed", "StateError"), "state.values"),
     **dict.fromkeys(
@@ -313,7 +359,12 @@ _LATER: _typing.Final = {
 }
 
 #: Modules that are imported on first access, so that ``zyre.web.serve`` works after ``import zyre``.
-_MODULES: _typing.Final = frozenset({"bridge", "compute", "logs", "metrics", "recording", "sockets", "web"})
+_MODULES: _typing.Final = frozenset(
+    {
+        *("bridge", "clock", "compute", "eventlog", "filemq", "files", "jobs", "localsend", "logs"),
+        *("metrics", "recording", "share", "sockets", "state", "testing", "timeline", "triggers", "web"),
+    }
+)
 
 
 if not _typing.TYPE_CHECKING:  # a type checker that sees this function accepts every name, also misspelt ones

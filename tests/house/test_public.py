@@ -27,6 +27,9 @@ PUBLIC = {
     "Diagnosis", "Finding",
     # calls
     "Request", "Reply",
+    # types for annotations
+    "Clock", "EventLog", "Missed", "Record", "Offer", "Job", "Jobs", "Ticket", "SharedFolder", "State", "Timeline",
+    "Stream", "AsyncStream",
     # settings
     "ClusterConfig", "GossipConfig", "NodeConfig", "Timing", "Limits",
     # security
@@ -143,7 +146,8 @@ def test_lazy_names_are_those_of_their_modules():
         if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
-    assert said == {name: f"zyre.{module}" for name, module in zyre._LATER.items()}
+    later = {name: f"zyre.{module}" for name, module in zyre._LATER.items()}
+    assert said == later | dict.fromkeys(zyre._MODULES, "zyre")
     for name, module in said.items():
         assert getattr(zyre, name) is getattr(importlib.import_module(module), name)
 
