@@ -5,15 +5,18 @@ PYTHON ?= python3
 VENV   ?= .venv
 BIN    := $(VENV)/bin
 
-.PHONY: demo test docs npm install-check lab lint types check bench scale swarm presence order fuzz clean help
+.PHONY: demo test program program-check docs npm install-check lowest lab lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
 	@echo "make test    the quick tests, in a few minutes"
+	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     the slow ones, many of them on networks with faults (Linux); ZYRE_TEST_SEEDS=all plays more histories"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
-	@echo "make install-check  wheel, source package and git URL, with all Pythons from 3.11 to 3.14 that are here"
+	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
+	@echo "make lowest  the quick tests with the lowest versions of all packages"
+	@echo "make program-check  builds dist/zyre, and tests it"
 	@echo "make check   lint and types"
 	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq (BENCH=--quick)"
 	@echo "make scale   a thousand simulated nodes for a minute, and a hundred for an hour"
@@ -22,8 +25,22 @@ help:
 	@echo "make order   event logs with agreed order: random histories, and all short ones (HISTORIES='0 10000')"
 	@echo "make fuzz    garbage for every decoder (SECONDS=60 each)"
 
-demo: $(VENV)/.run
-	$(BIN)/zyre demo
+# Runs the code of this clone. If zyre is installed already, as after `pip install .`, nothing is installed.
+demo:
+	@for python in $(BIN)/python $(PYTHON); do \
+		if $$python -c 'import zyre_command' 2>/dev/null; then \
+			PYTHONPATH="$(CURDIR)/src" exec $$python -m zyre demo; \
+		fi; \
+	done; \
+	rm -f $(VENV)/.run && $(MAKE) --no-print-directory $(VENV)/.run && $(BIN)/zyre demo
+
+program: | python-version
+	$(PYTHON) program/build.py
+
+# ZYRE_TEST_PROGRAM lets the file run the commands of any test; PROGRAM_TESTS=tests/pages tries all ready pages with it.
+PROGRAM_TESTS ?= tests/program
+program-check: program $(VENV)/.test
+	ZYRE_TEST_PROGRAM=dist/zyre $(PYTEST) $(PROGRAM_TESTS)
 
 # Three processes, because tests mostly wait, each with a private network of its own. WORKERS=0 runs the tests in pytest's
 # own process, for a debugger.
@@ -44,6 +61,14 @@ npm:
 # Builds and installs the package as users do, with every Python that is here.
 install-check: $(BIN)/python
 	$(BIN)/python -m tests.installation
+
+# The quick tests with the lowest version of each package that pyproject.toml allows. Those need Python 3.11 or 3.12.
+lowest: | python-version
+	$(PYTHON) -m venv --clear build/lowest
+	$(PYTHON) -m tests.lowest_versions >build/lowest/constraints.txt
+	build/lowest/bin/python -m pip install -q --disable-pip-version-check -c build/lowest/constraints.txt -e '.[test]'
+	@touch build/lowest/.test
+	$(MAKE) test VENV=build/lowest
 
 # Pulled cables, resets, partitions and other tests that take long, many with libzyre in networks made for them.
 lab: $(VENV)/.test
@@ -94,9 +119,11 @@ fuzz: $(VENV)/.fuzz
 clean:
 	rm -rf $(VENV) .cache build dist
 
-$(BIN)/python:
+python-version:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 		{ echo "zyre needs Python 3.11 or newer; say which with: make PYTHON=/path/to/python3.12"; exit 1; }
+
+$(BIN)/python: | python-version
 	$(PYTHON) -m venv $(VENV)
 
 $(VENV)/.run: pyproject.toml | $(BIN)/python

@@ -1,7 +1,7 @@
 """Installs the package as users do, and runs its main job outside this folder: ``python -m tests.installation``.
 
-The wheel is tried with every Python from 3.11 to 3.14 that this computer has, the source package and the installation
-from a git repository with the first one. This is no pytest test, because tests have no way to the package index.
+The wheel is tried with every Python from 3.11 to 3.14 that this computer has, the source package, the clone and the git
+URL with the first one. This is no pytest test, because tests have no way to the package index.
 """
 
 import json
@@ -53,7 +53,16 @@ def check(folder, commands):
     assert "site-packages" in run(folder, commands / "python", "-c", "import zyre; print(zyre.__file__)")
     last = json.loads(run(folder, commands / "zyre", "demo", "--json", "--pace", "0").splitlines()[-1])
     assert last["ok"], last
+    follow_advice(folder, commands)
     return run(folder, commands / "zyre", "--version").strip()
+
+
+def follow_advice(folder, commands):
+    """Use a feature without its extra, run the command in the error message, and use the feature again."""
+    feature = [commands / "python", "-c", "import zyre.bridge.mqtt"]
+    advice = subprocess.run(feature, cwd=folder, capture_output=True, text=True).stderr.splitlines()[-1]
+    run(folder, "sh", "-c", advice)
+    run(folder, *feature)
 
 
 def main():
@@ -67,6 +76,7 @@ def main():
         for version, python in found:
             print(f"wheel, Python {version}: {check(folder, install(folder, version, python, wheel))}", flush=True)
         print(f"source package: {check(folder, install(folder, 'source', first, source))}", flush=True)
+        print(f"clone: {check(folder, install(folder, 'clone', first, ROOT))}", flush=True)
         if (ROOT / ".git").exists():
             print(f"git: {check(folder, install(folder, 'git', first, f'git+file://{ROOT}'))}", flush=True)
     print(f"not here: Python {', '.join(set(VERSIONS) - {version for version, _ in found}) or 'none'}")

@@ -55,7 +55,6 @@ def test_all_has_every_feature():
     assert set(re.findall(r"\w+", EXTRAS["all"][0])) - {"zyre"} == FEATURES
 
 
-@pytest.mark.parametrize("page", ["README.md"])
-def test_the_table_names_every_extra(page):
-    rows = [line for line in (ROOT / page).read_text().splitlines() if line.startswith("| `")]
+def test_the_readme_names_every_extra():
+    rows = [line for line in (ROOT / "README.md").read_text().splitlines() if line.startswith("| `")]
     assert {name for row in rows for name in re.findall(r"`(\w+)`", row.split("|")[1])} >= FEATURES

@@ -47,7 +47,7 @@ _MOST_SECONDS = 86400.0 * 365
 _SHORTEST_SECRET = 8
 
 
-class _Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
+class _Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
     name = "seconds"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
@@ -70,7 +70,7 @@ class UserPath(click.Path):
 SECONDS = _Seconds()
 
 
-class Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
+class Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
     """A number of bytes, written as 500kB, 100M or 2G. ``mistake`` says what is wrong with other values, and with those
     below ``least``."""
 

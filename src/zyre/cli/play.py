@@ -31,7 +31,7 @@ __all__ = ["play"]
 _SETTLE: Final = 0.3
 
 
-class _Speed(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
+class _Speed(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
     name = "N|max"
 
     def convert(self, value: Any, parameter: click.Parameter | None, context: click.Context | None) -> float:

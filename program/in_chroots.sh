@@ -1,0 +1,37 @@
+#!/bin/sh
+# Builds dist/zyre in a new Debian, and tries it in another one that has no Python. Needs root and debootstrap.
+# The program runs on systems whose C library is at least as new as that of SUITE.
+#     sudo program/in_chroots.sh [SUITE]
+set -eu
+cd "$(dirname "$0")/.."
+work=$(mktemp -d)
+trap 'rm -rf --one-file-system "$work"' EXIT
+
+# /proc is mounted only for this command, so that nothing stays mounted.
+inside() { root=$1; shift; unshare --mount-proc="$work/$root/proc" --pid --fork chroot "$work/$root" env HOME=/root "$@"; }
+
+debootstrap --variant=minbase "${1:-bookworm}" "$work/bare" >"$work/log" || { tail "$work/log"; exit 1; }
+cp -a "$work/bare" "$work/builder"
+cp /etc/hosts /etc/resolv.conf "$work/builder/etc/"
+inside builder sh -c 'apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
+    --no-install-recommends python3-venv libpython3-dev binutils make' >"$work/log" 2>&1 || { tail "$work/log"; exit 1; }
+cp /etc/ssl/certs/ca-certificates.crt "$work/builder/etc/ssl/certs/" # a mirror of this network may need them
+mkdir "$work/builder/zyre"
+cp -r src program Makefile pyproject.toml README.md LICENSE "$work/builder/zyre/"
+inside builder make -C /zyre program
+mkdir -p dist
+cp "$work/builder/zyre/dist/zyre" dist/
+cp dist/zyre "$work/bare/root/"
+
+# In a network of its own, with only loopback.
+unshare --net sh -c 'ip link set lo up && exec unshare --mount-proc="$0/proc" --pid --fork chroot "$0" env HOME=/root "$@"' \
+    "$work/bare" sh -eu -c '
+    cd
+    if command -v python3; then exit 1; fi
+    ./zyre web vote "Where do we eat?" pizza ramen --for 1
+    ./zyre receive --into received --yes --name ben --count 1 --for 120 &
+    ./zyre send zyre ben --timeout 60
+    wait
+    cmp zyre received/zyre
+    ./zyre demo --pace 0 | tail -n 3'
+echo "dist/zyre works without Python"

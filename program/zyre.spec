@@ -1,0 +1,60 @@
+# The recipe for PyInstaller, on Linux, macOS and Windows. build.py runs it.
+import sys
+from importlib.metadata import distributions
+from pathlib import Path
+
+from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy_metadata
+
+SOURCE = Path(SPECPATH).parent / "src"
+#: Packages that load their modules by name, or read files beside them.
+WHOLE = ["uvicorn", "websockets", "wsgidav", "dask", "distributed", "dns", "msgspec", "markdown_it", "rich", "anyio"]
+#: Programs of pages and tasks of Dask may use all of the standard library, except for these parts.
+UNUSED = ["tkinter", "turtle", "turtledemo", "idlelib", "lib2to3", "distutils", "ensurepip", "venv", "pydoc_data",
+          "antigravity", "this", "test", "readline", "_dbm", "_gdbm"]  # the last three need libraries under the GPL or alike
+#: Some libraries import these if they are there, and work without them.
+TOOLS = ["pytest", "_pytest", "setuptools", "pkg_resources", "pip", "PyInstaller", "IPython", "zstandard._cffi"]
+
+
+def own_modules():
+    """All modules of zyre. Most are loaded by name, and the folders of pages are no packages."""
+    for path in (SOURCE / "zyre").rglob("*.py"):
+        if path.stem != "pytest_plugin":
+            yield ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__")
+
+
+def own_files():
+    for path in (SOURCE / "zyre").rglob("*"):
+        if path.is_file() and path.suffix not in (".py", ".pyc"):
+            yield str(path), str(path.parent.relative_to(SOURCE))
+
+
+def is_needed(module):
+    return not {"tests", "utils_test", "pytest_resourceleaks", "samples"} & {*module.split(".")}
+
+
+modules = [*own_modules(), *(name for name in sys.stdlib_module_names if name[0] != "_" and name not in UNUSED)]
+files = [*own_files()]
+for package in WHOLE:
+    modules += collect_submodules(package, filter=is_needed, on_error="ignore")
+    files += collect_data_files(package, excludes=["**/tests/**"])
+for package in distributions():
+    if not package.name.startswith(("pip", "setuptools", "pyinstaller", "altgraph")):
+        files += copy_metadata(package.name)  # versions, entry points and licences
+
+analysis = Analysis(
+    ["start.py"],
+    pathex=[str(SOURCE)],
+    hiddenimports=modules,
+    datas=files,
+    excludes=UNUSED + TOOLS,
+    hooksconfig={"matplotlib": {"backends": ["Agg", "SVG"]}},
+)
+analysis.datas = [entry for entry in analysis.datas if not entry[0].endswith("direct_url.json")]  # the builder's paths
+# This hook would let matplotlib search all fonts at each start. It is meant for folders that are unpacked each time.
+analysis.scripts = [entry for entry in analysis.scripts if sys.platform == "win32" or entry[0] != "pyi_rth_mplconfig"]
+archive = PYZ(analysis.pure)
+if sys.platform == "win32":  # it has no shell that could unpack the folder once
+    EXE(archive, analysis.scripts, analysis.binaries, analysis.datas, name="zyre", upx=False)
+else:
+    program = EXE(archive, analysis.scripts, exclude_binaries=True, name="zyre", upx=False)
+    COLLECT(program, analysis.binaries, analysis.datas, name="zyre", upx=False)
