@@ -1,7 +1,7 @@
 """Builds the documentation as a web site with a search: ``make docs`` writes it to build/site.
 
 The pages are those of the repository. This program adds what a site needs besides: the list of pages at the side, made
-from the tables in docs/index.md, and the reference, made from docstrings.
+from the tables in docs/index.md, the reference, made from docstrings, and the index of the search.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from importlib import import_module
 from inspect import isroutine
 from pathlib import Path
 
+from search_index import write_index
 from sphinx.cmd.build import main as sphinx
 
 ROOT = Path(__file__).parents[2]
@@ -43,10 +44,11 @@ def copy_pages() -> None:
 
 def contents(index: str) -> str:
     """The list of pages at the side, from the tables in docs/index.md. The first cell of a table is a caption."""
-    parts = [_toctree("start", ["docs/tutorial", "examples/README", "examples/wishes/README", "docs/index"])]
+    parts = [_toctree("manual", ["docs/index"])]
     for table in re.findall(r"(?:^\|.*\n)+", index, re.MULTILINE):
         caption = table.split("|")[1].strip()
         pages = [Path("docs", target).as_posix() for target in re.findall(r"^\| \[[^]]*\]\(([^)#]+)\.md", table, re.M)]
+        pages += ["examples/wishes/README"] * ("docs/../examples/README" in pages)
         parts.append(_toctree(caption, [page.replace("docs/../", "") for page in pages]))
     return "\n".join((*parts, _toctree("reference", [f"reference/{name}" for name in REFERENCE])))
 
@@ -95,6 +97,7 @@ def main() -> int:
     readme.write_text(readme.read_text(encoding="utf-8") + "\n" + contents(index), encoding="utf-8")
     code = sphinx(["-q", "-c", str(Path(__file__).parent), *sys.argv[1:], str(SOURCE), str(SITE)])
     if not code:
+        write_index(SITE, index)
         shutil.copy(SITE / "README.html", SITE / "index.html")
         sys.stdout.write(f"open {SITE / 'index.html'}\n")
     return code

@@ -14,7 +14,8 @@ html_title = "zyre"
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinx.ext.viewcode"]
 root_doc = "README"
 html_theme = "furo"
-html_static_path: list[str] = []
+html_static_path = ["static"]
+templates_path = ["templates"]
 html_show_copyright = False  # the licence is among the pages
 
 myst_heading_anchors = 4  # so that links with anchors work as on GitHub

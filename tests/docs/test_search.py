@@ -1,0 +1,55 @@
+"""The search of the documentation site shows the right page first, in a browser that opens the site from the disk."""
+
+import subprocess
+import sys
+from urllib.parse import quote
+
+import pytest
+
+from tests.docs.test_docs import ROOT
+from tests.support.patience import patience
+from tests.web.conftest import browser, home  # noqa: F401, fixtures
+
+SITE = ROOT / "build" / "site"
+QUESTIONS = {
+    "how do I encrypt": "security",
+    "qr code": "phones",
+    "troubleshooting": "troubleshooting",
+    "install": "install",
+    "no python": "install",
+    "start at boot": "boot",
+    "docker": "containers",
+    "raspberry pi": "raspberry-pi",
+    "my phone can't open the page": "phone-cannot-connect",
+    "nodes don't see each other": "troubleshooting",
+    "which ports must the firewall open?": "discovery",
+    "send a file": "files",
+    "sync a folder between two laptops": "shared-folders",
+    "leader election": "groups",
+    "asyncio": "event-loops",
+    "make a poll": "situations",
+    "home assistant": "mqtt",
+    "limit memory": "settings",
+    "getting started": "tutorial",
+    "how fast is it": "topics/performance",
+}
+
+
+def results(page, question):
+    """The pages that the search lists, the best first."""
+    page.go(f"{(SITE / 'search.html').as_uri()}?q={quote(question)}")
+    page.until(f"window.question?.value === {question!r} && /best|Nothing/.test(summary.textContent)")
+    links = page.run("[...document.querySelectorAll('#found h3 a')].map((link) => link.getAttribute('href'))")
+    return [link.removeprefix("./").removeprefix("docs/").removesuffix(".html") for link in links]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(patience(600))
+def test_twenty_questions(browser):  # noqa: F811
+    built = subprocess.run([sys.executable, ROOT / "docs" / "site" / "build.py"], capture_output=True, text=True)
+    assert (built.returncode, "WARNING" in built.stderr) == (0, False), built.stderr
+    page = browser.open("about:blank")
+    assert {question: results(page, question)[0] for question in QUESTIONS} == QUESTIONS
+    assert results(page, "whisper_many")[0] == "backpressure"
+    results(page, "<img src=x onerror=document.title=1>")
+    assert page.run("document.title").startswith("Search")
