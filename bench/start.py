@@ -13,10 +13,10 @@ from pathlib import Path
 
 ROUNDS = 9
 PLACE = ("--interface", "lo", "--port", "0", "--json")
-#: Each command is measured until its first line.
+#: Each command is measured until its first line, or its end.
 COMMANDS = {
     "--version": ("--version",),
-    "receive, until it waits": ("receive", "--yes", *PLACE),
+    "receive, from start to end": ("receive", "--yes", "--for", "0.001", *PLACE),
     "web vote, until the link": ("web", "vote", "Where?", "here", "there", *PLACE),
     "web, until the link": ("web", "--silent", *PLACE),
 }
@@ -27,7 +27,7 @@ def first_line(command: list[str], home: Path) -> float:
     environment = os.environ | {"HOME": str(home), "XDG_CACHE_HOME": str(home / "cache")}
     start = time.perf_counter()
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment, cwd=home) as process:
-        assert process.stdout.readline(), command
+        assert process.stdout.readline() or process.wait() == 0, command
         seconds = time.perf_counter() - start
         process.terminate()
         process.communicate()

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import zyre
+from tests.docs import settings_tables
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 
@@ -87,6 +88,24 @@ def test_blocks_can_be_pasted_into_the_interpreter(name: str) -> None:
             statement.append(line)
             if codeop.compile_command("\n".join(statement)) is not None:
                 statement = []
+
+
+def test_the_page_of_settings_has_every_field():
+    assert settings_tables.PAGE.read_text() == settings_tables.current_page(), "python -m tests.docs.settings_tables"
+    kinds = (zyre.Timing, zyre.Limits, zyre.NodeConfig, zyre.GossipConfig)
+    assert [
+        name for kind in kinds for name in kind.__slots__ if f"`{name}`" not in settings_tables.current_page()
+    ] == []
+
+
+def test_the_page_of_exceptions_has_each_under_its_base():
+    rows = re.findall(r"^\| `(\w+)`.*?\|(.*)", (ROOT / "docs" / "errors.md").read_text(), re.MULTILINE)
+    listed = {base: {*re.findall(r"`(\w+)`", names)} for base, names in rows}
+    assert len(listed) == 5
+    for base, names in listed.items():
+        errors = {name: value for name in zyre.__all__ if isinstance(value := getattr(zyre, name), type)}
+        below = {name for name, error in errors.items() if issubclass(error, errors[base]) and name != base}
+        assert {name for name in below if not issubclass(errors[name], zyre.SocketError)} - names <= {"MapClosed"}
 
 
 def anchors(page: Path) -> set[str]:
