@@ -176,3 +176,9 @@ def test_a_node_that_peers_would_refuse_is_refused_here():
 def test_variables_may_have_quotes_and_blanks_around_their_value(written, monkeypatch):
     monkeypatch.setenv("ZYRE_SCOPE", written)
     assert chosen_scope(None, NodeConfig()).scope == "link"
+
+
+@pytest.mark.parametrize("seconds", ["4 s", None, 0, 0.001, math.nan])
+def test_a_wrong_time_for_within_is_named_as_it_was_given(seconds):
+    with pytest.raises(InvalidConfig, match=r"Timing.within\(.*\) needs a number of seconds"):
+        Timing.within(seconds)

@@ -17,7 +17,7 @@ SMALL_NODE = """if True:
     def memory(line):
         return next(int(row.split()[1]) for row in open("/proc/self/status") if row.startswith(line)) * 1024
 
-    limits = zyre.Limits.within(sys.argv[2], peers=3) if sys.argv[2] else zyre.Limits()
+    limits = zyre.Limits.within(sys.argv[2], slow_peers=3) if sys.argv[2] else zyre.Limits()
     config = zyre.NodeConfig(limits=limits)
     with zyre.Node("small", port=int(sys.argv[1]), interface="lo", config=config) as node:
         peers = [node.wait_for(f"large {number}", timeout=600) for number in range(3)]
@@ -41,7 +41,7 @@ SMALL_NODE = """if True:
 )
 @pytest.mark.parametrize("peers", [1, 8, 500])
 def test_all_queues_fit_into_the_budget(memory, size, peers):
-    limits = Limits.within(memory, peers=peers)
+    limits = Limits.within(memory, slow_peers=peers)
     shared = limits.mailbox_bytes + limits.unfinished_bytes + limits.durable_bytes + limits.service_bytes
     assert 0.8 * size < shared + peers * (limits.link_bytes + limits.kept_bytes) < 0.9 * size
 

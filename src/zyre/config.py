@@ -220,6 +220,8 @@ class Timing:
         """Create timing with which a peer that does not answer is reported as gone after ``expired`` seconds. The other
         times keep their default proportions.
         """
+        if not _is_positive(expired) or expired < 25 * _SHORTEST:
+            raise InvalidConfig(f"Timing.within({expired!r}) needs a number of seconds, at least 0.025, such as 4")
         return cls(
             ask=expired / 4,
             evasive=expired / 2,
@@ -374,18 +376,18 @@ class Limits:
             )
 
     @classmethod
-    def within(cls, memory: int | str, *, peers: int = 8) -> Limits:
+    def within(cls, memory: int | str, *, slow_peers: int = 8) -> Limits:
         """Create limits with which the messages in all queues of a node take at most ``memory``: a number of bytes, or
         a text such as ``"64 MB"``. The largest message that the node accepts is a quarter of it.
 
-        Each peer has queues of its own. The budget holds while up to ``peers`` of them are slow at the same time.
+        Each peer has queues of its own. The budget holds while up to ``slow_peers`` are slow at the same time.
         """
         budget = read_size(memory) if isinstance(memory, str) else memory
         if not isinstance(budget, int | float) or not _SMALLEST_BUDGET <= budget < 1 << 62:
             raise InvalidConfig(f"Limits.within({memory!r}) needs a size of at least 16 MB, such as '64 MB'")
-        require_positive("peers", peers)
+        require_positive("slow_peers", slow_peers)
         quarter, default = int(budget) // 4, cls()
-        each_peer = int(quarter // (2 * peers)) or 1  # a peer has two queues
+        each_peer = int(quarter // (2 * slow_peers)) or 1  # a peer has two queues
         window = min(default.chunk_window, max(each_peer // 2, 1 << 16))
         return cls(
             mailbox_bytes=quarter,

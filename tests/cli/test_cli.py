@@ -67,6 +67,11 @@ def test_every_command_has_help_and_json(verb):
     assert "--json" in result.output
 
 
+@pytest.mark.parametrize("words", [[], ["send"], ["web", "vote"]])
+def test_help_is_a_word_too(words):
+    assert CliRunner().invoke(cli, ["help", *words]).output == CliRunner().invoke(cli, [*words, "--help"]).output
+
+
 def test_version():
     assert CliRunner().invoke(cli, ["--version"]).output == f"zyre {zyre.__version__}\n"
 
@@ -102,6 +107,7 @@ def test_all_ready_pages_are_known_without_extras():
         (["shout", "", "text"], "is empty"),
         (["peers", "--connect", "tcp://*:7"], "wildcard"),
         (["listen", "--for", "0"], "0"),
+        (["enroll", "7-walnut-copper"], "asks for the code"),
         (["dir"], "Missing argument 'PATH'"),
         (["state", "SHOW", "set", "temperature", "-5"], "put '--' before it"),
     ],

@@ -332,7 +332,7 @@ def test_the_link_is_an_address_and_its_host_learns_that_it_is_not_encrypted(nod
     with serve(node) as site:
         show_codes(output, site, None, None)
         ipaddress.ip_address(urlsplit(site.url).hostname)
-        assert site.url in said[1]
+        assert site.url in said[-1]
     assert "Not encrypted: others in this network can read" in said[0]
 
 

@@ -85,7 +85,7 @@ async def _invite(
     return await invitation.wait(interfaces, port, timeout)
 
 
-@click.command()
+@click.command(context_settings={"allow_extra_args": True})
 @click.option(
     "--name",
     metavar="NAME",
@@ -105,6 +105,8 @@ def enroll(
     Asks for the code or reads it from standard input, so that it does not appear in the list of processes. The secret
     key is created here and never leaves this machine.
     """
+    if click.get_current_context().args:
+        raise click.UsageError("run 'zyre enroll' alone: it asks for the code, because other users can see arguments")
     folder = Path(directory).expanduser()
     if (folder / "node.cert").exists() and not renew:
         raise click.UsageError(

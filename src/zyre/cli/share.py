@@ -20,6 +20,7 @@ from zyre.cli.waiting import deadline_after
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
+from zyre.support.plain_text import safe_lines
 
 __all__ = ["share"]
 
@@ -164,7 +165,7 @@ class _Said:
         names = ", ".join(map(safe, status.peers))
         size = f"{status.files:,} files, {readable(status.size)}"
         self._say("with", status.peers, f"in touch with {names}" if names else "no other node shares this folder now")
-        self._say("held", status.held, f"held: {safe(status.held)}" if status.held else f"goes on: {size}")
+        self._say("held", status.held, f"held: {safe_lines(status.held)}" if status.held else f"goes on: {size}")
         lacking = "nothing is lacking any more"
         if status.lacking:
             lacking = f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"

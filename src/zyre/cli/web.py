@@ -62,8 +62,9 @@ def _is_own_site(args: list[str]) -> bool:
 def web() -> None:
     """Serve pages to phones and browsers, which join the cluster as peers.
 
-    'zyre web' alone serves all ready pages behind one code; 'zyre web home --help' lists its options. The commands
-    below open one of them directly. 'zyre web game.html' and 'zyre web my-pages/ --group CLASS' serve your own pages.
+    'zyre web' alone serves all ready pages behind one code; 'zyre web home --help' lists its options, such as --http
+    PORT, --hotspot and --encrypt. The commands below open one of them directly. 'zyre web game.html' and 'zyre web
+    my-pages/ --group CLASS' serve your own pages.
     """
 
 

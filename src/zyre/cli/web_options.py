@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 import zyre
+from zyre.cli.exit_codes import SystemFailure
 from zyre.cli.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
 from zyre.support.garbage_collection import without_collections
 
@@ -123,6 +124,13 @@ def site_options(function: Command) -> Command:
                 import_module("zyre.web")
         except ImportError as error:
             raise zyre.UsageError(str(error).replace("zyre.web", "'zyre web'", 1)) from None
-        return function(site=SiteSettings(**{name: options.pop(name) for name in SiteSettings.__slots__}), **options)
+        try:
+            return function(site=SiteSettings(**{key: options.pop(key) for key in SiteSettings.__slots__}), **options)
+        except zyre.AddressInUse as error:
+            if not error.endpoint.startswith("http"):
+                raise
+            raise SystemFailure(
+                f"{error.endpoint} is in use by another program: choose another port with --http"
+            ) from None
 
     return combined(*_OPTIONS, node_options)(with_site)

@@ -54,10 +54,10 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
     """Print the codes and the links. ``end`` is added to each link. Advice comes first, so that it leaves a small
     terminal first."""
     urls = [url + end for url in site.urls]
-    if "://127.0.0.1:" in site.url:
-        screen.hint("Phones cannot open this link: this computer is in no network, or --interface is lo.")
-    elif site.url.startswith("http://") and not end:
+    if site.url.startswith("http://") and not end:
         screen.hint("Not encrypted: others in this network can read along. --encrypt prevents it.")
+    if "://127.0.0.1:" in site.url:
+        screen.hint("Phones cannot open this link: it works only on this computer.")
     for url in urls[1:]:
         screen.hint(f"In another network of this computer: {url}")
     steps = [Code(f"Join the Wi-Fi {wifi.name}", wifi.code)] if wifi else []
