@@ -19,7 +19,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
 WORK = ROOT / "build" / "program"
-#: Packages whose wheels have 30 MB of information for debuggers. Other libraries are left alone: strip breaks some.
+#: The wheels of these packages have 30 MB for debuggers. Other libraries are left alone: strip breaks some.
 UNSTRIPPED = ("zstandard", "lz4", "kiwisolver", "yaml", "msgpack")
 #: Bytes that are reserved for the script, so that the archive begins at a known place.
 SCRIPT_BYTES = 4096

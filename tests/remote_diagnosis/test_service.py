@@ -57,6 +57,7 @@ def test_an_asynchronous_node_examines_a_peer(ann):
 
 
 @pytest.mark.usefixtures("patient")
+@pytest.mark.lan
 def test_for_a_guest_the_node_that_represents_it_is_examined(ann):
     """Regression test: the doctor said that no node or host has this name."""
     with zyre.Node("gate") as gate:
@@ -106,6 +107,7 @@ def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     assert not ann._remote_diagnosis.has_network(())
 
 
+@pytest.mark.lan
 def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
     """Regression test: a traceback was printed, and the doctor blamed a firewall."""
 
@@ -126,6 +128,7 @@ def test_a_node_reports_its_interfaces_and_its_security():
     assert all(link.endswith("%va") for link in report.links)
 
 
+@pytest.mark.lan
 def test_wrong_arguments(ann):
     with pytest.raises(UsageError, match="name the other node"):
         ann.diagnose("")

@@ -154,7 +154,7 @@ MISTAKES = {
     "nodes = 3\n\n[network]\nlatency = -1": "line 4: latency is -1, but must be at least 0",
     "nodes = 3\ntiming = {expired = 3}": "line 2: timing Timing needs evasive < silent < expired",
     "nodes = 3\nnetwork = 'WIFI'": "line 2: network names the preset 'WIFI', which does not exist; did you mean",
-    "nodes = 3\ntiming = {within = 1e-300}": "line 2: timing Timing.ask is",
+    "nodes = 3\ntiming = {within = 1e-300}": "line 2: timing Timing.within(1e-300) needs",
     "nodes = 3\ntiming = {expird = 3}": "line 2: expird is not a known key; did you mean 'expired'?",
     "nodes = 3\nrun_for = 0": "line 2: run_for is 0, but must be a number of seconds above 0",
     "nodes = 3\nrun_for = 'long'": 'line 2: run_for is "long", but must be a number',
