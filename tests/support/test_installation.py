@@ -45,6 +45,7 @@ def test_addresses_name_the_same_version(command):
     assert (
         command(url="https://a.test/z.git", vcs_info=git) == "pip install 'zyre[web] @ git+https://a.test/z.git@ab12'"
     )
+    assert command(url="file:///z", vcs_info=git) == "pip install 'zyre[web] @ git+file://localhost/z@ab12'"
     assert command(url="https://a.test/z.whl", archive_info={}) == "pip install 'zyre[web] @ https://a.test/z.whl'"
 
 

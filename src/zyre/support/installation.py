@@ -47,6 +47,7 @@ def _requirement(extra: str) -> list[str]:
     origin = _origin()
     url = origin.get("url", "")
     if vcs := origin.get("vcs_info"):
+        url = url.replace("file:///", "file://localhost/")  # pip 23 refuses an address without a host here
         return [f"zyre[{extra}] @ {vcs['vcs']}+{url}@{vcs['commit_id']}"]
     if url and not url.startswith("file:"):
         return [f"zyre[{extra}] @ {url}"]
