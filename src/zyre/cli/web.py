@@ -41,7 +41,7 @@ class _PagesOrFolder(click.Group):
                 return super().resolve_command(ctx, args)
             make_output(False).hint(f"This is your folder {args[0]}. For the ready page, run this in another folder.")
         pages = [name for name in self.commands if name != _FOLDER]
-        if not Path(args[0]).exists():
+        if not Path(args[0]).exists() and not ctx.resilient_parsing:
             near = get_close_matches(args[0], [*pages, *map(str, Path(args[0]).parent.glob("*.htm*"))], n=1)
             hint = f"Did you mean {near[0]!r}?" if near else f"The ready pages are: {', '.join(sorted(pages))}"
             raise click.UsageError(
