@@ -7,12 +7,12 @@ from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy
 
 SOURCE = Path(SPECPATH).parent / "src"
 #: Packages that load their modules by name, or read files beside them.
-WHOLE = ["uvicorn", "websockets", "wsgidav", "dask", "distributed", "dns", "msgspec", "markdown_it", "rich", "anyio"]
+LOADED_BY_NAME = ["uvicorn", "websockets", "wsgidav", "dask", "distributed", "dns", "msgspec", "markdown_it", "rich", "anyio"]
 #: Programs of pages and tasks of Dask may use all of the standard library, except for these parts.
 UNUSED = ["tkinter", "turtle", "turtledemo", "idlelib", "lib2to3", "distutils", "ensurepip", "venv", "pydoc_data",
           "antigravity", "this", "test", "readline", "_dbm", "_gdbm"]  # the last three need libraries under the GPL or alike
 #: Some libraries import these if they are there, and work without them.
-TOOLS = ["pytest", "_pytest", "setuptools", "pkg_resources", "pip", "PyInstaller", "IPython", "zstandard._cffi"]
+OPTIONAL = ["pytest", "_pytest", "setuptools", "pkg_resources", "pip", "PyInstaller", "IPython", "zstandard._cffi"]
 
 
 def own_modules():
@@ -34,7 +34,7 @@ def is_needed(module):
 
 modules = [*own_modules(), *(name for name in sys.stdlib_module_names if name[0] != "_" and name not in UNUSED)]
 files = [*own_files()]
-for package in WHOLE:
+for package in LOADED_BY_NAME:
     modules += collect_submodules(package, filter=is_needed, on_error="ignore")
     files += collect_data_files(package, excludes=["**/tests/**"])
 for package in distributions():
@@ -46,7 +46,7 @@ analysis = Analysis(
     pathex=[str(SOURCE)],
     hiddenimports=modules,
     datas=files,
-    excludes=UNUSED + TOOLS,
+    excludes=UNUSED + OPTIONAL,
     hooksconfig={"matplotlib": {"backends": ["Agg", "SVG"]}},
 )
 analysis.datas = [entry for entry in analysis.datas if not entry[0].endswith("direct_url.json")]  # the builder's paths
