@@ -10,7 +10,7 @@ import shutil
 import socket
 import ssl
 import threading
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from urllib.parse import urlencode
 
 import pytest
@@ -21,7 +21,7 @@ from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import DecodeError
-from zyre.localsend import Device, RemoteDevice
+from zyre.localsend import Device, RemoteDevice, incoming
 from zyre.localsend.certificate import Identity
 from zyre.localsend.http_client import Connection
 from zyre.localsend.http_server import Body, HttpServer, Refusal, Reply
@@ -89,13 +89,23 @@ def test_a_damaged_upload_leaves_nothing_and_can_be_repeated(device, tmp_path):
 
 
 @pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
-def test_a_byte_that_changes_before_a_file_is_complete_is_noticed(device, tmp_path):
+def test_a_byte_that_changes_before_a_file_is_complete_is_noticed(device, tmp_path, monkeypatch):
     """The sender was told that the file had arrived, but it was damaged."""
+    writing, written = incoming.Seal.writing, []
+
+    @contextmanager
+    def write_and_tell(seal):
+        """A change during the device's own write cannot be noticed."""
+        with writing(seal):
+            yield
+        written.append(True)
+
+    monkeypatch.setattr(incoming.Seal, "writing", write_and_tell)
     _, session = offer(device, a={"fileName": "a.txt", "size": 10})
 
     def body():
         yield b"hello"
-        until(lambda: any(part.stat().st_size == 5 for part in (tmp_path / "in").iterdir()))
+        until(lambda: written)
         (part,) = (tmp_path / "in").iterdir()
         with open(part, "r+b") as file:
             file.write(b"J")
