@@ -49,7 +49,8 @@ def shared_context() -> zmq.Context[zmq.Socket[bytes]]:
     with _guard:
         if _context is None or _context.closed:
             _context = zmq.Context()
-            _context.set(zmq.MAX_SOCKETS, _MAX_SOCKETS)
+            # libzmq refuses a number above its own limit, which is lower on Windows
+            _context.set(zmq.MAX_SOCKETS, min(_MAX_SOCKETS, int(_context.get(zmq.SOCKET_LIMIT))))
         return _context
 
 
