@@ -70,6 +70,8 @@ lowest: | python-version
 	@touch build/lowest/.test
 	$(MAKE) test VENV=build/lowest
 
+ON_EVERY_SYSTEM = tests/test_node.py tests/engine/direct tests/files/test_data_connection.py
+
 # Pulled cables, resets, partitions and other tests that take long, many with libzyre in networks made for them.
 lab: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
@@ -77,7 +79,8 @@ lab: $(VENV)/.test
 	@-$(BIN)/python -m tests.pages.nmcli_setup
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
 	$(PYTEST) -m "slow or hypothesis" --hypothesis-profile=thorough
-	ZYRE_TEST_SYSTEM=windows $(PYTEST) tests/test_node.py tests/engine/storage tests/engine/transport/test_probing.py
+	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
+	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
 
 lint: $(VENV)/.dev
 	$(BIN)/ruff check .

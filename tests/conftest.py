@@ -50,6 +50,10 @@ if os.environ.get("ZYRE_TEST_SYSTEM") == "windows":
     from tests.support.windows import behave_like_windows
 
     behave_like_windows()
+elif os.environ.get("ZYRE_TEST_SYSTEM") == "macos":
+    from tests.support.macos import behave_like_macos
+
+    behave_like_macos()
 
 import zyre  # noqa: E402  # after the move: its sockets are to be opened there
 from tests.peers.harness import unused_port  # noqa: E402

@@ -125,7 +125,7 @@ COMPLAINTS: Final[Mapping[str, Complaint]] = {
     "no-direct-link": Complaint(
         "note",
         "{subject} is reached over ZeroMQ only, which is slower: no direct connection was possible in either "
-        "direction.",
+        "direction. The cause is a firewall or, in a secured cluster, a node without the extra 'security'.",
         "zyre ports    # prints the commands that admit TCP here",
     ),
     "address-mismatch": Complaint(

@@ -11,19 +11,20 @@ import pytest
 
 import zyre
 from tests.files.conftest import MIB, deliver, write
-from tests.support.nodes import meeting, until
+from tests.support.nodes import maker, meeting, until
 from tests.support.patience import PATIENCE
+from zyre.engine.direct.handshakes import Accepting, Offering, SecuredAccepting
 from zyre.errors import DecodeError
 from zyre.files import data_connection
 from zyre.files.data_connection import DataConnections
 from zyre.files.service import Files
 from zyre.files.wire import Message
-from zyre.wire.direct_stream import HEADER, Offer
+from zyre.wire.direct_stream import HEADER
 
 
-@pytest.fixture
-def pair():
-    with meeting("a", "b") as (a, b):
+@pytest.fixture(params=[None, "a secret of this test"], ids=["open", "secured"])
+def pair(request):
+    with meeting("a", "b", secret=request.param) as (a, b):
         a.whisper("b", b"hello")  # the first message opens the direct link
         b.whisper("a", b"hello")
         until(lambda: a.peers["b"].link == b.peers["a"].link == "direct")
@@ -100,6 +101,7 @@ def linked(site, monkeypatch):
     until(lambda: not a.files._data_server._count)
 
 
+@pytest.mark.skipif(not data_connection.IS_LINUX, reason="offline nodes have only Unix domain sockets")
 def test_a_connection_is_opened_in_the_background_and_then_carries_all_requests(linked, clock, monkeypatch):
     _, b, ask = linked
     deadlines = []
@@ -115,10 +117,10 @@ def test_a_connection_is_opened_in_the_background_and_then_carries_all_requests(
     assert min(deadlines) > clock.now
 
 
-@pytest.mark.parametrize("obstacle", ["secured", "busy", "stopped"])
+@pytest.mark.parametrize("obstacle", ["only one is secured", "busy", "stopped"])
 def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, monkeypatch, obstacle):
     a, b, ask = linked
-    a._protection = Mock() if obstacle == "secured" else None
+    a._protection = Mock() if obstacle == "only one is secured" else None
     monkeypatch.setattr(data_connection, "_MOST_SERVED", 0 if obstacle == "busy" else 1)
     if obstacle == "stopped":
         a.files._data_server.close()
@@ -130,16 +132,17 @@ def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, mon
 
 
 def test_strangers_at_the_port_of_a_data_connection_change_nothing():
-    offer = Offer(0, b"s" * 16, b"a" * 16)
-    proof = data_connection.GREETING + offer.secret
+    offering, accepting = Offering(), Accepting()
+    accepting.take(offering.offer(0, ""))
+    proof = accepting.greeting(is_own_user=False)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         places = [socket.create_connection(listener.getsockname()) for _ in range(3)]
         gone, wrong, right = places
         gone.close()
         wrong.sendall(b"x" * len(proof))
         right.sendall(proof)
-        data_connection._accept(listener, offer).close()
-        assert right.recv(100) == offer.answer
+        data_connection._accept([listener], offering).close()
+        assert accepting.check(right.recv(100))
         assert wrong.recv(100) == b""
         for place in places:
             place.close()
@@ -186,3 +189,28 @@ def test_a_peer_that_has_just_left_gets_no_data_connection(pair):
     connections = DataConnections(pair[0].files.own_node, "a transfer")
     connections._add(zyre.PeerId("A" * 32))
     assert connections._take(zyre.PeerId("A" * 32)) is None
+
+
+def test_a_removed_peer_gets_no_more_answers_on_its_data_connection(pair, monkeypatch):
+    """A member with a revoked key must not go on downloading."""
+    a, b = pair
+    monkeypatch.setattr(data_connection, "_OPENING", PATIENCE)
+    connections, question = DataConnections(b.files.own_node, "unknown"), Message("have", "unknown")
+    a.files.own_node.is_ready(b.uuid, PATIENCE)
+    assert connections._exchange_on(channel := connections._open(a.uuid), a.uuid, question, PATIENCE) == (b"[]",)
+    monkeypatch.setattr(type(a.files.own_node), "peers", {})
+    assert connections._exchange_on(channel, a.uuid, question, PATIENCE) is None
+    connections.close()
+
+
+def test_secured_nodes_with_a_journal_have_no_data_connections(tmp_path):
+    """The journal would have their secrets."""
+    with maker(interface="lo", secret="a secret of this test") as start:
+        a, b = start("a", journal=tmp_path / "journal"), start("b")
+        until(lambda: a.peers and b.peers)
+        acceptance = SecuredAccepting(b.files.own_node.parties(a.uuid)).acceptance.hex()
+        assert a.files._data_server.offer(b.uuid, acceptance) == ()
+        until(lambda: a.whisper("b", b"hello") and a.peers["b"].link == "direct")
+        connections = DataConnections(a.files.own_node, "unknown")
+        assert connections._take(b.uuid) is None
+        assert not connections._next_try

@@ -23,9 +23,9 @@ __all__ = ["MISSING", "behave_like_windows"]
 
 #: What the documentation of Python marks as unavailable on Windows.
 MISSING = {
-    os: ("O_CLOEXEC", "eventfd"),
+    os: ("O_CLOEXEC", "eventfd", "sched_getaffinity", "sched_yield"),
     select: ("epoll", "poll"),
-    socket: ("SO_REUSEPORT",),
+    socket: ("SO_REUSEPORT", "MSG_DONTWAIT", "SO_PEERCRED", "SO_PRIORITY"),
     time: ("CLOCK_BOOTTIME", "CLOCK_MONOTONIC_RAW"),
 }
 
@@ -78,6 +78,8 @@ class _Socket(socket.socket):
 
     refused: ClassVar[dict[int, float]] = {}
     """The time of the report, by descriptor."""
+
+    sendmsg = None
 
     def connect_ex(self, address):
         error = super().connect_ex(address)

@@ -1,5 +1,7 @@
 """Round trips of the LINK messages, and of messages on a direct connection."""
 
+from contextlib import suppress
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -7,26 +9,31 @@ from hypothesis import strategies as st
 from zyre.errors import DecodeError
 from zyre.wire import direct, zre
 from zyre.wire.direct import LinkMessage, Step
-from zyre.wire.direct_stream import (
-    ASK,
-    HEADER,
+from zyre.wire.direct_offers import (
     SECRET_SIZE,
+    Acceptance,
     Offer,
+    SecuredOffer,
+    decode_acceptance,
     decode_offer,
-    encode,
+    decode_secured_offer,
+    encode_acceptance,
     encode_offer,
-    split_frames,
+    encode_secured_offer,
 )
+from zyre.wire.direct_stream import ASK, HEADER, encode, split_frames
 
 SECRETS = st.binary(min_size=SECRET_SIZE, max_size=SECRET_SIZE)
 
 
 @given(st.sampled_from(Step), st.integers(0, (1 << 32) - 1), st.binary(max_size=64), st.integers(0, (1 << 64) - 1))
 def test_a_link_message_is_read_as_it_was_written(step: Step, attempt: int, offer: bytes, messages: int) -> None:
-    message = LinkMessage(step, attempt, offer if step is Step.OFFER else b"", messages if step is Step.RECEIVED else 0)
+    has_secrets, has_count = step in (Step.OFFER, Step.ACCEPT), step in (Step.RECEIVED, Step.WRITTEN)
+    message = LinkMessage(step, attempt, offer if has_secrets else b"", messages if has_count else 0)
     frame = direct.encode_link(message)
     assert direct.decode_link(frame) == message
     assert zre.unpack_header(frame) == (direct.LINK, 0)
+    assert direct.decode_link(direct.without_secrets(frame)) == message._replace(offer=bytes(len(message.offer)))
 
 
 @pytest.mark.parametrize(
@@ -47,6 +54,22 @@ def test_an_offer_is_read_as_it_was_written(port: int, secret: bytes, answer: by
 def test_a_malformed_offer_is_refused(octets: bytes) -> None:
     with pytest.raises(DecodeError):
         decode_offer(octets)
+
+
+def test_secured_offers_and_acceptances_have_the_documented_bytes_and_hide_their_secrets() -> None:
+    offer, acceptance = SecuredOffer(0x1234, 2, b"i" * 16, b"s" * 32, "name"), Acceptance(1, b"s" * 32)
+    assert encode_secured_offer(offer) == b"\x02\x12\x34\x02" + b"i" * 16 + b"s" * 32 + b"name"
+    assert encode_acceptance(acceptance) == b"\x01" + b"s" * 32
+    assert decode_secured_offer(encode_secured_offer(offer)) == offer
+    assert decode_acceptance(encode_acceptance(acceptance)) == acceptance
+    assert "sss" not in f"{offer!r} {acceptance!r}"
+
+
+@given(st.binary(max_size=80))
+def test_any_bytes_are_refused_or_decoded_without_loss(octets: bytes) -> None:
+    for decode, encode_again in ((decode_secured_offer, encode_secured_offer), (decode_acceptance, encode_acceptance)):
+        with suppress(DecodeError):
+            assert encode_again(decode(octets)) == octets
 
 
 @given(st.lists(st.binary(max_size=20), min_size=1, max_size=6), st.sampled_from([0, ASK]))

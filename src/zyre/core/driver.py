@@ -13,6 +13,7 @@ from typing import Final, Protocol, TypeAlias, TypeVar
 
 from zyre.core.beacon import Source
 from zyre.core.effects import (
+    AcceptDirect,
     AskRoom,
     Broadcast,
     CloseDirect,
@@ -24,6 +25,7 @@ from zyre.core.effects import (
     DirectReturned,
     Discard,
     Effect,
+    ExpectDirect,
     HelloFrom,
     Keep,
     LinkBlocked,
@@ -451,10 +453,11 @@ class Driver:
     def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
         """Send one message of a service to several peers. Returns how many of them are connected, and those with full
         queues."""
-        if self._tap is not None:
-            now = self._clock.now()
-            for peer in peers:
-                self._tap(now, "whisper", (peer, content))
+        if self._tap is not None and len(peers) > 1:  # a replay needs the results of each message before the next one
+            each = [self.tell((peer,), content) for peer in peers]
+            return sum(connected for connected, _ in each), [peer for _, blocked in each for peer in blocked]
+        if self._tap is not None and peers:
+            self._tap(self._clock.now(), "whisper", (peers[0], content))
         connected_and_blocked = self._outgoing.tell(peers, content)
         self._perform()
         return connected_and_blocked
@@ -679,10 +682,12 @@ class Driver:
             self._transport.listen_anew()
         elif isinstance(effect, DeliverEvents):
             self._deliver_events()
-        elif isinstance(effect, (OfferDirect, DialDirect, ReadDirect, CloseDirect, ReclaimDirect)):
-            self._change_direct_link(effect)
+        elif isinstance(effect, (OfferDirect, CloseDirect, ReclaimDirect)):
+            self._ask_direct_links(effect)
+        elif self._direct_links is not None:
+            self._tell_direct_links(self._direct_links, effect)
 
-    def _change_direct_link(self, effect: OfferDirect | DialDirect | ReadDirect | CloseDirect | ReclaimDirect) -> None:
+    def _ask_direct_links(self, effect: OfferDirect | CloseDirect | ReclaimDirect) -> None:
         direct_links = self._direct_links
         if isinstance(effect, OfferDirect):
             offer = b"" if direct_links is None else direct_links.offer(effect.link)
@@ -690,10 +695,17 @@ class Driver:
         elif isinstance(effect, CloseDirect):
             closed = DirectClosed(effect.link) if direct_links is None else direct_links.close(effect.link)
             self.machine.receive_report(closed, self._clock.now())
-        elif isinstance(effect, ReclaimDirect):
+        else:
             returned = DirectReturned(effect.link) if direct_links is None else direct_links.reclaim(*effect)
             self.machine.receive_report(returned, self._clock.now())
-        elif direct_links is not None and isinstance(effect, DialDirect):
-            direct_links.dial(effect.link, effect.offer)
-        elif direct_links is not None:
+
+    @staticmethod
+    def _tell_direct_links(direct_links: DirectLinks, effect: Effect) -> None:
+        if isinstance(effect, DialDirect):
+            direct_links.dial(*effect)
+        elif isinstance(effect, AcceptDirect):
+            direct_links.accept(*effect)
+        elif isinstance(effect, ExpectDirect):
+            direct_links.expect(*effect)
+        elif isinstance(effect, ReadDirect):
             direct_links.read(effect.link)

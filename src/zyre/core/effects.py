@@ -12,20 +12,24 @@ from collections.abc import Sequence
 from typing import NamedTuple, TypeAlias
 
 __all__ = [
+    "AcceptDirect",
     "AskRoom",
     "Broadcast",
     "CloseDirect",
     "CloseLink",
     "DeliverEvents",
     "DialDirect",
+    "DirectAccepted",
     "DirectClosed",
     "DirectFailed",
     "DirectLost",
     "DirectOffered",
     "DirectReady",
     "DirectReturned",
+    "DirectWritten",
     "Discard",
     "Effect",
+    "ExpectDirect",
     "Hasten",
     "HelloFrom",
     "Keep",
@@ -173,6 +177,22 @@ class DialDirect(NamedTuple):
     offer: bytes
 
 
+class AcceptDirect(NamedTuple):
+    """In a secured cluster, the peer has accepted the offer of a direct connection. ``acceptance`` has the peer's part
+    of the keys."""
+
+    link: int
+    acceptance: bytes
+
+
+class ExpectDirect(NamedTuple):
+    """The peer has written this number of records to an encrypted direct connection. If they do not arrive, the I/O
+    layer reports DirectLost."""
+
+    link: int
+    records: int
+
+
 class SwitchToDirect(NamedTuple):
     """Send ``frames`` over ZeroMQ, and all later messages to the peer over the direct connection, a plain socket. If
     ZeroMQ does not accept the frames, the I/O layer reports LinkBlocked, and continues to use ZeroMQ."""
@@ -218,6 +238,8 @@ Effect: TypeAlias = (
     | DeliverEvents
     | OfferDirect
     | DialDirect
+    | AcceptDirect
+    | ExpectDirect
     | SwitchToDirect
     | ReadDirect
     | CloseDirect
@@ -233,6 +255,23 @@ class DirectOffered(NamedTuple):
     offer: bytes
 
 
+class DirectAccepted(NamedTuple):
+    """In a secured cluster, the I/O layer connects to a peer that has offered a direct connection. The peer needs
+    ``acceptance``, which has this node's part of the keys for the ``attempt`` with this number."""
+
+    link: int
+    attempt: int
+    acceptance: bytes
+
+
+class DirectWritten(NamedTuple):
+    """The I/O layer has written this number of records to an encrypted direct connection. The peer must learn the
+    number over ZeroMQ, so that it notices records that are withheld."""
+
+    link: int
+    records: int
+
+
 class DirectReady(NamedTuple):
     """The direct connection to a peer is open, and each node has proven that it is the expected one."""
 
@@ -246,9 +285,11 @@ class DirectFailed(NamedTuple):
 
 
 class DirectLost(NamedTuple):
-    """The direct connection to a peer, which replaced ZeroMQ, has broken."""
+    """The direct connection to a peer, which replaced ZeroMQ, has broken. ``is_attacked``: an encrypted record was
+    altered or withheld on its way."""
 
     link: int
+    is_attacked: bool = False
 
 
 class DirectClosed(NamedTuple):
@@ -452,6 +493,8 @@ Report: TypeAlias = (
     | NotPersisted
     | Taken
     | DirectOffered
+    | DirectAccepted
+    | DirectWritten
     | DirectReady
     | DirectFailed
     | DirectLost

@@ -70,6 +70,12 @@ class DirectLinks(Protocol):
     def dial(self, link: int, offer: bytes) -> None:
         """Start to connect to the peer that has made the ``offer``."""
 
+    def accept(self, link: int, acceptance: bytes) -> None:
+        """Complete the keys of an offered connection with the peer's answer to the offer."""
+
+    def expect(self, link: int, records: int) -> None:
+        """End the direct connection unless this number of records arrives on it soon."""
+
     def switch(self, link: int, frames: Sequence[bytes]) -> bool:
         """Send ``frames`` over ZeroMQ, and all later messages over the direct connection. Return False if the queue of
         ZeroMQ is full."""

@@ -361,7 +361,7 @@ class NodeMachine:
     @property
     def has_queued(self) -> bool:
         """Whether messages wait for room in the queue of any connection."""
-        return any(record.queue and not record.on_hold for record in self.directory)
+        return any(record.queue and not record.on_hold and not record.awaits_count for record in self.directory)
 
     def receivers(self) -> list[str]:
         """The names of the present peers that have not received all of their large and reliable messages yet."""

@@ -216,6 +216,8 @@ class Violation(StrEnum):
     """A beacon came from outside of the networks that this node uses."""
     FRAME_MALFORMED = "frame_malformed"
     """A message did not have the format of 36/ZRE."""
+    DIRECT_ALTERED = "direct_altered"
+    """Encrypted data on a direct connection were altered or withheld on their way. The messages came over ZeroMQ."""
     IDENTITY_MALFORMED = "identity_malformed"
     """The identity frame of a message was not the byte 01 and a UUID."""
     MESSAGE_UNKNOWN = "message_unknown"

@@ -118,6 +118,11 @@ class Engine:
             self._users -= 1
         self.wake()
 
+    @property
+    def watched(self) -> int:
+        """Number of watched file descriptors."""
+        return len(self._selector.get_map())
+
     def wake(self) -> None:
         """Interrupt the wait of the background thread."""
         try:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.endpoint import Endpoint
-from zyre.engine.direct.links import POSSIBLE
+from zyre.engine.direct.watchers import POSSIBLE
 from zyre.engine.discovery.join_addresses import parse_seeds
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
@@ -62,14 +62,14 @@ def open_host(
     NoInterface.
     """
     warn_of_misspelt_variables()
+    if not POSSIBLE:
+        profile = profile._replace(extensions=profile.extensions - {"direct"})
     record = None
     if journal.path is not None:
         # imported only here, because most nodes have no journal
         from zyre.engine.storage.journal_file import Recorder
 
         record = partial(Recorder, _writable(journal.path), profile, contents=journal.contents, limit=journal.limit)
-    if record is not None or protection is not None or not POSSIBLE:  # see docs/topics/links.md
-        profile = profile._replace(extensions=profile.extensions - {"direct"})
     seeds = parse_seeds(join)
     for seed in seeds:
         if isinstance(seed, Endpoint):

@@ -30,7 +30,8 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
 from zyre.engine.context import is_served
 from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.links import DirectLinks
+from zyre.engine.direct.handshakes import Parties
+from zyre.engine.direct.links import DirectLinks, OtherEnd
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.join_addresses import Seed, Seeds
@@ -51,12 +52,12 @@ from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.transport.probing import Prober
+from zyre.engine.transport.sender_info import screen
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.statistics import Statistics
-from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
     from zyre.engine.discovery.known_peers import KnownPeers
@@ -145,6 +146,7 @@ class NodeHost(Host):
             *(self._lock, self._driver, self._full_links, config.timing.send_patience),
             guard=self._guarded,
             direct_links=self._direct,
+            read=lambda seconds: self.event_reader.read_for_sender(seconds),
         )
         self.event_reader = InboxReader(
             *(self.event_queue, self._take_in, self._has_unread, config.limits.batch),
@@ -165,10 +167,12 @@ class NodeHost(Host):
         """Two timers: one closes the sockets later, if a thread is still reading them; one stops a dropped node."""
         self._stopper = 0
         """Number of the thread that stops the node, or 0."""
+        self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
+
+    def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
-        parts = (self._known_peers, protection, self._direct, self.flight_recorder)
-        optional = (part for part in parts if part is not None)
-        self._alarms = [self._alarm, self._closing, self._dropping, *(part.alarm for part in (*timed, *optional))]
+        optional = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
+        return [*(part.alarm for part in (*timed, *optional)), *(() if self._direct is None else self._direct.alarms)]
 
     def _new_transport(self, profile: NodeProfile, interface: Selection, protection: Protection | None) -> ZmqTransport:
         return ZmqTransport(
@@ -194,16 +198,20 @@ class NodeHost(Host):
             return None
         transport, directory = self.transport, self.machine.directory
 
-        def identity_of(link: int) -> bytes:
+        def other_end(link: int) -> OtherEnd | None:
             record = directory.at_link(link)
-            return b"" if record is None else identity_frame(record.peer.octets)
+            if record is None or record.direct is None:
+                return None
+            parties = Parties(profile.identity.octets, record.peer.octets, record.direct.attempt)
+            return OtherEnd(record.name, directory.frame_of(record), parties)
 
         direct = DirectLinks(
             *(profile.config, profile.cluster.port, transport.dealers, self._lock),
             report=lambda report: self._driver.on_report(report),
-            identity_of=identity_of,
+            is_secured=self.protection is not None,
+            other_end=other_end,
             is_near=transport.is_own_address,
-            host=transport.listening_host,
+            hosts=transport.listening_hosts,
             on_room=self._full_links.release,
         )
         transport.dealers.on_close = direct.forget
@@ -215,6 +223,10 @@ class NodeHost(Host):
     def life(self) -> Life:
         """The state of the node: whether it was started, and whether it has stopped."""
         return self.sending.life
+
+    @property
+    def has_journal(self) -> bool:
+        return self._recorder is not None
 
     def start(self) -> None:
         """Open the sockets and announce the node to others.
@@ -272,7 +284,7 @@ class NodeHost(Host):
             return
         self._inbox = self.transport.inbox_descriptor
         if self._direct is not None:
-            self._inbox = self._direct.open(self._inbox)
+            self._inbox = self._direct.open(self._inbox, self._on_inbox)
         self.event_reader.open(self._engine, self._inbox, self._on_inbox)
         connections = self.transport.connections
         if connections is not None:
@@ -665,17 +677,20 @@ class NodeHost(Host):
         """Read a direct connection once, and pass its messages to the protocol code. Returns the number of messages."""
         connection.may_wait = self.event_reader.may_wait
         messages = connection.read()
+        count = len(messages)
+        if self.protection is not None:
+            messages = screen(messages, self.protection)
         with self._lock:
             if not connection.is_open:  # the peer sends these messages again, over ZeroMQ
                 return 0
+            connection.received += count
             if messages:
-                connection.received += len(messages)
                 self._pass_on(messages)
             if connection.has_news:
                 direct.settle(connection)
         if self.event_queue.pressed or self.event_queue.full:
             self._backpressure.look(messages)
-        return len(messages)
+        return count
 
     def _pass_on(self, messages: list[list[bytes]]) -> None:
         """Pass messages to the protocol code, with the lock held. If the calling thread or task will return the next

@@ -93,6 +93,7 @@ def new_driver(
     if recorder is not None:
         links, clock = recorder.around_links(links), recorder.around_clock(clock)
         deliver, tap = recorder.around_deliver(deliver), recorder.tap
+        direct_links = None if direct_links is None else recorder.around_direct_links(direct_links)
     bursts = not logs and recorder is None
     return Driver(
         machine,

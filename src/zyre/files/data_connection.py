@@ -5,20 +5,18 @@ reply, and read it in small parts. On a data connection, one thread at each end 
 whole reply. Messages of the program do not wait behind the replies.
 
 The receiver of the files sends the request ``open``. The other node opens a port for one connection, and replies with
-the number of the port and two secrets, as for direct links. The data connection has the same requests and replies as
-ordinary messages; see wire.py. Their frames are encoded as on direct links.
+an offer, as for direct links. The data connection has the same requests and replies as ordinary messages; see wire.py.
+Their frames are encoded as on direct links, and in a secured cluster also encrypted in the same way. There, the request
+already has the receiver's secret.
 
 Until a data connection is open, and if it breaks, requests are sent as ordinary messages. Only nodes with a direct link
-use data connections. The direct link shows that the network permits such connections, and that the cluster does not
-need encryption.
+use data connections, because it shows that the network permits such connections.
 """
 
 from __future__ import annotations
 
-import hmac
-import secrets
+import selectors
 import socket
-import struct
 import threading
 import time
 from collections import defaultdict
@@ -26,20 +24,24 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from zyre.endpoint import Endpoint
+from zyre.engine.direct.handshakes import Accepting, Keys, Offering, SecuredAccepting, SecuredOffering
+from zyre.engine.direct.records import RecordReader, RecordWriter
+from zyre.engine.direct.streams import (
+    IS_LINUX,
+    WHOLE,
+    Reader,
+    Writer,
+    is_own_user,
+    is_unix,
+    listen_unix,
+    stream_of,
+    wait_for,
+    ways_to,
+)
 from zyre.engine.transport.descriptor_budget import budget
-from zyre.engine.transport.probing import socket_for
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.wire import SERVICE, Message, decode, encode
-from zyre.wire.direct_stream import (
-    GREETING,
-    HEADER,
-    PROOF_SIZE,
-    SECRET_SIZE,
-    Offer,
-    decode_offer,
-    encode_offer,
-    split_frames,
-)
+from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames
 
 if TYPE_CHECKING:
@@ -70,8 +72,6 @@ _MOST_SERVED: Final = 128
 #: Linux's priority for data that may wait (TC_PRIO_BULK). On a busy network card with the default queue, packets of
 #: other connections are sent first, such as the program's messages.
 _BULK: Final = 2
-#: Linux's ``struct timeval``: seconds and microseconds.
-_TIMEVAL: Final = struct.Struct("ll")
 
 
 class _Channel:
@@ -80,13 +80,18 @@ class _Channel:
 
     def __init__(self, connected: socket.socket) -> None:
         self._socket = connected
-        connected.setblocking(True)  # so that the kernel waits for a whole message
-        for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
-            connected.setsockopt(socket.SOL_SOCKET, option, _TIMEVAL.pack(_TICK, 0))
-        if connected.family != socket.AF_UNIX:
-            connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if hasattr(socket, "SO_PRIORITY"):  # only Linux
-                connected.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, _BULK)
+        self._stream = stream_of(connected, _TICK, _TICK)
+        self._writer: Writer = self._stream
+        self._reader: Reader = self._stream
+        self.is_own_user = is_own_user(connected)
+        if IS_LINUX and not is_unix(connected):
+            connected.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, _BULK)
+
+    def use(self, keys: Keys | None) -> None:
+        """Encrypt from now on, if the handshake has ended with keys."""
+        if keys is not None:
+            self._writer = RecordWriter(self._stream, keys.cipher, keys.sending)
+            self._reader = RecordReader(self._stream, keys.cipher, keys.receiving)
 
     def interrupt(self) -> None:
         """End the connection while another thread uses it. This wakes the thread, which then calls ``close``."""
@@ -106,7 +111,7 @@ class _Channel:
         unsent = [memoryview(part) for part in parts]
         while unsent:
             try:
-                sent = self._socket.sendmsg(unsent)
+                sent = self._writer.sendmsg(unsent, (), 0)
             except BlockingIOError:  # no byte was taken within a tick
                 sent = 0
             while unsent and sent >= len(unsent[0]):
@@ -121,7 +126,7 @@ class _Channel:
         parts = []
         while size:
             try:
-                parts.append(self._socket.recv(size, socket.MSG_WAITALL))
+                parts.append(self._reader.recv(size, WHOLE))
             except BlockingIOError:  # no byte has arrived within a tick
                 _check(deadline)
                 continue
@@ -169,20 +174,25 @@ class DataServer:
         self._count = 0
         self._is_closed = False
 
-    def offer(self, peer: PeerId) -> tuple[bytes, ...]:
+    def offer(self, peer: PeerId, acceptance: str) -> tuple[bytes, ...]:
         """Open a port for one connection, and return a message with which ``peer`` can connect. The result is empty if
         no connection is possible."""
-        if self._own_node.is_secured or not self._take_place():
+        own_node = self._own_node
+        handshake = SecuredOffering(own_node.parties(peer)) if own_node.is_secured else Offering()
+        try:
+            handshake.accept(bytes.fromhex(acceptance))
+        except (DecodeError, ValueError):
+            return ()
+        if own_node.records_secrets or not self._take_place():
             return ()
         try:
-            listener, name = self._listen(is_near=self._own_node.is_near(peer))
+            listeners, name = self._listen(peer)
         except OSError:
             self._give_place()
             return ()
-        number = 0 if name else listener.getsockname()[1]
-        offer = Offer(number, secrets.token_bytes(SECRET_SIZE), secrets.token_bytes(SECRET_SIZE), name)
-        self._own_node.spawn(lambda: self._run(listener, offer, peer))
-        return (encode_offer(offer),)
+        offer = handshake.offer(0 if name else listeners[0].getsockname()[1], name)
+        own_node.spawn(lambda: self._run(listeners, handshake, peer))
+        return (offer,)
 
     def _take_place(self) -> bool:
         with self._guard:
@@ -196,19 +206,19 @@ class DataServer:
             self._count -= 1
             budget.give(1)
 
-    def _listen(self, *, is_near: bool) -> tuple[socket.socket, str]:
-        if is_near:
-            name = f"zyre-{secrets.token_hex(8)}"
-            listener = socket.socket(socket.AF_UNIX)
-            listener.bind(f"\0{name}")
-            listener.listen()
-            return listener, name
+    def _listen(self, peer: PeerId) -> tuple[list[socket.socket], str]:
+        if IS_LINUX and self._own_node.is_near(peer):
+            listener, name = listen_unix()
+            return [listener], name
         return self._own_node.listen(), ""
 
-    def _run(self, listener: socket.socket, offer: Offer, peer: PeerId) -> None:
+    def _run(self, listeners: Sequence[socket.socket], handshake: Offering, peer: PeerId) -> None:
         try:
-            with listener:
-                channel = _accept(listener, offer)
+            try:
+                channel = _accept(listeners, handshake)
+            finally:
+                for listener in listeners:
+                    listener.close()
             try:
                 self._serve(channel, peer)
             finally:
@@ -225,6 +235,8 @@ class DataServer:
             self._channels.add(channel)
         while not self._is_closed:
             (request,) = channel.receive(time.monotonic() + _IDLE)
+            if self._own_node.peers.get(peer) is None:  # for example because its key was revoked
+                return
             channel.send(self._answer(peer, decode(request)), time.monotonic() + _IDLE)
             self._own_node.thread_priority.adjust(time.monotonic())
 
@@ -235,16 +247,23 @@ class DataServer:
                 channel.interrupt()
 
 
-def _accept(listener: socket.socket, offer: Offer) -> _Channel:
-    """Wait for the connection of the peer that got the offer. The peer proves this with the secret in the offer,
-    because other programs can connect, too."""
+def _accept(listeners: Sequence[socket.socket], handshake: Offering) -> _Channel:
+    """Wait for the connection of the peer that got the offer. The peer must prove this, because other programs
+    can connect, too."""
     deadline = time.monotonic() + _OPENING
     while True:
-        listener.settimeout(max(0.001, deadline - time.monotonic()))
-        channel = _Channel(listener.accept()[0])
+        ready = wait_for(listeners, selectors.EVENT_READ, deadline - time.monotonic())
+        if not ready:
+            raise TimeoutError("the peer has not connected")
+        ready[0].setblocking(False)
+        channel = _Channel(ready[0].accept()[0])
         try:
-            if hmac.compare_digest(channel.read(PROOF_SIZE, deadline), GREETING + offer.secret):
-                channel.write((offer.answer,), deadline)
+            greeting = channel.read(handshake.greeting_size, deadline)
+            if handshake.is_meant_by(greeting) and (
+                answer := handshake.answer(greeting, is_own_user=channel.is_own_user)
+            ):
+                channel.write((answer,), deadline)
+                channel.use(handshake.keys)
                 return channel
         except ConnectionError:
             pass
@@ -296,6 +315,8 @@ class DataConnections:
     def _take(self, peer: PeerId) -> _Channel | None:
         """Return an unused connection to a peer. If there is none, return None, and open another one in the background,
         because this takes seconds if a firewall drops the packets."""
+        if self._own_node.records_secrets or self._own_node.peers.get(peer) is None:
+            return None
         with self._guard:
             for at, (other, channel) in enumerate(self._unused):
                 if other == peer:
@@ -328,20 +349,21 @@ class DataConnections:
         """Open a connection to a peer. Raises OSError, ZyreError."""
         if (known := self._own_node.peers.get(peer)) is None:
             raise ConnectionResetError("the peer has left")
-        host = Endpoint.parse(known.address).host
-        reply = self._own_node.request(peer, Message("open", self._transfer), _OPENING)
-        offer = decode_offer(b"".join(reply))
-        way = socket_for(Endpoint("ipc", f"@{offer.name}") if offer.name else Endpoint("tcp", host, offer.port))
+        own_node, host = self._own_node, Endpoint.parse(known.address).host
+        handshake = SecuredAccepting(own_node.parties(peer)) if own_node.is_secured else Accepting()
+        reply = own_node.request(peer, Message("open", self._transfer, content=handshake.acceptance.hex()), _OPENING)
+        way = next(iter(ways_to(host, *handshake.take(b"".join(reply)))), None)
         if way is None:
-            raise OSError(f"{host} is not an address")
+            raise OSError(f"there is no way to {host}")
         connection, address = way
         try:
             connection.settimeout(_OPENING)
             connection.connect(address)
             channel, deadline = _Channel(connection), time.monotonic() + _OPENING
-            channel.write((GREETING + offer.secret,), deadline)
-            if not hmac.compare_digest(channel.read(SECRET_SIZE, deadline), offer.answer):
+            channel.write((handshake.greeting(is_own_user=channel.is_own_user),), deadline)
+            if not handshake.check(channel.read(handshake.answer_size, deadline)):
                 raise ConnectionRefusedError("another program has answered")
+            channel.use(handshake.keys)
         except BaseException:
             connection.close()
             raise

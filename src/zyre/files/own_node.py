@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.calls import requests
 from zyre.config import peer_ports
 from zyre.core.host import Life
+from zyre.engine.direct.handshakes import Parties
+from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
@@ -115,23 +117,24 @@ class OwnNode:
         known = self.peers.get(peer)
         return known is not None and known.link == "direct"
 
-    def listen(self) -> socket.socket:
+    def listen(self) -> list[socket.socket]:
         """Listen for a data connection. Uses one of the TCP ports that users open in their firewall for zyre, if one is
-        free. The search begins with the highest port, because the nodes themselves use the lowest ones. Raises
-        OSError."""
+        free. Raises OSError."""
         host = self._node._host
         if not isinstance(host, NodeHost):
             raise OSError("a simulated node has no ports")
-        address = host.transport.listening_host()
-        is_both = address == "*" and socket.has_dualstack_ipv6()
-        family = socket.AF_INET6 if is_both or ":" in address else socket.AF_INET
-        for port in (*reversed(peer_ports(host.transport.beacon_port)), 0):
-            try:
-                place = "" if address == "*" else address, port
-                return socket.create_server(place, family=family, dualstack_ipv6=is_both)
-            except OSError as error:  # the port is in use
-                last = error
-        raise last
+        return listen_tcp(host.transport.listening_hosts(), peer_ports(host.transport.beacon_port))
+
+    @property
+    def records_secrets(self) -> bool:
+        """Whether the node's journal would record the secrets of an encrypted data connection, which travel in ordinary
+        messages. Such a node opens none."""
+        host = self._node._host
+        return self.is_secured and isinstance(host, NodeHost) and host.has_journal
+
+    def parties(self, peer: PeerId) -> Parties:
+        """The names that go into the keys of a data connection. Direct links never have the attempt 0."""
+        return Parties(self._node.uuid.octets, peer.octets, 0)
 
     def request(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
         """Send a request to a peer, and return the frames of the reply. Raises CallError, NodeStopped."""

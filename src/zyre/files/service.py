@@ -101,7 +101,7 @@ class Files:
         """Functions that answer requests for the contents of shared folders, by the names of the folders' groups."""
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
-            "open": lambda peer, message: self._data_server.offer(peer),
+            "open": lambda peer, message: self._data_server.offer(peer, message.content),
             "have": self._list_pieces,
             "relay": self._relay,
         }

@@ -22,7 +22,8 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``have``   receiver     asks another receiver which pieces of entry ``first`` it has
 ``news``   receiver     asks for the other receivers, and for new digests of entry ``first``; ``offset`` is the number
                         of digests that the receiver has already
-``open``   receiver     asks for a data connection; see data_connection.py
+``open``   receiver     asks for a data connection; see data_connection.py. In a secured cluster, ``content`` has the
+                        acceptance of the offer in hexadecimal digits
 ``paused`` receiver     tells that the transfer waits, and the reason ``why``
 ``end``    either       tells that the transfer has ended with ``status``, and the reason ``why``
 =========  ===========  ====================================================================================

@@ -208,6 +208,12 @@ class SimDirectLinks:
         there.tell(DirectReady(offered))
         self._host.tell(DirectReady(link))
 
+    def accept(self, link: int, acceptance: bytes) -> None:
+        """Do nothing: simulated connections have no keys."""
+
+    def expect(self, link: int, records: int) -> None:
+        """Do nothing: simulated connections have no encrypted records."""
+
     def withdraw(self, link: int) -> int:
         """End the offer of a direct connection for this link. Returns the offer's number, or 0 if there is none."""
         return self._offers.pop(link, 0)

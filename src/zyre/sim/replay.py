@@ -12,12 +12,14 @@ ReplayDiffers.
 from __future__ import annotations
 
 import os
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import IO, Any, Final, NamedTuple
 
 from zyre.core.driver import Driver
+from zyre.core.effects import DirectClosed, DirectReturned
 from zyre.core.journal.checkpoint import thaw
 from zyre.core.journal.journal import BLOCK, VERSION_LINE, EventDigest, Kind, Record, decode_profile, decode_records
 from zyre.core.node import NodeMachine
@@ -78,6 +80,7 @@ class Replay:
         self.stopped = False
         """Whether the journal ends because the node was stopped. False if the node was killed or still runs."""
         self._host = _PaperHost()
+        self._direct_links = _PaperDirectLinks(self._host)
         try:
             self.digest = EventDigest(bool(self.about["contents"]), *map(int, self.about["events"]))
             self._host.calls = int(self.about["calls"])
@@ -90,8 +93,10 @@ class Replay:
         self._damage: DecodeError | None = None
 
     def _new_driver(self, machine: NodeMachine) -> Driver:
-        host = self._host
-        return Driver(machine, links=host, transport=host, clock=host, alarm=host, deliver=host.deliver)
+        host, direct = self._host, self._direct_links
+        return Driver(
+            machine, links=host, transport=host, clock=host, alarm=host, deliver=host.deliver, direct_links=direct
+        )
 
     @property
     def events(self) -> int:
@@ -137,6 +142,8 @@ class Replay:
         for record in group:
             if record.kind is Kind.REFUSED:
                 host.refused[record.arguments[0]] = record.now
+            elif record.kind is Kind.ANSWER:
+                self._direct_links.answers.append(record)
             elif record.kind is Kind.EVENTS:
                 self._expected = record.arguments
             elif record.kind is Kind.END:
@@ -210,6 +217,44 @@ class _PaperHost:
         pass
 
     def close(self) -> None:
+        pass
+
+
+class _PaperDirectLinks:
+    """Stands in for the direct connections of the replayed node, and gives their recorded answers."""
+
+    def __init__(self, host: _PaperHost) -> None:
+        self._host = host
+        self.answers: deque[Record] = deque()
+
+    def _answer(self) -> tuple[Any, ...]:
+        if not self.answers:  # the node was killed before the answer was written
+            return 0, ()
+        self._host.time, _, answer = self.answers.popleft()
+        return answer
+
+    def offer(self, link: int) -> bytes:
+        return b"(not recorded)" if self._answer()[0] else b""
+
+    def close(self, link: int) -> DirectClosed:
+        return DirectClosed(link, self._answer()[0])
+
+    def reclaim(self, link: int, received: int) -> DirectReturned:
+        return DirectReturned(link, self._answer()[1])
+
+    def switch(self, link: int, frames: Sequence[bytes]) -> bool:
+        return self._host.send(link, frames)
+
+    def dial(self, link: int, offer: bytes) -> None:
+        """Do nothing, as the following methods: the journal contains the inputs that followed."""
+
+    def accept(self, link: int, acceptance: bytes) -> None:
+        pass
+
+    def expect(self, link: int, records: int) -> None:
+        pass
+
+    def read(self, link: int) -> None:
         pass
 
 

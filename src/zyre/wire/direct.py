@@ -2,12 +2,14 @@
 
     LINK  header with sequence number 0 | step, 1 byte | attempt, 4 | ...
 
-    OFFER     offer, any bytes      "connect to me": where, and with which secrets (see zyre.wire.direct_stream)
+    OFFER     offer, any bytes      "connect to me": where, and with which secrets (see zyre.wire.direct_offers)
     FAILED                          "I have no such connection": could not connect, or have closed it
     SWITCHED                        the sender's next message comes by the direct connection
     READING                         the sender reads the direct connection from now on
     BROKEN                          "the connection broke: how many of my messages did you get by it?"
     RECEIVED  messages, 8           the answer to BROKEN
+    ACCEPT    acceptance, any bytes in secured clusters, the answer to OFFER, with the secret of the other node
+    WRITTEN   records, 8            on an encrypted connection, the number of records that the sender has written
 
 LINK messages go over ZeroMQ and have no sequence numbers, so they never change the numbering of other messages. An
 ``attempt`` is a number that the offering node has not used before. One of the two nodes uses only even numbers, the
@@ -23,7 +25,17 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.wire.zre import HEADER_SIZE, pack_header
 
-__all__ = ["LINK", "MESSAGE_NAMES", "MOST_OFFER", "LinkMessage", "Step", "decode_link", "encode_link", "is_link"]
+__all__ = [
+    "LINK",
+    "MESSAGE_NAMES",
+    "MOST_OFFER",
+    "LinkMessage",
+    "Step",
+    "decode_link",
+    "encode_link",
+    "is_link",
+    "without_secrets",
+]
 
 LINK: Final = 88
 MESSAGE_NAMES: Final = {LINK: "LINK"}
@@ -44,10 +56,16 @@ class Step(IntEnum):
     READING = 4
     BROKEN = 5
     RECEIVED = 6
+    ACCEPT = 7
+    WRITTEN = 8
+
+
+_WITH_COUNT: Final = Step.RECEIVED, Step.WRITTEN
+_WITH_SECRETS: Final = Step.OFFER, Step.ACCEPT
 
 
 class LinkMessage(NamedTuple):
-    """A decoded LINK."""
+    """A decoded LINK. ``offer`` is also the acceptance, and ``messages`` also the number of records."""
 
     step: Step
     attempt: int
@@ -58,7 +76,7 @@ class LinkMessage(NamedTuple):
 def encode_link(message: LinkMessage) -> bytes:
     """Encode a LINK message, which is about a direct connection. Returns the whole frame, header included."""
     rest = message.offer
-    if message.step is Step.RECEIVED:
+    if message.step in _WITH_COUNT:
         rest = _COUNT.pack(message.messages)
     return pack_header(LINK, 0) + _BEGIN.pack(message.step, message.attempt) + rest
 
@@ -69,10 +87,10 @@ def decode_link(frame: bytes) -> LinkMessage:
     try:
         step, attempt = _BEGIN.unpack_from(frame, HEADER_SIZE)
         step = Step(step)
-        messages = _COUNT.unpack(rest)[0] if step is Step.RECEIVED else 0
+        messages = _COUNT.unpack(rest)[0] if step in _WITH_COUNT else 0
     except (ValueError, struct.error):
         raise DecodeError("LINK has an unknown step or the wrong length") from None
-    if step is not Step.OFFER:
+    if step not in _WITH_SECRETS:
         return LinkMessage(step, attempt, b"", messages)
     if len(rest) > MOST_OFFER:
         raise DecodeError("the offer in LINK is too long")
@@ -82,3 +100,11 @@ def decode_link(frame: bytes) -> LinkMessage:
 def is_link(frame: bytes) -> bool:
     """Whether a sent message is a LINK message (about a direct connection). ``frame`` is its first frame."""
     return frame[_ID] == LINK
+
+
+def without_secrets(frame: bytes) -> bytes:
+    """Return a LINK frame in which zeros replace the offer or acceptance, for a recording."""
+    begin = HEADER_SIZE + _BEGIN.size
+    if len(frame) > begin and frame[HEADER_SIZE] in _WITH_SECRETS:
+        return frame[:begin] + bytes(len(frame) - begin)
+    return frame

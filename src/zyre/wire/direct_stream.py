@@ -8,22 +8,18 @@ other frames. It is left out if there are only two frames, as in nearly all mess
 The highest bit of the number of frames (ASK) asks for an acknowledgement. This is a message of 0 frames, with the
 number of messages received so far in the field ``size``.
 
-Before the first message each end proves that it belongs to the ZeroMQ link. The connecting node sends ``GREETING`` and
-the first secret of the offer, the other node answers with the second secret.
+Before the first message, both ends prove who they are; see direct_offers.py.
 """
 
 from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
 
-__all__ = [
-    "ACKNOWLEDGEMENT", "ASK", "GREETING", "HEADER", "PROOF_SIZE", "SECRET_SIZE", "TWO_SIZES", "Offer", "decode_offer",
-    "encode", "encode_offer", "split_frames",
-]  # fmt: skip
+__all__ = ["ACKNOWLEDGEMENT", "ASK", "HEADER", "TWO_SIZES", "encode", "split_frames"]
 
 HEADER: Final = struct.Struct("<QII")
 #: The field ``sizes`` of a message with three frames.
@@ -31,43 +27,6 @@ TWO_SIZES: Final = struct.Struct("<QQ")
 ASK: Final = 1 << 31
 #: An acknowledgement is a message with this number of frames.
 ACKNOWLEDGEMENT: Final = 0
-GREETING: Final = b"ZYRE direct 1\r\n\0"
-#: Size of a secret in bytes. 128 bits cannot be guessed in the few seconds and attempts for which an offer is valid.
-SECRET_SIZE: Final = 16
-PROOF_SIZE: Final = len(GREETING) + SECRET_SIZE
-
-_OFFER: Final = struct.Struct(f">BH{SECRET_SIZE}s{SECRET_SIZE}s")
-_VERSION: Final = 1
-
-
-class Offer(NamedTuple):
-    """An offer of a direct connection. A node sends it to its peer over ZeroMQ, so that the peer can connect."""
-
-    port: int
-    """TCP port; 0 for none."""
-    secret: bytes
-    """Secret with which the connecting node proves that it got this offer."""
-    answer: bytes
-    """Secret with which the offering node answers."""
-    name: str = ""
-    """Abstract name of a Unix domain socket, which only processes on the same computer reach; or empty."""
-
-
-def encode_offer(offer: Offer) -> bytes:
-    """Encode the offer of a direct connection, for a LINK message."""
-    return _OFFER.pack(_VERSION, offer.port, offer.secret, offer.answer) + offer.name.encode()
-
-
-def decode_offer(octets: bytes) -> Offer:
-    """Decode the offer of a direct connection. Raises DecodeError."""
-    try:
-        version, port, secret, answer = _OFFER.unpack_from(octets)
-        name = octets[_OFFER.size :].decode("ascii")
-    except (struct.error, UnicodeDecodeError):
-        raise DecodeError("the offer of a direct connection is malformed") from None
-    if version != _VERSION:
-        raise DecodeError("the offer of a direct connection has an unknown version")
-    return Offer(port, secret, answer, name)
 
 
 def encode(frames: Sequence[bytes], ask: int = 0) -> bytes:
@@ -82,7 +41,7 @@ def encode(frames: Sequence[bytes], ask: int = 0) -> bytes:
 def split_frames(body: bytes, first: int, frames: int) -> list[bytes]:
     """Split the ``body`` of a message, which follows its first 16 bytes. ``first`` is the size of the first frame,
     ``frames`` the number of frames. Raises DecodeError."""
-    if first > len(body) or (frames == 1 and first != len(body)):
+    if not frames or first > len(body) or (frames == 1 and first != len(body)):
         raise DecodeError("a message on a direct connection has a wrong size")
     if frames <= 2:
         return [body[:first], body[first:]][:frames]

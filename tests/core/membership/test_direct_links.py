@@ -4,15 +4,21 @@ import pytest
 
 from tests.core.rig import Foreign, Rig, names
 from zyre.core.effects import (
+    AcceptDirect,
     CloseDirect,
     CloseLink,
     DialDirect,
+    DirectAccepted,
     DirectClosed,
     DirectFailed,
     DirectLost,
     DirectOffered,
     DirectReady,
     DirectReturned,
+    DirectWritten,
+    ExpectDirect,
+    KeysChanged,
+    LinkBlocked,
     LinkWritable,
     OfferDirect,
     ReadDirect,
@@ -20,18 +26,18 @@ from zyre.core.effects import (
     Send,
     SwitchToDirect,
 )
-from zyre.wire import zre
+from zyre.wire import delivery_reports, key_rotation, zre
 from zyre.wire.direct import LINK, LinkMessage, Step, decode_link, encode_link, is_link
-
-HEADERS = {"X-ZYRE-EXT": "direct tally"}
+from zyre.wire.extensions import encode_extension
 
 
 class Pair:
     """A machine, and a simulated peer that supports direct connections. The peer has the lower identity."""
 
-    def __init__(self):
-        self.rig = Rig(extensions=["direct", "tally"])
-        self.peer = self.rig.ready(headers=HEADERS)
+    def __init__(self, *more):
+        extensions = ["direct", "tally", *more]
+        self.rig = Rig(extensions=extensions)
+        self.peer = self.rig.ready(headers={"X-ZYRE-EXT": " ".join(extensions)})
         self.link = self.peer.link
 
     def report(self, report):
@@ -46,6 +52,9 @@ class Pair:
 
     def effects(self):
         return self.rig.effects()
+
+    def has_offered(self):
+        return any(isinstance(effect, OfferDirect) for effect in self.effects())
 
     def told(self):
         """The LINK messages that were sent since the last call."""
@@ -144,13 +153,16 @@ def test_a_node_that_cannot_connect_makes_an_offer_itself(pair):
 def test_without_a_connection_messages_go_on_and_attempts_become_rare(pair):
     attempt = pair.offer()
     pair.tell(Step.FAILED, attempt)
+    pair.report(DirectClosed(pair.link, 0))
+    pair.rig.run_for(2.0)
+    assert not pair.has_offered()
     pair.whisper(b"second")
     assert [content for _, content in contents(pair.effects())] == [b"second"]
     attempts = 0
     for _ in range(600):
         pair.rig.run_for(1.0)
         pair.peer.whisper(b"still here")
-        if OfferDirect(pair.link) in pair.effects():
+        if pair.has_offered():
             attempts += 1
             pair.report(DirectOffered(pair.link, b""))
     assert 2 <= attempts <= 5
@@ -240,3 +252,139 @@ def test_link_messages_of_strangers_and_malformed_ones_are_counted(pair):
     assert pair.effects() == []
     pair.peer.send(LINK, b"\xff", sequence=0)
     assert pair.rig.count("frame_malformed") == 1
+
+
+def test_the_acceptance_reaches_the_offering_node_only_for_its_attempt(pair):
+    attempt = pair.offer()
+    pair.tell(Step.ACCEPT, attempt + 2, b"late")
+    pair.tell(Step.ACCEPT, attempt, b"theirs")
+    assert pair.effects() == [AcceptDirect(pair.link, b"theirs")]
+
+
+def test_an_acceptance_is_sent_only_for_the_present_attempt(pair):
+    pair.tell(Step.OFFER, 4, b"theirs")
+    pair.report(DirectAccepted(pair.link, 2, b"late"))
+    pair.report(DirectAccepted(pair.link, 4, b"ours"))
+    assert pair.told() == [LinkMessage(Step.ACCEPT, 4, b"ours")]
+
+
+def test_the_number_of_written_records_travels_over_zeromq(pair):
+    attempt = pair.open()
+    pair.report(DirectWritten(pair.link, 9))
+    (beside,) = pair.effects()
+    assert beside == SwitchToDirect(pair.link, (encode_link(LinkMessage(Step.WRITTEN, attempt, messages=9)),))
+    pair.report(LinkBlocked(*beside))
+    pair.whisper(b"not held up by ZeroMQ")
+    assert len(contents(pair.effects())) == 1
+    pair.tell(Step.WRITTEN, attempt, messages=5)
+    assert pair.effects() == [ExpectDirect(pair.link, 5)]
+
+
+def recover(pair, attempt, lost=()):
+    pair.report(DirectClosed(pair.link, 0))
+    pair.tell(Step.RECEIVED, attempt)
+    pair.effects()
+    pair.report(DirectReturned(pair.link, lost))
+
+
+def test_after_altered_records_the_node_stays_on_zeromq_for_longer_and_longer(pair):
+    attempt = pair.open()
+    for pause in (30, 60):
+        pair.report(DirectLost(pair.link, is_attacked=True))
+        recover(pair, attempt)
+        pair.tell(Step.OFFER, 100, b"theirs")
+        assert pair.told() == [LinkMessage(Step.FAILED, 100)]
+        seconds = 0
+        while not pair.has_offered() and seconds < 200:
+            pair.rig.run_for(1.0)
+            pair.peer.whisper(b"still here")
+            seconds += 1
+        assert pause <= seconds <= pause + 2
+        pair.report(DirectReady(pair.link))
+        attempt = pair.peer.record.direct.attempt
+    assert pair.rig.count("direct_altered") == 2
+
+
+def test_a_break_during_a_change_of_keys_releases_no_message():
+    """Messages after the question PAUSE would be lost when the link is replaced."""
+    pair = Pair("renewal")
+    attempt = pair.open()
+    pair.whisper(b"lost")
+    pair.report(KeysChanged("", ""))
+    sent = [effect.frames for effect in pair.effects() if isinstance(effect, Send)]
+    pair.whisper(b"held")
+    pair.report(DirectLost(pair.link))
+    pair.effects()
+    pair.peer.send(key_rotation.PAUSE, encode_extension(key_rotation.Pause(5)))
+    assert pair.effects() == [], "the answer must not take the number of a lost message"
+    recover(pair, attempt, sent)
+    again = [zre.unpack_header(effect.frames[0]) for effect in pair.effects() if isinstance(effect, Send)]
+    assert [kind for kind, _ in again] == [key_rotation.PAUSE, key_rotation.PAUSED]
+    assert again[0][1] == zre.unpack_header(sent[0][0])[1]
+    pair.peer.send(key_rotation.PAUSED, encode_extension(key_rotation.Pause(1)))
+    assert [content for _, content in contents(pair.effects())] == [b"lost", b"held"]
+
+
+def test_two_nodes_that_cannot_connect_stop_making_offers(pair):
+    """Regression test: each node answered a useless offer with its own one, without a pause."""
+    pair.tell(Step.FAILED, pair.offer())
+    pair.tell(Step.OFFER, 2, b"theirs")
+    pair.report(DirectFailed(pair.link))
+    assert not pair.has_offered()
+
+
+def test_a_refused_offer_does_not_replace_the_count_of_the_broken_connection(pair):
+    """Regression test: the peer got the count 0, and sent its messages twice."""
+    attempt = pair.open()
+    pair.report(DirectLost(pair.link))
+    pair.report(DirectClosed(pair.link, 7))
+    pair.tell(Step.RECEIVED, attempt)
+    pair.report(DirectReturned(pair.link))
+    pair.rig.run_for(1.5)
+    pair.tell(Step.FAILED, pair.peer.record.direct.attempt)
+    pair.report(DirectClosed(pair.link, 0))
+    pair.tell(Step.BROKEN, attempt)
+    assert LinkMessage(Step.RECEIVED, attempt, messages=7) in pair.told()
+
+
+def test_a_connection_that_opens_after_the_peer_has_given_it_up_is_not_read(pair):
+    """The network can hold the peer's proof and first records back until the peer has sent these messages again."""
+    pair.tell(Step.OFFER, 2, b"theirs")
+    pair.tell(Step.SWITCHED, 2)
+    pair.tell(Step.BROKEN, 2)
+    assert pair.told() == [LinkMessage(Step.RECEIVED, 2, messages=0)]
+    pair.report(DirectReady(pair.link))
+    assert not [effect for effect in pair.effects() if isinstance(effect, ReadDirect)]
+
+
+def test_a_delivery_report_outlasts_a_break(pair):
+    """Regression test: the peer waited a second for it, and refused messages of its program."""
+    attempt = pair.open()
+    pair.report(DirectLost(pair.link))
+    for sent in (1, 2):
+        pair.peer.send(delivery_reports.TALLY, delivery_reports.encode_tally(1, sent))
+    recover(pair, attempt)
+    (report,) = pair.effects()
+    assert zre.unpack_header(report.frames[0])[0] == delivery_reports.TALLIED
+
+
+def test_the_count_belongs_to_the_closed_connection_even_if_the_next_attempt_has_begun():
+    """Regression test: after a change of keys, the peer got the count 0, and sent its messages twice."""
+    pair = Pair("renewal")
+    attempt = pair.open()
+    pair.report(KeysChanged("", ""))
+    pair.whisper(b"held")
+    pair.peer.send(key_rotation.PAUSED, encode_extension(key_rotation.Pause(1)))
+    assert pair.has_offered()
+    pair.report(DirectClosed(pair.link, 7))
+    pair.tell(Step.BROKEN, attempt)
+    assert pair.told() == [LinkMessage(Step.RECEIVED, attempt, messages=7)]
+
+
+def test_questions_that_arrive_together_get_no_answer_before_the_count_is_known(pair):
+    """A process that was suspended finds the question several times."""
+    attempt = pair.open()
+    pair.tell(Step.BROKEN, attempt)
+    pair.tell(Step.BROKEN, attempt)
+    pair.report(DirectClosed(pair.link, 7))
+    assert [told.messages for told in pair.told() if told.step is Step.RECEIVED] == [7]

@@ -7,24 +7,38 @@ import pytest
 
 import zyre
 from tests.support.nodes import expect, meeting, until
+from zyre.engine.direct import streams
+from zyre.engine.direct.ciphers import AES_GCM
 from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.opening import _set_options
-from zyre.wire.direct_stream import HEADER, TWO_SIZES
+from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.handshakes import Keys
+from zyre.engine.receiving.inbox_reader import InboxReader
+from zyre.wire.direct_stream import ASK, HEADER, TWO_SIZES, encode
 
 IDENTITY = b"\x01" + bytes(16)
 SIZES = (0, 1, 32, 4096, 65535, 65536, 65537, 1 << 20, 5_000_000)
 
 
-def connect(messages=1000, octets=1 << 24):
-    ends = socket.socketpair()
-    for end in ends:
-        end.setblocking(False)
-    one, other = (Connection(1, IDENTITY, end, messages, octets, 1 << 24, lambda connection: None) for end in ends)
-    return one, other
+@pytest.fixture(params=["plain", "encrypted", "plain, not Linux", "encrypted, not Linux"])
+def connect(request, monkeypatch):
+    """Makes the two ends of a connection."""
+    if "not Linux" in request.param:
+        monkeypatch.setattr(streams, "IS_LINUX", False)
+    kind = EncryptedConnection if "encrypted" in request.param else Connection
+
+    def make(messages=1000, octets=1 << 24):
+        ends = socket.socketpair()
+        one, other = (kind(1, IDENTITY, end, messages, octets, 1 << 24, lambda connection: None) for end in ends)
+        if kind is EncryptedConnection:
+            one.use(Keys(AES_GCM, b"1" * 32, b"2" * 32))
+            other.use(Keys(AES_GCM, b"2" * 32, b"1" * 32))
+        return one, other
+
+    return make
 
 
 @pytest.fixture
-def pair():
+def pair(connect):
     ends = connect()
     yield ends
     for end in ends:
@@ -72,7 +86,7 @@ def test_many_messages_are_cut_at_every_place(pair):
     assert carry(one, other, len(sent)) == [[IDENTITY, *frames] for frames in sent]
 
 
-def test_a_full_connection_accepts_messages_again_after_an_acknowledgement():
+def test_a_full_connection_accepts_messages_again_after_an_acknowledgement(connect):
     one, other = connect(messages=8)
     sent = 0
     while one.send((b"h", b"%d" % sent)):
@@ -86,7 +100,7 @@ def test_a_full_connection_accepts_messages_again_after_an_acknowledgement():
     assert one.send((b"h", b"more"))
 
 
-def test_the_limit_in_bytes_admits_one_message_of_any_size():
+def test_the_limit_in_bytes_admits_one_message_of_any_size(connect):
     one, _ = connect(octets=1000)
     assert one.send((b"h", bytes(100_000)))
     assert not one.send((b"h", b"x"))
@@ -104,6 +118,7 @@ def test_messages_without_confirmation_are_returned(pair):
     "octets",
     [
         HEADER.pack(1 << 40, 6, 2) + b"header",
+        HEADER.pack(0, 0, ASK),
         HEADER.pack(4, 9, 1) + b"abcd",
         HEADER.pack(4, 1, 3) + b"abcd",
         HEADER.pack(20, 1, 3) + b"a" + TWO_SIZES.pack(2, 2) + b"bcd",
@@ -111,7 +126,7 @@ def test_messages_without_confirmation_are_returned(pair):
 )
 def test_impossible_sizes_end_the_connection(pair, octets):
     one, other = pair
-    one.socket.send(octets)
+    one._writer.send(octets, 0)
     assert other.read() == []
     assert other.is_lost
 
@@ -126,7 +141,7 @@ def test_the_end_comes_after_the_last_message(pair):
     assert other.is_lost
 
 
-def test_a_full_connection_finds_confirmations_that_nobody_reads_yet():
+def test_a_full_connection_finds_confirmations_that_nobody_reads_yet(connect):
     """Regression test: a node reads the connection only after the peer has changed to it. Until then the node stopped
     sending, and the peer sometimes waited for its messages."""
     one, other = connect(messages=5)
@@ -140,6 +155,7 @@ def test_a_full_connection_finds_confirmations_that_nobody_reads_yet():
     assert one.read() == [[IDENTITY, b"first message of", b"the peer"]]
 
 
+@pytest.mark.skipif(not InboxReader.POSSIBLE, reason="only the engine's thread reads on this system")
 def test_a_thread_that_waits_looks_whether_connections_are_watched_again():
     """Regression test: a reader that emptied a full queue waited until the next sign of life."""
     limits = zyre.Limits(mailbox_messages=100, inbox_messages=50, link_messages=50)
@@ -152,11 +168,9 @@ def test_a_thread_that_waits_looks_whether_connections_are_watched_again():
 
 
 @pytest.mark.parametrize("may_wait", [False, True])
-def test_large_and_small_messages_keep_their_order(may_wait):
+def test_large_and_small_messages_keep_their_order(connect, may_wait):
     """After a large message, the node reads only the expected beginning of the next one."""
     one, other = connect()
-    if may_wait:
-        _set_options(other.socket)
     other.may_wait = may_wait
     chance = random.Random(21)
     kinds = [(0,), (1,), (50,), (3, 5, 70_000), (5000,), (65_530,), (65_536,), (200_000,), (1_500_000,)]
@@ -186,3 +200,21 @@ def test_large_and_small_messages_keep_their_order(may_wait):
     assert arrived == [[IDENTITY, *frames] for frames in sent]
     for end in (one, other):
         end.socket.close()
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_the_stream_may_be_cut_anywhere(pair, seed):
+    one, other = pair
+    chance = random.Random(seed)
+    sent = [
+        [b"h", *(chance.randbytes(chance.choice(SIZES[:7])) for _ in range(chance.randrange(3)))] for _ in range(40)
+    ]
+    stream = memoryview(b"".join(encode(frames) + b"".join(frames[1:]) for frames in sent))
+    arrived = []
+    while stream:
+        piece = stream[: chance.choice((1, 7, 16, 5000, 20_000, 65_536, 100_000))]
+        stream = stream[len(piece) :]
+        one._write(piece)
+        until(lambda: arrived.extend(other.read()) or one.flush())
+    arrived += carry(one, other, len(sent) - len(arrived))
+    assert arrived == [[IDENTITY, *frames] for frames in sent]

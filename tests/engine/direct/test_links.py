@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import socket
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -11,50 +12,27 @@ from types import SimpleNamespace
 import pytest
 
 import zyre
+from tests.engine.direct.helpers import connected, connection_of, receive
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.config import peer_ports
 from zyre.core.membership.direct_links import Phase
 from zyre.engine.direct import links
 from zyre.engine.direct import opening as meetings
+from zyre.engine.direct.handshakes import Accepting, Offering
+from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.sending import sending
 from zyre.engine.transport.transport import ZmqTransport
-from zyre.wire.direct_stream import GREETING, SECRET_SIZE
+from zyre.wire.direct_offers import GREETING, SECRET_SIZE, decode_offer
 
-pytestmark = [pytest.mark.lan, pytest.mark.skipif(not links.POSSIBLE, reason="this system has no epoll")]
-
-
-def connection_of(node, peer):
-    """The direct connection that a node sends to a peer by."""
-
-    def find(machine):
-        record = machine.directory.by_id[peer.uuid]
-        direct = node._host._direct
-        if record.direct is None or record.direct.phase is not Phase.OPEN or record.link not in direct._dealers.direct:
-            return None
-        return direct.connections.get(record.link)
-
-    return node._host.ask(find)
-
-
-def connected(one, other):
-    """Talk once, and wait until both nodes use the direct connection."""
-    one.whisper(other, b"hello")
-    expect(other, zyre.Whisper, content=(b"hello",))
-    until(lambda: connection_of(one, other) and connection_of(other, one), "the direct connection")
-    found = connection_of(one, other)
-    assert found is not None
-    return found
+pytestmark = pytest.mark.lan
+only_linux = pytest.mark.skipif(not links.IS_LINUX, reason="only Linux has this mechanism")
 
 
 def answer_all(node):
     """Send each whisper back to its sender, in a thread."""
     node.on(zyre.Whisper)(lambda event: node.whisper(event.peer, *event.content))
     threading.Thread(target=node.run, daemon=True).start()
-
-
-def receive(node, count):
-    return [int(expect(node, zyre.Whisper).content[0]) for _ in range(count)]
 
 
 def test_messages_keep_their_order_while_the_way_changes(alice, bob):
@@ -75,6 +53,7 @@ def test_peers_can_connect_while_others_do_not_answer(alice, bob, monkeypatch):
         del attempts[silent.fileno()]
 
 
+@only_linux
 def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(alice, bob, monkeypatch):
     connected(alice, bob)
     connected(bob, alice)
@@ -93,13 +72,14 @@ def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(alice, bob, monke
     until(often_found, "quick reactions")
 
 
+@only_linux
 def test_slow_peers_cost_few_checks(alice, bob, monkeypatch):
     connection = connected(alice, bob)
     direct = alice._host._direct
     monkeypatch.setattr(links, "_REACTION", 1e-6)
     checks = 0
     with alice._host._lock:  # the engine would take acknowledgements
-        monkeypatch.setattr(direct, "_readable", SimpleNamespace(poll=lambda *_: []))
+        monkeypatch.setattr(direct, "_watcher", SimpleNamespace(poll=lambda *_: []))
         monkeypatch.setattr(direct, "_partner", connection)
         monkeypatch.setattr(direct, "_unanswered", -1)
         monkeypatch.setattr(direct, "_skips", 0)
@@ -111,6 +91,7 @@ def test_slow_peers_cost_few_checks(alice, bob, monkeypatch):
     assert 1 <= checks <= 12
 
 
+@only_linux
 def test_quick_reactions_do_not_hold_up_other_tasks(port, monkeypatch):
     # In a longer time, the engine could read the answer, and the task would look for it in vain.
     monkeypatch.setattr(links, "_REACTION", 0.005)
@@ -211,18 +192,19 @@ def test_a_goodbye_comes_after_the_last_messages(alice, bob):
     assert expect(bob, zyre.Exit).reason == "left"
 
 
+@only_linux
 def test_strangers_cannot_use_an_offer(alice, bob, monkeypatch):
     """Connections without the secret are closed, and the right one still comes about."""
     made = []
     offer = meetings.Meeting.offer
 
-    def spy(self, link, *, is_near):
-        found = offer(self, link, is_near=is_near)
+    def spy(self, *arguments, **options):
+        found = offer(self, *arguments, **options)
         made.append(found)
         for proof in (GREETING + bytes(SECRET_SIZE), b"GET / HTTP/1.1\r\n\r\n" + bytes(40)):
             stranger = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             stranger.settimeout(PATIENCE)
-            stranger.connect("\0" + found.name)
+            stranger.connect("\0" + decode_offer(found).name)
             stranger.send(proof)
             strangers.append(stranger)
         return found
@@ -240,9 +222,9 @@ def test_an_offer_may_be_withdrawn_while_the_peer_uses_it(alice, bob, monkeypatc
     find, withdrawn = meetings.Meeting._find_offer, []
 
     def find_and_withdraw(self, proof):
-        link = find(self, proof)
+        link, offered = find(self, proof)
         withdrawn.append(self.withdraw(link))
-        return link
+        return link, offered
 
     monkeypatch.setattr(meetings.Meeting, "_find_offer", find_and_withdraw)
     alice.whisper(bob, b"0")
@@ -254,7 +236,7 @@ def test_an_offer_may_be_withdrawn_while_the_peer_uses_it(alice, bob, monkeypatc
 
 
 def test_nodes_that_cannot_connect_stay_on_zeromq(monkeypatch):
-    monkeypatch.setattr(meetings, "_ways", lambda offer, peer: ())
+    monkeypatch.setattr(meetings, "ways_to", lambda *place: ())
     with meeting("alice", "bob") as (alice, bob):
         for number in range(100):
             alice.whisper(bob, b"%d" % number)
@@ -308,3 +290,61 @@ def test_a_peer_that_cannot_be_accepted_stays_on_zeromq(alice, bob, monkeypatch)
     assert len(attempts) < 20, "a few for each offer, but not thousands"
     alice.whisper(bob, b"1")
     assert receive(bob, 2) == [0, 1]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="relies on Linux, which drops packets for a full listener")
+def test_a_node_waits_for_a_connection_that_takes_time(engine):
+    """Regression test: the node gave up unless the connection was there at once, as only on one computer."""
+    offering, accepting, results = Offering(), Accepting(), []
+    accepting.take(offering.offer(0, ""))
+    opening = meetings.Meeting(threading.Lock(), list, 0, results.append)
+    opening.engine = engine
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as listener:
+        listener.settimeout(PATIENCE)
+        with socket.create_connection(listener.getsockname()):
+            place = (*listener.getsockname(), "")
+            engine.call(lambda: opening.dial(1, accepting, lambda connection, keys: connection.close(), place))
+            engine.call(lambda: None)
+            engine.call(lambda: None)
+            assert results == []
+            listener.accept()[0].close()
+        with listener.accept()[0] as connection:
+            assert offering.is_meant_by(connection.recv(100))
+        until(lambda: results == [1])
+
+
+@pytest.mark.skipif(not InboxReader.POSSIBLE, reason="only the engine's thread reads on this system")
+def test_a_sender_of_large_messages_reads_the_acknowledgements_itself(alice, bob, monkeypatch):
+    connected(alice, bob)
+    settle, threads = links.DirectLinks.settle, set()
+    monkeypatch.setattr(
+        links.DirectLinks, "settle", lambda *some: threads.add((some[0], threading.get_ident())) or settle(*some)
+    )
+    reader = threading.Thread(target=lambda: expect(bob, zyre.Whisper, content=(b"end",)))
+    reader.start()
+
+    def send_more():
+        for _ in range(10):
+            alice.whisper(bob, bytes(1 << 20))
+        return (alice._host._direct, threading.get_ident()) in threads
+
+    until(send_more)
+    alice.whisper(bob, b"end")
+    reader.join()
+    bob.whisper(alice, b"answer")
+    expect(alice, zyre.Whisper, content=(b"answer",))
+
+
+@pytest.mark.parametrize("is_near", [True, False])
+def test_nodes_that_have_met_by_ipv6_get_a_connection(monkeypatch, is_near):
+    """Regression test: a node with a selected interface listened only at the IPv4 address of this interface."""
+    if not is_near:
+        monkeypatch.setattr(ZmqTransport, "is_own_address", lambda transport, host: False)
+    with zyre.Node("alice", port=0, interface="va") as alice, zyre.Node("bob", port=0, interface="va") as bob:
+        addresses = [one.address for one in bob._host.transport._locality.interfaces if one.is_ipv6]
+        if not addresses:
+            pytest.skip("this system has no IPv6 between computers")
+        alice.connect(f"tcp://[{addresses[0]}]:{bob.endpoint.rpartition(':')[2]}")
+        until(lambda: alice.peers and bob.peers)
+        family = connected(alice, bob).socket.family
+        assert (family != socket.AF_INET6) == (is_near and links.IS_LINUX)

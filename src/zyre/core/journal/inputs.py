@@ -13,6 +13,11 @@ from enum import IntEnum
 from typing import Any, Final
 
 from zyre.core.effects import (
+    DirectAccepted,
+    DirectFailed,
+    DirectLost,
+    DirectReady,
+    DirectWritten,
     HelloFrom,
     KeysChanged,
     KeysComing,
@@ -44,10 +49,11 @@ from zyre.wire import guests
 from zyre.wire.batch import BATCH
 from zyre.wire.bundle import BUNDLE, Content
 from zyre.wire.chunk import CHUNK, decode_chunk
+from zyre.wire.direct import LINK, without_secrets
 from zyre.wire.durable import LETTERS
 from zyre.wire.services import MARK
 
-__all__ = ["Kind", "decode_payload", "input_encoders"]
+__all__ = ["Kind", "decode_payload", "encode_answer", "input_encoders"]
 
 _U16: Final = struct.Struct(">H")
 _U32: Final = struct.Struct(">I")
@@ -59,6 +65,7 @@ _ELIDED: Final = 0x80000000
 #: memory.
 _LONGEST_BLANK: Final = 1 << 24
 _CHUNK: Final = bytes((CHUNK,))
+_LINK: Final = bytes((LINK,))
 _COMBINED: Final = tuple(bytes((message_id,)) for message_id in (BATCH, BUNDLE, LETTERS, CHUNK))
 #: Number of frames of a received message that are always recorded: the sender's identity and the header. The behaviour
 #: of the node depends on them.
@@ -69,6 +76,7 @@ class Kind(IntEnum):
     """The types of records in a journal. From SET_HEADER on, each type is an input of the node, and has the name of the
     recorded call."""
 
+    ANSWER = 0
     PROFILE = 1
     CHECKPOINT = 2
     EVENTS = 3
@@ -117,6 +125,25 @@ def _pack_arrived(frames: Sequence[bytes]) -> bytes:
     """Encode a received message without the contents of the application's messages."""
     frames = _divided(frames)
     return _pack_sizes(frames, _frames_to_record(frames))
+
+
+def _without_secrets(frames: Sequence[bytes]) -> Sequence[bytes]:
+    """Remove the secrets of a direct connection from a received message. With them, a reader of the journal could
+    decrypt recorded traffic."""
+    if len(frames) < _RECORDED_FRAMES or frames[1][2:3] != _LINK:
+        return frames
+    return (frames[0], without_secrets(frames[1]), *frames[2:])
+
+
+def encode_answer(number: int, messages: Sequence[Sequence[bytes]], contents: bool) -> bytes:
+    """Encode the payload of an ANSWER record: a number, and the messages that a broken direct connection returns."""
+    packed = (_pack_frames(frames) if contents else _pack_sizes(frames, 1) for frames in messages)
+    return _U64.pack(number) + _pack_frames(tuple(packed))
+
+
+def _unpack_answer(data: bytes) -> tuple[Any, ...]:
+    messages = tuple(_unpack_frames(packed, exact=True) for packed in _unpack_frames(data[8:]))
+    return _U64.unpack_from(data)[0], messages
 
 
 def _frames_to_record(frames: Sequence[bytes]) -> int:
@@ -204,7 +231,9 @@ def _pack_report(report: Report) -> bytes:
         return _json(["Pressure", list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
-    if isinstance(report, (Persisted, NotPersisted, RouteFound, Taken)):
+    if isinstance(report, DirectAccepted):  # without its secret
+        return _json(["DirectAccepted", [report.link, report.attempt]])
+    if isinstance(report, (Persisted, NotPersisted, RouteFound, Taken, DirectLost, DirectWritten)):
         return _json([type(report).__name__, list(report)])
     return _json([type(report).__name__, report.link])
 
@@ -266,6 +295,11 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "RouteFound": lambda value: RouteFound(*value),
     "NotPersisted": lambda value: NotPersisted(*value),
     "Taken": lambda value: Taken(PeerId.parse(value[0]), *value[1:]),
+    "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
+    "DirectWritten": lambda value: DirectWritten(*value),
+    "DirectLost": lambda value: DirectLost(*value),
+    "DirectReady": DirectReady,
+    "DirectFailed": DirectFailed,
     "LinkWritable": LinkWritable,
     "LinkFailed": LinkFailed,
     "LinkLost": lambda value: LinkLost(bytes.fromhex(value)),
@@ -367,7 +401,7 @@ def input_encoders(contents: bool) -> dict[str, tuple[Kind, Encoder]]:
         Kind.STOP: lambda a: b"",
         Kind.FAREWELL: lambda a: b"",
         Kind.HANDLE_TIMEOUT: lambda a: b"",
-        Kind.RECEIVE_FRAMES: lambda a: arrived(a[0]),
+        Kind.RECEIVE_FRAMES: lambda a: arrived(_without_secrets(a[0])),
         Kind.RECEIVE_DATAGRAM: lambda a: _pack_group(a[1][0]) + _U16.pack(a[1][1]) + a[0],
         Kind.RECEIVE_REPORT: lambda a: _pack_report(a[0] if contents else _without_contents(a[0])),
         Kind.JOIN: lambda a: a[0].encode(),
@@ -391,6 +425,7 @@ def input_encoders(contents: bool) -> dict[str, tuple[Kind, Encoder]]:
 
 
 _DECODERS: Final[dict[Kind, Callable[[bytes], tuple[Any, ...]]]] = {
+    Kind.ANSWER: _unpack_answer,
     Kind.PROFILE: lambda data: (json.loads(data),),
     Kind.CHECKPOINT: lambda data: (json.loads(data),),
     Kind.EVENTS: lambda data: (_U64.unpack_from(data)[0], _U32.unpack_from(data, 8)[0]),

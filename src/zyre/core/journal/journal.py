@@ -7,7 +7,8 @@
 Each file begins with a PROFILE record: the node's identity and settings. If the file continues an earlier one, a
 CHECKPOINT record with the node's state follows, so that every file can be replayed alone. Then come the inputs in
 order. An EVENTS record has a checksum of all events so far. A REFUSED record marks a message that the transport did not
-accept.
+accept. An ANSWER record has the result of a call for a direct connection: whether an offer was possible, how many
+messages had arrived when it was closed, or the messages that it returned.
 
 This module has no file access: engine/storage/journal_file.py writes journals, and sim/replay.py reads them.
 """
@@ -22,7 +23,7 @@ from dataclasses import asdict
 from typing import Any, Final, NamedTuple
 
 from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
-from zyre.core.journal.inputs import Kind, decode_payload, input_encoders
+from zyre.core.journal.inputs import Kind, decode_payload, encode_answer, input_encoders
 from zyre.core.profile import NodeProfile
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Shout, Updated, Whisper
@@ -37,6 +38,7 @@ __all__ = [
     "Record",
     "decode_profile",
     "decode_records",
+    "encode_answer",
     "encode_block",
     "encode_profile",
     "encode_record",

@@ -14,6 +14,10 @@ is lost, repeated or overtaken when a node changes from one kind of connection t
 
 The two directions change independently. A node offers a connection when it sends the first application message to a
 peer. If the peer cannot connect, for example because of a firewall, it offers a connection itself.
+
+In a secured cluster, the peer answers an offer with ACCEPT, because the keys need a secret from each node. On an
+encrypted connection, each node also tells over ZeroMQ how many records it has written (WRITTEN). This module only
+carries these messages between the I/O layers of the two nodes.
 """
 
 from __future__ import annotations
@@ -23,14 +27,18 @@ from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from zyre.core.effects import (
+    AcceptDirect,
     CloseDirect,
     DialDirect,
+    DirectAccepted,
     DirectClosed,
     DirectFailed,
     DirectLost,
     DirectOffered,
     DirectReady,
     DirectReturned,
+    DirectWritten,
+    ExpectDirect,
     OfferDirect,
     ReadDirect,
     ReclaimDirect,
@@ -39,7 +47,7 @@ from zyre.core.effects import (
 )
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import READY
+from zyre.core.states import READY, Violation
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
 
 __all__ = ["EXTENSION", "DirectCheck", "DirectLink", "DirectLinks", "Phase"]
@@ -56,9 +64,13 @@ _AFTER_FULL: Final = 0.05
 #: Seconds until a node offers a new direct connection after the last one has broken.
 _AFTER_BREAK: Final = 1.0
 #: Seconds until the next attempt to open a direct connection after a failed one. The pause doubles with each failure,
-#: up to an hour: the usual reason is a firewall, which rarely changes.
+#: up to an hour: the usual reason is a firewall, which rarely changes. The same pauses follow connections on which
+#: records were altered or withheld, because each such connection delays messages.
 _AFTER_FAILURE: Final = 30.0
 _LONGEST_PAUSE: Final = 3600.0
+#: For this number of seconds after a failed attempt, a node makes no offer in return for one that it cannot use. The
+#: two nodes would otherwise answer each other's offers without an end.
+_SAME_ROUND: Final = 15.0
 
 
 class Phase(Enum):
@@ -84,8 +96,8 @@ class DirectLink:
     """State of the direct connection to one peer, a socket that replaces ZeroMQ."""
 
     __slots__ = (
-        "announced", "asked", "attempt", "checks", "has_offered", "is_new", "is_read", "pause", "phase", "received",
-        "repeats", "sends", "was_read",
+        "announced", "asked", "attempt", "checks", "distrust", "distrusted_until", "has_offered", "is_new", "is_read",
+        "pause", "paused_at", "phase", "received", "repeats", "sends", "uncounted", "was_read",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -99,6 +111,12 @@ class DirectLink:
         """Whether this node has offered a connection since the last pause between attempts."""
         self.pause = 0.0
         """Time in seconds between the last failed attempt to open a direct connection and the next one."""
+        self.paused_at = -_SAME_ROUND
+        """The time of the last failed attempt."""
+        self.distrust = 0.0
+        """Length in seconds of the pause after the last connection on which records were altered or withheld."""
+        self.distrusted_until = 0.0
+        """The end of that pause. Until then, this node neither offers nor accepts a connection."""
         self.sends = False
         """Whether this node sends its messages on the direct connection."""
         self.repeats = False
@@ -110,6 +128,9 @@ class DirectLink:
         """Whether the peer has announced that it sends its messages on the direct connection."""
         self.is_read = False
         """Whether this node reads the direct connection."""
+        self.uncounted = 0
+        """Number of the attempt that has opened a connection, until the I/O layer reports how many messages were
+        received on it; otherwise 0. The next attempt may begin earlier."""
         self.received = (0, 0)
         """About the last direct connection that was closed: the number of its attempt, and how many messages were
         received on it."""
@@ -147,6 +168,8 @@ class DirectLinks(Part):
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {
             DirectOffered: self._on_offered,
+            DirectAccepted: self._on_accepted,
+            DirectWritten: self._on_written,
             DirectReady: self._on_ready,
             DirectFailed: self._on_failed,
             DirectLost: self._on_lost,
@@ -195,9 +218,16 @@ class DirectLinks(Part):
             else:
                 self._pause(record, record.direct, now)
 
+    def _on_accepted(self, report: DirectAccepted, now: float) -> None:
+        record = self._by_link.get(report.link)
+        if record is None or (direct := record.direct) is None:
+            return
+        if direct.phase is Phase.DIALLING and direct.attempt == report.attempt:
+            self._tell(record, Step.ACCEPT, offer=report.acceptance)
+
     def _pause(self, record: PeerRecord, direct: DirectLink, now: float) -> None:
         """Try again later to open a direct connection, after a failed attempt."""
-        direct.phase, direct.has_offered = Phase.IDLE, False
+        direct.phase, direct.has_offered, direct.paused_at = Phase.IDLE, False, now
         direct.pause = min(2 * direct.pause or _AFTER_FAILURE, _LONGEST_PAUSE)
         self._check_in(direct.pause, record, now)
 
@@ -207,7 +237,7 @@ class DirectLinks(Part):
             return
         if direct.phase is Phase.DIALLING:
             self._tell(record, Step.FAILED)
-            if not direct.has_offered:
+            if not direct.has_offered and now >= direct.paused_at + _SAME_ROUND:
                 self._offer(record, direct)
                 return
         if direct.phase in (Phase.OFFERED, Phase.DIALLING):
@@ -218,6 +248,7 @@ class DirectLinks(Part):
         if record is None or (direct := record.direct) is None or direct.phase not in (Phase.OFFERED, Phase.DIALLING):
             return
         direct.phase, direct.has_offered, direct.pause = Phase.OPEN, False, 0.0
+        direct.uncounted = direct.attempt
         self._switch(record, direct, now)
         if direct.announced:
             self._read(record, direct)
@@ -228,10 +259,18 @@ class DirectLinks(Part):
         if direct.sends or not record.blocked:
             direct.repeats, direct.sends = direct.sends, True
             self._show(record)
-            marker = encode_link(LinkMessage(Step.SWITCHED, direct.attempt))
-            self._delivery.count_unnumbered(1)
-            self._delivery.effects.append(SwitchToDirect(record.link, (marker,)))
+            self._tell_beside(record, LinkMessage(Step.SWITCHED, direct.attempt))
         self._check_in(_REPEAT if direct.sends else _AFTER_FULL, record, now)
+
+    def _tell_beside(self, record: PeerRecord, message: LinkMessage) -> None:
+        """Send one message over ZeroMQ, and all later ones on the direct connection."""
+        self._delivery.count_unnumbered(1)
+        self._delivery.effects.append(SwitchToDirect(record.link, (encode_link(message),)))
+
+    def _on_written(self, report: DirectWritten, now: float) -> None:
+        record = self._by_link.get(report.link)
+        if record is not None and record.direct is not None and record.direct.sends:
+            self._tell_beside(record, LinkMessage(Step.WRITTEN, record.direct.attempt, messages=report.records))
 
     def _read(self, record: PeerRecord, direct: DirectLink) -> None:
         if not direct.is_read:
@@ -247,6 +286,8 @@ class DirectLinks(Part):
             self._switch(record, direct, now)
         elif direct.phase is Phase.BROKEN:
             self._ask(record, now)
+        elif direct.phase is Phase.IDLE and now < direct.distrusted_until:
+            self._check_in(direct.distrusted_until - now + _AFTER_BREAK, record, now)
         elif direct.phase is Phase.IDLE and not direct.is_new:
             self._offer(record, direct)
 
@@ -267,7 +308,7 @@ class DirectLinks(Part):
         elif direct.phase in (Phase.OFFERED, Phase.DIALLING, Phase.OPEN):
             self._delivery.effects.append(CloseDirect(record.link))
         elif direct.phase is Phase.BROKEN:
-            record.on_hold = False
+            record.awaits_count = False
             # Cancel a request to return the lost messages. It exists if the peer's report about them has arrived in the
             # same batch of messages.
             effects = self._delivery.effects
@@ -276,15 +317,20 @@ class DirectLinks(Part):
 
     def _on_lost(self, report: DirectLost, now: float) -> None:
         record = self._by_link.get(report.link)
-        if record is not None and record.direct is not None and record.direct.phase is Phase.OPEN:
-            self._end(record, record.direct)
+        if record is None or (direct := record.direct) is None or direct.phase is not Phase.OPEN:
+            return
+        if report.is_attacked:
+            self._counters.violations[Violation.DIRECT_ALTERED] += 1
+            direct.distrust = min(2 * direct.distrust or _AFTER_FAILURE, _LONGEST_PAUSE)
+            direct.distrusted_until = now + direct.distrust
+        self._end(record, direct)
 
     def _end(self, record: PeerRecord, direct: DirectLink) -> None:
         self._delivery.effects.append(CloseDirect(record.link))
         direct.phase = Phase.BROKEN if direct.sends else Phase.IDLE
         if direct.sends:
             direct.sends = False
-            self._delivery.hold(record)
+            record.awaits_count = record.blocked = True
             self._show(record)
 
     def _show(self, record: PeerRecord) -> None:
@@ -294,17 +340,20 @@ class DirectLinks(Part):
 
     def _on_closed(self, report: DirectClosed, now: float) -> None:
         record = self._by_link.get(report.link)
-        if record is None or (direct := record.direct) is None or direct.phase is Phase.DIALLING:
+        if record is None or (direct := record.direct) is None:
+            return
+        if direct.uncounted:  # otherwise only an offer was withdrawn, and the peer may still ask for the earlier count
+            direct.received, direct.uncounted = (direct.uncounted, report.received), 0
+            if direct.asked == direct.received[0] and record.state is READY:
+                self._answer(record, direct, direct.asked)
+        if direct.phase is Phase.DIALLING and record.link == report.link:
             return
         del self._by_link[report.link]
-        direct.received = direct.attempt, report.received
         if record.link != report.link or record.state is not READY:
             return
-        if direct.asked == direct.attempt:
-            self._answer(record, direct, direct.attempt)
         if direct.phase is Phase.BROKEN:
             self._ask(record, now)
-        elif not direct.is_new:
+        elif not direct.is_new and not direct.pause:  # after a failed attempt, the timer of its pause runs
             self._check_in(_AFTER_BREAK, record, now)
 
     def _ask(self, record: PeerRecord, now: float) -> None:
@@ -330,7 +379,7 @@ class DirectLinks(Part):
             record.direct = DirectLink()
         direct, is_current = record.direct, record.direct.attempt == message.attempt
         if message.step is Step.OFFER:
-            self._on_offer(record, direct, message)
+            self._on_offer(record, direct, message, now)
         elif message.step is Step.BROKEN:
             self._on_broken(record, direct, message.attempt)
         elif message.step is Step.SWITCHED and (not is_current or direct.phase in (Phase.IDLE, Phase.BROKEN)):
@@ -339,8 +388,15 @@ class DirectLinks(Part):
                 # messages sent on it would never arrive.
                 self._end(record, direct)
             self._tell(record, Step.FAILED, attempt=message.attempt)
-        elif not is_current:
-            return
+        elif is_current:
+            self._on_step(record, direct, message, now)
+
+    def _on_step(self, record: PeerRecord, direct: DirectLink, message: LinkMessage, now: float) -> None:
+        """Handle a message about the present attempt."""
+        if message.step is Step.ACCEPT and direct.phase is Phase.OFFERED:
+            self._delivery.effects.append(AcceptDirect(record.link, message.offer))
+        elif message.step is Step.WRITTEN and direct.phase is Phase.OPEN:
+            self._delivery.effects.append(ExpectDirect(record.link, message.messages))
         elif message.step is Step.FAILED and direct.phase is Phase.OFFERED:
             self._delivery.effects.append(CloseDirect(record.link))
             self._pause(record, direct, now)
@@ -355,9 +411,14 @@ class DirectLinks(Part):
         elif message.step is Step.RECEIVED and direct.phase is Phase.BROKEN:
             self._delivery.effects.append(ReclaimDirect(record.link, message.messages))
 
-    def _on_offer(self, record: PeerRecord, direct: DirectLink, message: LinkMessage) -> None:
+    def _on_offer(self, record: PeerRecord, direct: DirectLink, message: LinkMessage, now: float) -> None:
         """Accept a peer's offer of a direct connection, and connect to the peer. If both nodes have made offers, the
         offer of the node with the lower identity counts."""
+        if direct.phase in (Phase.OPEN, Phase.BROKEN) or now < direct.distrusted_until:
+            # Without an answer, the peer would wait for seconds, and might ignore this node's next offer.
+            if message.attempt != direct.attempt:
+                self._tell(record, Step.FAILED, attempt=message.attempt)
+            return
         if direct.phase is Phase.OFFERED and self._identity > record.peer:
             self._delivery.effects.append(CloseDirect(record.link))
         elif direct.phase is not Phase.IDLE:
@@ -367,11 +428,16 @@ class DirectLinks(Part):
         self._delivery.effects.append(DialDirect(record.link, message.offer))
 
     def _on_broken(self, record: PeerRecord, direct: DirectLink, attempt: int) -> None:
-        if direct.phase is Phase.OPEN and direct.attempt == attempt:
+        if attempt and direct.uncounted == attempt:  # the answer follows when the I/O layer has closed the connection
             direct.asked = attempt
-            self._end(record, direct)
-        else:
-            self._answer(record, direct, attempt)
+            if direct.phase is Phase.OPEN:
+                self._end(record, direct)
+            return
+        if direct.attempt == attempt:
+            # This end may still open, for example because the peer's proof is delayed. It must then not be read,
+            # because the peer sends all its messages again.
+            direct.announced = False
+        self._answer(record, direct, attempt)
 
     def _on_returned(self, report: DirectReturned, now: float) -> None:
         """Send the messages that were lost on the broken direct connection again over ZeroMQ, and then all messages
@@ -379,8 +445,8 @@ class DirectLinks(Part):
         record = self._directory.at_link(report.link)
         if record is None or record.direct is None:
             return
-        record.direct.phase, record.on_hold = Phase.IDLE, False
         self._delivery.take_back(record, report.messages)
+        record.direct.phase, record.awaits_count = Phase.IDLE, False
         self._delivery.on_writable(record)
         self._go_on(record, now)
         self._check_in(_AFTER_BREAK, record, now)

@@ -55,7 +55,7 @@ class Links(Part):
 
     def _on_writable(self, report: LinkWritable, now: float) -> None:
         record = self._at(report.link)
-        if record is not None and not (record.on_hold and record.direct is not None):  # see DirectLinks
+        if record is not None and not record.awaits_count:  # see DirectLinks
             if record.blocked and not record.on_hold:
                 self._membership.failure_detector.link_accepted_more(record, now)
             self._delivery.on_writable(record)

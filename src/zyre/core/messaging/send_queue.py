@@ -55,6 +55,9 @@ _PERISHABLE: Final = (
     *(reliable.OPEN, reliable.ACK, durable.OFFER, durable.HAVE, chunk.CHUNKED),
     *(leases.CLAIM, leases.VOTE, leases.HELD),
 )
+#: Perishable answers without which a peer stops sending. The latest one of each kind outlasts the break of a direct
+#: connection. Otherwise the peer would ask again only after a second, and its program's messages might be refused.
+_AWAITED: Final = (delivery_reports.TALLIED, reliable.ACK, chunk.CHUNKED)
 #: Protocol messages that are never dropped. A peer that misses a JOIN or LEAVE would have wrong groups for this node
 #: permanently, and libzyre would abort at the next one. They cannot fill the memory: only the local application causes
 #: them, and a peer is removed if its connection stays full.
@@ -287,7 +290,8 @@ class Delivery:
     def send_queued(self, record: PeerRecord, most: int = _HANDFUL, octets: int = 0) -> None:
         """Send the first messages of a peer's queue: at most ``most`` messages and ``octets`` bytes (0 means the usual
         limit)."""
-        if record.queue is None or record.on_hold or (record.queue and self._fills_window(record)):
+        is_held = record.on_hold or record.awaits_count
+        if record.queue is None or is_held or (record.queue and self._fills_window(record)):
             return
         for waiting in record.queue.take(most, octets or self._handful):
             message_id, fields = waiting.message_id, waiting.fields
@@ -441,7 +445,7 @@ class Delivery:
     def release(self, record: PeerRecord, backlog: Sequence[tuple[int, bytes]] = ()) -> None:
         """Continue to send after ``hold``. ``backlog`` has the protocol messages that were waiting for the previous
         connection. HELLO, JOIN and LEAVE are skipped, because the new HELLO contains their information."""
-        record.on_hold = record.blocked = False
+        record.on_hold = record.awaits_count = record.blocked = False
         for message_id, fields in backlog:
             if message_id not in _NEVER_DROPPED:
                 self.send(record, message_id, fields)
@@ -457,13 +461,16 @@ class Delivery:
         self.close(record, flush=flush)
 
     def send_past(self, record: PeerRecord, message_id: int, fields: bytes) -> None:
-        """Send a protocol message although other messages to the peer are being held back."""
-        record.blocked = record.blocked and not record.on_hold
+        """Send a protocol message although other messages to the peer are being held back. It still waits for
+        messages that a broken direct connection may have lost, because they must keep their numbers."""
+        record.blocked = (record.blocked and not record.on_hold) or record.awaits_count
         self.send(record, message_id, fields)
         record.blocked = record.blocked or record.on_hold
 
     def _hold(self, record: PeerRecord, message_id: int, fields: bytes) -> None:
-        if message_id in _PERISHABLE:
+        if record.awaits_count and message_id in _AWAITED:
+            record.backlog = tuple(held for held in record.backlog if held[0] != message_id)
+        elif message_id in _PERISHABLE:
             return
         if len(record.backlog) >= self._backlog_limit and message_id not in _NEVER_DROPPED:
             self._counters.dropped["peer_slow"] += 1
@@ -503,7 +510,10 @@ class Delivery:
         self.count_unnumbered(-1)
         if record is None:
             return
-        if record.direct is not None and decode_link(frame).step is Step.SWITCHED:
+        step = decode_link(frame).step
+        if step is Step.WRITTEN:  # the direct connection may still have room
+            return
+        if record.direct is not None and step is Step.SWITCHED:
             if record.direct.repeats:
                 return
             record.direct.sends = False

@@ -81,7 +81,7 @@ class Directory:
         if self._vanished:
             self._vanished.pop(peer, None)
         self.by_id[peer] = record
-        self.by_frame[self._frame(record)] = record
+        self.by_frame[self.frame_of(record)] = record
         self._by_link[record.link] = record
         self._by_endpoint[record.endpoint.text] = record
 
@@ -98,7 +98,7 @@ class Directory:
 
     def remove(self, record: PeerRecord) -> None:
         del self.by_id[record.peer]
-        del self.by_frame[self._frame(record)]
+        del self.by_frame[self.frame_of(record)]
         del self._by_link[record.link]
         self.forget_beacon(record)
         if self._other_addresses:
@@ -106,7 +106,8 @@ class Directory:
         if self._by_endpoint.get(record.endpoint.text) is record:
             del self._by_endpoint[record.endpoint.text]
 
-    def _frame(self, record: PeerRecord) -> bytes:
+    def frame_of(self, record: PeerRecord) -> bytes:
+        """The first frame of a peer's messages; see ``by_frame``."""
         frame = _frame_of(record.peer)
         return frame + record.endpoint.key.encode() if self._proven else frame
 

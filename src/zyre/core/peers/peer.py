@@ -79,6 +79,8 @@ class _RareAttributes:
     # a full connection to the peer
     on_hold = False
     """Whether all messages to the peer wait for a new connection, because encryption keys are being replaced."""
+    awaits_count = False
+    """Whether all messages to the peer wait until it has told how many arrived on a broken direct connection."""
     shedding = False
     """Whether the queue was full until the timeout, so that messages to the peer are now dropped at once."""
     shedding_large = False
@@ -108,6 +110,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
     Several modules write some of the attributes. One of them is the owner, which decides about the value:
 
         membership/membership                   state name permitted elsewhere_since greet_again_at relinked_until
+        membership/direct_links                 direct awaits_count
         membership/received_groups_and_headers  headers
         membership/group_and_header_sync        confirmed
         messaging/send_queue                    sent on_hold shedding

@@ -97,7 +97,7 @@ class KeyRotation(Part):
 
     def take_leave(self, record: PeerRecord) -> None:
         """Send the messages that were held back for a peer, because this node is about to stop."""
-        if record.on_hold:
+        if record.on_hold or record.awaits_count:
             self._delivery.release(record)
 
     def _on_keys_coming(self, report: KeysComing, now: float) -> None:

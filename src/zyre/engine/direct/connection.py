@@ -13,10 +13,11 @@ from collections.abc import Callable, Sequence
 from io import BytesIO
 from typing import Any, Final
 
+from zyre.engine.direct.streams import NOW, WHOLE, Stream, Writer, is_unix, keep_alive, stream_of
 from zyre.errors import DecodeError
 from zyre.wire.direct_stream import ACKNOWLEDGEMENT, ASK, HEADER, TWO_SIZES, encode, split_frames
 
-__all__ = ["PUSH_TIMEOUT", "READ_TIMEOUT", "Connection"]
+__all__ = ["PLAIN", "PUSH_TIMEOUT", "TURN", "Connection"]
 
 #: Largest number of bytes that one system call reads. Larger reads are slower, because the data no longer fit into the
 #: processor's cache.
@@ -25,19 +26,21 @@ _READ: Final = 65536
 _LARGE: Final = 65536
 #: When one call of ``read`` has received this number of bytes of large messages, it returns, so that other connections
 #: get their turn.
-_TURN: Final = 1 << 20
+TURN: Final = 1 << 20
 #: Largest number of buffers that one ``sendmsg`` call writes. Linux allows 1024.
 _PIECES: Final = 64
 _HEADER_SIZE: Final = HEADER.size
 #: Value of the header field ``frames`` in most messages: two frames, and no request for an acknowledgement (flag ASK).
-_PLAIN: Final = 2
-#: Flag for calls that must not wait. The sockets are blocking, because ``push`` waits.
-_NOW: Final = socket.MSG_DONTWAIT
+PLAIN: Final = 2
 #: Seconds for which ``push`` waits while the peer reads nothing. After that, the engine's thread writes the rest.
 PUSH_TIMEOUT: Final = 0.01
 #: Seconds for which ``read`` waits for the rest of a large message. It waits once for each message. The system may
 #: round this up to 8 ms.
-READ_TIMEOUT: Final = 0.001
+_READ_TIMEOUT: Final = 0.001
+#: Size in bytes of the send buffer of a Unix domain socket. The default size has room for only three messages of 64
+#: KiB, so the two processes would have to work in turn. Linux reduces the number to ``net.core.wmem_max``, and then
+#: doubles it.
+_UNIX_BUFFER: Final = 1 << 20
 _unpack: Final = HEADER.unpack_from
 _pack: Final = HEADER.pack
 
@@ -48,13 +51,14 @@ class Connection:
     ``read`` is called by the thread that reads the node's inbox. All other methods are called with the node's lock
     held. At most ``most_messages`` sent messages with ``most_bytes`` in total may be unconfirmed. A received message
     may have at most ``longest`` bytes. ``on_unsent`` is called when the socket's buffer is full and bytes must be
-    written later."""
+    written later. Raises OSError if the connection has ended already."""
 
     __slots__ = (
         "_amount", "_ask_at", "_bytes", "_incoming", "_kept", "_longest", "_most_bytes", "_most_messages",
-        "_on_unsent", "_receive", "_rest", "_send", "_view", "ask_after", "asked", "begun", "confirmed",
-        "confirmed_now", "has_news", "identity", "is_awaited", "is_full", "is_lost", "is_open", "is_pushed",
-        "is_refused", "is_slow", "is_watched", "link", "may_wait", "received", "socket", "unsent",
+        "_on_unsent", "_receive", "_rest", "_send", "_stream", "_view", "_writer", "ask_after", "asked", "begun",
+        "confirmed", "confirmed_now", "has_asked", "has_news", "identity", "is_attacked", "is_awaited", "is_full",
+        "is_lost", "is_open", "is_pushed", "is_refused", "is_slow", "is_watched", "link", "may_wait",
+        "received", "socket", "unsent",
     )  # fmt: skip
 
     def __init__(
@@ -72,12 +76,20 @@ class Connection:
         self.identity = identity
         """The identity frame that ZeroMQ puts before the peer's messages."""
         self.socket = connected
-        self._send, self._receive = connected.send, connected.recv
+        if is_unix(connected):
+            connected.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _UNIX_BUFFER)
+        else:
+            keep_alive(connected)
+        self._stream: Stream = stream_of(connected, PUSH_TIMEOUT, _READ_TIMEOUT)
+        self._writer: Writer = self._stream
+        self._send, self._receive = self._writer.send, self._stream.recv
         self.is_open = True
         self.is_watched = False
         """Whether this node already reads the peer's messages from this connection."""
         self.is_lost = False
         """Whether ``read`` has found that the peer has closed the connection."""
+        self.is_attacked = False
+        """Whether the connection is lost because its bytes were altered. Only encrypted connections notice that."""
         self.is_pushed = False
         """Whether a thread is writing the unsent bytes with ``push``, or will soon begin. No other thread may write
         then, although ``push`` does not hold the node's lock."""
@@ -92,6 +104,8 @@ class Connection:
         called."""
         self.asked = False
         """Whether the peer has asked for an acknowledgement."""
+        self.has_asked = False
+        """Whether a sent message has asked for an acknowledgement. The sending thread resets this."""
         self.confirmed_now = 0
         """Number of sent messages that the peer has received, according to its latest acknowledgement."""
         self.confirmed = 0
@@ -106,11 +120,14 @@ class Connection:
         self._bytes = 0
         """Size in bytes of the sent messages that are not confirmed."""
         self._most_messages, self._most_bytes = most_messages, most_bytes
-        self._longest = longest
         self.ask_after = most_messages // 4
         """Number of messages until one asks for an acknowledgement. The message that reaches the limit always asks."""
         self._ask_at = most_bytes // 4
         """The message with which ``_bytes`` reaches this value asks for an acknowledgement."""
+        self._prepare_reading(longest)
+
+    def _prepare_reading(self, longest: int) -> None:
+        self._longest = longest
         self._rest = b""
         """Received bytes that are not a complete message yet."""
         self._amount = _READ
@@ -142,6 +159,10 @@ class Connection:
         acknowledgement probably makes room."""
         return self._bytes >= self._most_bytes and self.is_open and self.is_watched and not self.is_full
 
+    @property
+    def has_unconfirmed(self) -> bool:
+        return bool(self._kept)
+
     def send(self, frames: Sequence[bytes]) -> bool:
         """Send a message. Returns False if the unconfirmed messages have reached the limit of their number or of their
         bytes."""
@@ -153,7 +174,7 @@ class Connection:
             if total < self._ask_at and size < _LARGE:  # true for most messages
                 self._kept.append(frames)
                 self._bytes = total
-                return self._write(_pack(size, len(first), _PLAIN) + first + content)
+                return self._write(_pack(size, len(first), PLAIN) + first + content)
         return self._send_and_ask(frames)
 
     def _send_and_ask(self, frames: Sequence[bytes]) -> bool:
@@ -171,7 +192,7 @@ class Connection:
         self._bytes += size
         ask = 0
         if self.ask_after <= 0 or self._bytes >= self._ask_at:
-            ask = ASK
+            ask, self.has_asked = ASK, True
             self.ask_after = min(self._most_messages // 4, self._most_messages - len(kept))
             self._ask_at = min(self._bytes + self._most_bytes // 4, self._most_bytes)
         if len(frames) == 2:
@@ -198,7 +219,7 @@ class Connection:
             self.unsent.append(octets)
             return True
         try:
-            sent = self._send(octets, _NOW)
+            sent = self._send(octets, NOW)
             if sent == len(octets):
                 return True
         except (BlockingIOError, InterruptedError):
@@ -214,7 +235,7 @@ class Connection:
         sent = 0
         if not self.unsent:
             try:
-                sent = self.socket.sendmsg(pieces[:_PIECES], (), _NOW)
+                sent = self._writer.sendmsg(pieces[:_PIECES], (), NOW)
                 if sent == size:
                     return
             except (BlockingIOError, InterruptedError):
@@ -230,16 +251,21 @@ class Connection:
         """Read the peer's acknowledgements before this node begins to read messages from the connection. Stops at the
         peer's first message. Returns whether there is room for another message now."""
         try:
-            while len(header := self._receive(_HEADER_SIZE, socket.MSG_PEEK | _NOW)) == _HEADER_SIZE:
-                confirmed, _, frames = _unpack(header)
-                if frames != ACKNOWLEDGEMENT:
-                    break
-                self._receive(_HEADER_SIZE, _NOW)
-                self.confirmed_now = confirmed
+            while self._take_confirmation():
+                pass
         except OSError:  # no more bytes have arrived, or the connection has ended, which ``read`` will find
             pass
         self.settle()
         return self._bytes < self._most_bytes and len(self._kept) < self._most_messages
+
+    def _take_confirmation(self) -> bool:
+        """Read an acknowledgement if one comes next, and return whether there was one. Raises OSError."""
+        header = self._receive(_HEADER_SIZE, socket.MSG_PEEK | NOW)
+        if len(header) < _HEADER_SIZE or _unpack(header)[2] != ACKNOWLEDGEMENT:
+            return False
+        self._receive(_HEADER_SIZE, NOW)
+        self.confirmed_now = _unpack(header)[0]
+        return True
 
     def flush(self) -> bool:
         """Write unsent bytes until the socket's buffer is full. Returns False if bytes are left that the owner of this
@@ -248,7 +274,7 @@ class Connection:
             return True
         while self.unsent:
             try:
-                self._drop_sent(self.socket.sendmsg(self._pieces(), (), _NOW))
+                self._drop_sent(self._writer.sendmsg(self._pieces(), (), NOW))
             except (BlockingIOError, InterruptedError):
                 return False
             except OSError:
@@ -281,7 +307,7 @@ class Connection:
                     return True
                 pieces = self._pieces()
             try:
-                sent = self.socket.sendmsg(pieces)
+                sent = self._writer.sendmsg(pieces, (), 0)
             except OSError:  # timeout, or the peer has closed the connection: the engine's next attempt shows which
                 with lock:
                     self.is_pushed, self.is_slow = False, True
@@ -292,7 +318,7 @@ class Connection:
         with unread bytes, the kernel resets the connection, and the peer may lose the last messages."""
         self.flush()
         try:
-            while self._receive(_READ, _NOW):
+            while self._receive(_READ, NOW):
                 pass
         except OSError:  # all received bytes were discarded
             pass
@@ -301,7 +327,7 @@ class Connection:
     def has_unread(self) -> bool:
         """Whether the socket has received bytes that were not read."""
         try:
-            return bool(self._receive(1, socket.MSG_PEEK | _NOW))
+            return bool(self._receive(1, socket.MSG_PEEK | NOW))
         except OSError:
             return False
 
@@ -345,12 +371,12 @@ class Connection:
             if self._view is not None:
                 self._receive_large(messages)
                 return messages
-            octets = self._receive(self._amount, _NOW)
+            octets = self._receive(self._amount, NOW)
             if len(octets) > _HEADER_SIZE and not self._rest:
                 size, first, frames = _unpack(octets)
                 if first <= size == len(octets) - _HEADER_SIZE:  # the usual case: one message
                     middle = _HEADER_SIZE + first
-                    if frames == _PLAIN:
+                    if frames == PLAIN:
                         return [[self.identity, octets[_HEADER_SIZE:middle], octets[middle:]]]
                     if frames == 3 and size - first >= TWO_SIZES.size:  # a message of a service
                         second, third = TWO_SIZES.unpack_from(octets, middle)
@@ -363,7 +389,7 @@ class Connection:
                 if next_octets is None:
                     return messages
                 octets = next_octets
-            beginning, left = self._amount, _TURN
+            beginning, left = self._amount, TURN
             while octets:
                 is_short, self._amount = len(octets) == self._amount < _READ, _READ
                 self._cut(self._rest + octets if self._rest else octets, messages)
@@ -377,7 +403,7 @@ class Connection:
                 elif beginning < _READ:  # probably a small message between two large ones
                     self._amount = min(self._missing() + beginning, _READ)
                     beginning = _READ
-                octets = self._receive(self._amount, _NOW)
+                octets = self._receive(self._amount, NOW)
             self.is_lost = self.has_news = True
         except (BlockingIOError, InterruptedError):
             pass
@@ -388,15 +414,15 @@ class Connection:
     def _read_alike(self, octets: bytes, messages: list[list[bytes]]) -> bytes | None:
         """Receive large messages as long as they have the form of the previous one: two frames, and a first frame of
         equal length. ``octets`` are the first bytes of the next message. Returns the first bytes of a message with
-        another form, or None after ``_TURN`` bytes.
+        another form, or None after ``TURN`` bytes.
 
         ``read`` can receive such messages, too, but takes more steps for each."""
-        receive, identity, amount, left = self._receive, self.identity, self._amount, _TURN
-        how = socket.MSG_WAITALL if self.may_wait else _NOW
+        receive, identity, amount, left = self._receive, self.identity, self._amount, TURN
+        how = WHOLE if self.may_wait else NOW
         while len(octets) == amount:
             size, first, frames = _unpack(octets)
             size -= first
-            if frames & ~ASK != _PLAIN or first != amount - _HEADER_SIZE or not _LARGE <= size <= _TURN:
+            if frames & ~ASK != PLAIN or first != amount - _HEADER_SIZE or not _LARGE <= size <= TURN:
                 break
             if frames & ASK:
                 self.asked = self.has_news = True
@@ -408,12 +434,12 @@ class Connection:
             if len(body) == size:
                 messages.append([identity, head, body])
             else:
-                self.begun = head, first, _PLAIN
+                self.begun = head, first, PLAIN
                 self._receive_rest(body, size, messages)
             left -= size
             if left <= 0 or self.is_lost:
                 return None
-            octets = receive(amount, _NOW)
+            octets = receive(amount, NOW)
         return octets
 
     def _missing(self) -> int:
@@ -457,14 +483,16 @@ class Connection:
         if size > self._longest:
             raise DecodeError("a message on a direct connection is too long")
         head = arrived[:first] if frames == 2 else b""
-        arrived = arrived[len(head) :]
-        size -= len(head)
         self.begun = head, first, frames
-        if not arrived and size <= _TURN:
+        self._receive_body(arrived[len(head) :], size - len(head), messages)
+
+    def _receive_body(self, arrived: bytes, size: int, messages: list[list[bytes]]) -> None:
+        """Begin to receive the ``size`` bytes that follow ``begun``. ``arrived`` contains the first of them."""
+        if not arrived and size <= TURN:
             # ``recv`` is faster here than ``recv_into``, which needs a buffer full of zeros: filling it takes as long
             # as a copy
             try:
-                arrived = self._receive(size, socket.MSG_WAITALL if self.may_wait else _NOW)
+                arrived = self._receive(size, WHOLE if self.may_wait else NOW)
             except (BlockingIOError, InterruptedError):
                 pass
             if len(arrived) == size:
@@ -485,9 +513,9 @@ class Connection:
     def _receive_large(self, messages: list[list[bytes]]) -> None:
         assert self._view is not None
         assert self._incoming is not None
-        left = _TURN
+        left = TURN
         while self._view and left > 0:
-            count = self.socket.recv_into(self._view, 0, _NOW)
+            count = self._stream.recv_into(self._view, 0, NOW)
             if not count:
                 self.is_lost = self.has_news = True
                 return

@@ -1,38 +1,50 @@
 """The direct connections of one node: implements ``core.io_layer.DirectLinks`` with sockets.
 
-One epoll object watches the node's ZeroMQ socket (the inbox) and all direct connections for received messages. The
-thread or event loop that reads the inbox waits for the descriptor of this epoll object. A second epoll object tells the
-engine's thread which full connections accept more bytes. Only Linux has epoll; on other systems all messages go through
-ZeroMQ."""
+The thread or event loop that reads the node's ZeroMQ socket (the inbox) also reads all direct connections. The engine's
+thread writes to full connections when they accept more bytes; see watchers.py."""
 
 from __future__ import annotations
 
+import logging
 import os
-import select
 import socket
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.config import NodeConfig
-from zyre.core.effects import DirectClosed, DirectFailed, DirectLost, DirectReady, DirectReturned, LinkWritable, Report
+from zyre.core.effects import (
+    DirectAccepted,
+    DirectClosed,
+    DirectFailed,
+    DirectLost,
+    DirectReady,
+    DirectReturned,
+    DirectWritten,
+    LinkWritable,
+    Report,
+)
 from zyre.core.peers.outqueue import share_of_link
+from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
-from zyre.engine.background_thread import Engine
+from zyre.engine import clock
+from zyre.engine.background_thread import Engine, EngineAlarm
+from zyre.engine.direct.ciphers import fastest_cipher
 from zyre.engine.direct.connection import Connection
+from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
 from zyre.engine.direct.opening import Meeting
+from zyre.engine.direct.streams import IS_LINUX
+from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
 from zyre.support.signals import interruptible
-from zyre.wire.direct_stream import decode_offer, encode_offer
 
-__all__ = ["POSSIBLE", "DirectLinks"]
+__all__ = ["DirectLinks", "OtherEnd"]
 
-#: Whether direct connections work on this system.
-POSSIBLE: Final = hasattr(select, "epoll") and hasattr(socket, "AF_UNIX")
 #: Largest number of ready connections that one call of ``poll`` returns. The next call returns the others.
 _MOST_AT_ONCE: Final = 64
 #: Limit of unconfirmed bytes on a connection, as a multiple of the bytes that the protocol code sends before it waits
@@ -45,19 +57,33 @@ _MUTED_WAIT: Final = 0.005
 #: After an answer to a peer, ``has_reaction`` checks for up to this number of seconds whether the peer's next message
 #: has arrived. If both ends do so, a message and its reply take 80 instead of 120 us, because the system needs 20 us to
 #: wake a waiting thread. With a single processor, there is no such wait, because the peer could not run at the same
-#: time.
-_REACTION: Final = 0.0001 if POSSIBLE and len(os.sched_getaffinity(0)) > 1 else 0.0
+#: time. The gain was measured only on Linux. An encrypted connection gets twice the time, because its peer needs
+#: longer.
+_REACTION: Final = 0.0001 if IS_LINUX and len(os.sched_getaffinity(0)) > 1 else 0.0
 #: Largest number of checks for a reaction to skip. When a check finds no reaction, the next one is skipped. After each
 #: further failure, about twice as many are skipped. So a peer that answers slowly costs little processor time.
 _MOST_SKIPS: Final = 1023
+#: Seconds between two checks of the encrypted connections for records that do not arrive.
+_CHECK: Final = 1.0
+
+_log = logging.getLogger("zyre")
+
+
+class OtherEnd(NamedTuple):
+    """The peer of a link."""
+
+    name: str
+    identity: bytes
+    """The first frame of its messages in the inbox. With certificates or an authority, it includes the peer's key."""
+    parties: Parties
 
 
 class DirectLinks:
     """All direct connections of a node. Each has a *link*, the number of the ZeroMQ connection to the same peer.
 
-    ``report`` passes a report to the node's protocol code, with the node's ``lock`` held. ``identity_of(link)`` returns
-    the identity frame of the peer, ``is_near(host)`` whether an address belongs to this computer, and ``host()`` the
-    address on which the inbox listens. ``on_room`` wakes the threads that wait until a connection is not crowded any
+    ``report`` passes a report to the node's protocol code, with the node's ``lock`` held. ``other_end(link)`` returns
+    the peer, if the link is open, ``is_near(host)`` whether an address belongs to this computer, and ``hosts()`` the
+    addresses at which the inbox listens. ``on_room`` wakes the threads that wait until a connection is not crowded any
     more."""
 
     def __init__(
@@ -68,9 +94,10 @@ class DirectLinks:
         lock: threading.Lock,
         *,
         report: Callable[[Report], None],
-        identity_of: Callable[[int], bytes],
+        is_secured: bool,
+        other_end: Callable[[int], OtherEnd | None],
         is_near: Callable[[str], bool],
-        host: Callable[[], str],
+        hosts: Callable[[], Sequence[str]],
         on_room: Callable[[], None],
     ) -> None:
         self.connections: dict[int, Connection] = {}
@@ -91,16 +118,19 @@ class DirectLinks:
         self._longest = config.limits.unfinished_bytes
         self._lock = lock
         self._report = report
-        self._identity_of = identity_of
+        self._is_secured = is_secured
+        self._needs_unix = is_secured and not fastest_cipher()
+        """Whether this node cannot encrypt, but would have to over TCP."""
+        self._other_end = other_end
         self._is_near = is_near
         self._on_room = on_room
-        self._meeting = Meeting(lock, host, 0 if config.peer_port else port, self._on_ready, self._on_failed)
-        self.alarm = self._meeting.alarm
+        self._meeting = Meeting(lock, hosts, 0 if config.peer_port else port, self._on_failed)
+        self._check_alarm = EngineAlarm(self._check_records)
+        self.alarms = self._meeting.alarm, self._check_alarm
         self._engine: Engine
-        self._readable: select.epoll | None = None
-        self._writable: select.epoll | None = None
+        self._watcher: Watcher | None = None
         self._inbox = -1
-        self._found: list[tuple[int, int]] = []
+        self._found: Found = []
         """The ready descriptors that the latest call of ``poll`` has returned."""
         self.is_muted = False
         self._partner: Connection | None = None
@@ -118,24 +148,20 @@ class DirectLinks:
         """Open the descriptors that watch connections, before the node starts. Raises OSError if the process has none
         left."""
         self._engine = self._meeting.engine = engine
-        self._readable = select.epoll()
-        self._writable = select.epoll()
+        self._watcher = new_watcher(engine, self._on_writable)
 
-    def open(self, inbox: int) -> int:
-        """Begin to watch the descriptor of the ZeroMQ inbox and all direct connections. Returns a descriptor that
-        becomes readable when any of them has messages. Runs in the engine's thread."""
-        assert self._readable is not None
-        assert self._writable is not None
+    def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
+        """Begin to watch the descriptor of the ZeroMQ inbox and all direct connections, in the engine's thread. Returns
+        the descriptor for which the reader of the inbox must call ``on_readable``."""
+        assert self._watcher is not None
         self._inbox = inbox
-        self._readable.register(inbox, select.EPOLLIN)
-        self._engine.watch(self._writable.fileno(), self._on_writable)
-        return self._readable.fileno()
+        return self._watcher.open(inbox, on_readable)
 
     def unwatch(self) -> None:
         """Stop watching for connections that accept more bytes, and open no new connections. Runs in the engine's
         thread."""
-        if self._writable is not None:
-            self._engine.unwatch(self._writable.fileno())
+        if self._watcher is not None:
+            self._watcher.unwatch()
         self._meeting.close()
 
     def close_all(self) -> None:
@@ -152,10 +178,9 @@ class DirectLinks:
         self._partner = None
         self._dealers.direct.clear()
         self._meeting.abandon()
-        for watcher in (self._readable, self._writable):
-            if watcher is not None:
-                watcher.close()
-        self._readable = self._writable = None
+        watcher, self._watcher = self._watcher, None
+        if watcher is not None:
+            watcher.close()
 
     def push(self) -> None:
         """Write the rest of the large message that the calling thread has just sent. This also writes the rest of other
@@ -176,25 +201,37 @@ class DirectLinks:
     # -- methods of core.io_layer.DirectLinks, with the lock held ----------------------------------------------------
 
     def offer(self, link: int) -> bytes:
-        peer = self._dealers.endpoints.get(link)
-        if peer is None or self._readable is None or not budget.take_spare(1):
+        host, peer = self._host_of(link), self._other_end(link)
+        by_unix = IS_LINUX and self._is_near(host)
+        if not host or peer is None or (self._needs_unix and not by_unix) or not self._take_descriptor():
             return b""
-        made = self._meeting.offer(link, is_near=self._is_near(Endpoint.parse(peer).host))
-        if made is None:
+        handshake = SecuredOffering(peer.parties) if self._is_secured else Offering()
+        ready = partial(self._on_ready, link, peer.identity)
+        made = self._meeting.offer(link, handshake, ready, by_unix=by_unix)
+        if not made:
             budget.give(1)
-            return b""
-        return encode_offer(made)
+        return made
 
     def dial(self, link: int, offer: bytes) -> None:
-        peer = self._dealers.endpoints.get(link)
-        try:
-            decoded = decode_offer(offer)
-        except DecodeError:
-            decoded = None
-        if peer is None or decoded is None or self._readable is None or not budget.take_spare(1):
-            self._engine.call_soon(partial(self._tell_locked, DirectFailed(link)))
+        host, peer = self._host_of(link), self._other_end(link)
+        if host and peer is not None and self._take_descriptor():
+            self._engine.call_soon(partial(self._dial, link, peer, host, offer))
         else:
-            self._engine.call_soon(partial(self._meeting.dial, link, decoded, Endpoint.parse(peer)))
+            self._engine.call_soon(partial(self._tell_locked, DirectFailed(link)))
+
+    def _host_of(self, link: int) -> str:
+        endpoint = self._dealers.endpoints.get(link)
+        return "" if endpoint is None else Endpoint.parse(endpoint).host
+
+    def _take_descriptor(self) -> bool:
+        return self._watcher is not None and not self._watcher.is_full and budget.take_spare(1)
+
+    def accept(self, link: int, acceptance: bytes) -> None:
+        self._meeting.accept(link, acceptance)
+
+    def expect(self, link: int, records: int) -> None:
+        if isinstance(connection := self.connections.get(link), EncryptedConnection):
+            connection.expected = records
 
     def switch(self, link: int, frames: Sequence[bytes]) -> bool:
         if not self._dealers.send_by_zeromq(link, frames):
@@ -215,8 +252,8 @@ class DirectLinks:
                 self._engine.call_soon(partial(self._tell_locked, DirectLost(connection.link)))
         elif self.sender_pushes and not connection.is_slow and connection.is_open:
             self._let_push(connection)
-        elif self._writable is not None and connection.is_open:
-            self._writable.modify(connection.fileno(), select.EPOLLOUT | select.EPOLLONESHOT)
+        elif self._watcher is not None and connection.is_open:
+            self._watcher.await_room(connection)
 
     def _let_push(self, connection: Connection) -> None:
         connection.is_pushed = True
@@ -234,13 +271,13 @@ class DirectLinks:
 
     def read(self, link: int) -> None:
         connection = self.connections.get(link)
-        if connection is None or not connection.is_open or self._readable is None:
+        if connection is None or not connection.is_open or self._watcher is None:
             return
         # The connection is watched only from now on. Before, its messages had to stay in the socket, even if the peer
         # had closed the connection.
         connection.is_watched = True
         self._by_descriptor[connection.fileno()] = connection
-        self._readable.register(connection.fileno(), 0 if self.is_muted else select.EPOLLIN)
+        self._watcher.set_reading(connection, wanted=not self.is_muted)
 
     def close(self, link: int) -> DirectClosed:
         self._withdraw(link)
@@ -261,10 +298,9 @@ class DirectLinks:
         if self._partner is connection:
             self._partner = None
         self._dealers.direct.pop(connection.link, None)
-        if self._by_descriptor.pop(connection.fileno(), None) is not None and self._readable is not None:
-            self._readable.unregister(connection.fileno())
-        if self._writable is not None:
-            self._writable.unregister(connection.fileno())
+        self._by_descriptor.pop(connection.fileno(), None)
+        if self._watcher is not None:
+            self._watcher.forget(connection)
         budget.give(1)
         try:
             connection.socket.shutdown(socket.SHUT_RDWR)
@@ -295,48 +331,85 @@ class DirectLinks:
         budget.give(1)
         self._tell_locked(DirectFailed(link))
 
-    def _on_ready(self, link: int, connected: socket.socket) -> None:
+    def _dial(self, link: int, peer: OtherEnd, host: str, offer: bytes) -> None:
+        handshake = SecuredAccepting(peer.parties) if self._is_secured else Accepting()
+        try:
+            port, name = handshake.take(offer)
+        except DecodeError:
+            self._on_failed(link)
+            return
+        if handshake.acceptance:
+            self._tell_locked(DirectAccepted(link, peer.parties.attempt, handshake.acceptance))
+        self._meeting.dial(link, handshake, partial(self._on_ready, link, peer.identity), (host, port, name))
+
+    def _on_ready(self, link: int, identity: bytes, connected: socket.socket, keys: Keys | None) -> None:
+        """Use a new connection. Its messages keep the ``identity`` that the peer had when the handshake began, because
+        the connection proves no later key of the peer."""
+        kind = Connection if keys is None else EncryptedConnection
+        try:
+            made = kind(link, identity, connected, *self._share, self._longest, self._on_unsent)
+        except OSError:
+            self._on_failed(link)
+            return
+        if keys is not None and isinstance(made, EncryptedConnection):
+            made.use(keys)
+            if self._check_alarm.deadline == NEVER:
+                self._check_alarm.set(clock.now() + _CHECK)
         with self._lock:
-            identity = self._identity_of(link)
-            if not identity or self._readable is None or self._writable is None or link in self.connections:
-                connected.close()
+            # A closed connection on which this node never sent is still there, because nothing had to be taken back.
+            earlier = self.connections.get(link)
+            is_taken = earlier is not None and (earlier.is_open or earlier.has_unconfirmed)
+            if self._other_end(link) is None or self._watcher is None or is_taken:
                 budget.give(1)
                 return
-            made = Connection(link, identity, connected, *self._share, self._longest, self._on_unsent)
             self.connections[link] = made
-            self._writable.register(made.fileno(), 0)
             self._report(DirectReady(link))
 
-    def _on_writable(self) -> bool:
-        if self._writable is None:
-            return False
+    def _on_writable(self, descriptors: Collection[int]) -> None:
         with self._lock:
-            descriptors = {descriptor for descriptor, _ in self._writable.poll(0)}
             for connection in tuple(self.connections.values()):
-                if connection.is_open and connection.fileno() in descriptors and not connection.flush():
+                if not connection.is_open or connection.fileno() not in descriptors or self._watcher is None:
+                    continue
+                is_done = connection.flush()
+                if is_done or connection.is_refused:
+                    self._watcher.has_room(connection)
+                if not is_done:
                     self._on_unsent(connection)
-        return False
+
+    def _check_records(self) -> None:
+        """Tell peers how many records they must get, and end the connections on which records do not arrive."""
+        with self._lock:
+            for link, connection in tuple(self.connections.items()):
+                if not isinstance(connection, EncryptedConnection) or not connection.is_open:
+                    continue
+                self._check_alarm.set(clock.now() + _CHECK)
+                if connection.is_stalled(is_reading=connection.is_watched and not self.is_muted):
+                    self._report(DirectLost(link, is_attacked=True))
+                elif connection.told < connection.written and link in self._dealers.direct:
+                    connection.told = connection.written
+                    self._report(DirectWritten(link, connection.told))
 
     # -- in the thread that reads the inbox ----------------------------------------------------------------------------
 
     def mute(self, *, muted: bool) -> None:
         """If ``muted``, stop reading messages, because the program processes its events too slowly; otherwise resume.
         Called with the lock held."""
-        if muted is not self.is_muted and self._readable is not None:
+        if muted is not self.is_muted and self._watcher is not None:
             self.is_muted = muted
-            for descriptor in self._by_descriptor:
-                self._readable.modify(descriptor, 0 if muted else select.EPOLLIN)
+            for connection in self._by_descriptor.values():
+                self._watcher.set_reading(connection, wanted=not muted)
 
     def register(self, descriptor: int, events: int) -> None:
         """Let ``poll`` also watch this descriptor, through which other threads wake the thread that reads.
         ``InboxReader`` uses this object like a ``select.poll`` object."""
-        if self._readable is not None and descriptor != self._readable.fileno():
-            self._readable.register(descriptor, events)
+        if self._watcher is not None:
+            self._watcher.add(descriptor)
 
-    def poll(self, milliseconds: float | None) -> list[tuple[int, int]]:
+    def poll(self, milliseconds: float | None) -> Found:
         """Wait for messages, or until another thread wakes this one. Returns the ready descriptors, and stores them for
         ``take_ready``."""
-        assert self._readable is not None
+        watcher = self._watcher
+        assert watcher is not None
         seconds = None if milliseconds is None else milliseconds / 1000
         is_muted = self.is_muted
         if is_muted:  # this thread has read all events, so the node soon watches the connections again
@@ -344,12 +417,12 @@ class DirectLinks:
         elif self.has_reaction():
             return self._found
         try:
-            self._found = interruptible(self._readable.poll, seconds, _MOST_AT_ONCE)
+            self._found = interruptible(watcher.poll, seconds, _MOST_AT_ONCE)
         except (OSError, ValueError):  # a signal handler has stopped the node during the wait
-            if self._readable is not None and not self._readable.closed:
+            if self._watcher is not None:
                 raise
             self._found = []
-        return self._found or [(self._inbox, select.EPOLLIN)] * is_muted
+        return self._found or [(self._inbox, 0)] * is_muted
 
     def has_reaction(self) -> bool:
         """If this node has just answered a peer, wait for a moment for the peer's reaction. Returns whether there are
@@ -357,14 +430,14 @@ class DirectLinks:
 
         Only direct connections profit from this. With ZeroMQ, the thread would take processor time from libzmq's
         threads."""
-        partner, readable = self._partner, self._readable
-        if partner is None or partner.ask_after == self._unanswered or readable is None or not _REACTION:
+        partner, watcher = self._partner, self._watcher
+        if partner is None or partner.ask_after == self._unanswered or watcher is None or not _REACTION:
             return False
         if self._skips:
             self._skips -= 1
             return False
-        poll, now, let_others_run = readable.poll, time.monotonic, os.sched_yield
-        deadline = now() + _REACTION
+        poll, now, let_others_run = watcher.poll, time.monotonic, os.sched_yield
+        deadline = now() + (_REACTION if type(partner) is Connection else 2 * _REACTION)
         try:
             while now() < deadline:
                 if found := poll(0, _MOST_AT_ONCE):
@@ -379,11 +452,11 @@ class DirectLinks:
     def take_ready(self) -> list[Connection]:
         """Return the connections that have new messages, and set ``inbox_is_ready`` if the ZeroMQ inbox has some."""
         found, self._found = self._found, []
-        if self.is_muted or self._readable is None:
+        if self.is_muted or self._watcher is None:
             self.inbox_is_ready = True
             return list(self._by_descriptor.values())
         ready = []
-        for descriptor, _ in found or self._readable.poll(0, _MOST_AT_ONCE):
+        for descriptor, _ in found or self._watcher.poll(0, _MOST_AT_ONCE):
             if (connection := self._by_descriptor.get(descriptor)) is not None:
                 ready.append(connection)
             elif descriptor == self._inbox:
@@ -405,5 +478,7 @@ class DirectLinks:
         if connection.is_awaited and not connection.is_crowded:
             connection.is_awaited = False
             self._on_room()
+        if connection.is_attacked and (peer := self._other_end(connection.link)) is not None:
+            _log.warning("data from %r were altered on their way; its messages take ZeroMQ for a while", peer.name)
         if connection.is_lost:
-            self._report(DirectLost(connection.link))
+            self._report(DirectLost(connection.link, connection.is_attacked))

@@ -447,6 +447,27 @@ class InboxReader:
             self.reading.release()
             self._begin_lease(is_shared=False)  # this thread soon reads again, like a thread that waits for events
 
+    def read_for_sender(self, seconds: float) -> bool:
+        """Read the socket once, after a wait of at most ``seconds``, in a thread that sends large messages and needs
+        the peer's acknowledgements. To wake the background thread for each one costs a sixth of the sender's time.
+        Returns False if another thread or an event loop must read.
+        """
+        is_needed_elsewhere = self.is_shared or self._loop_reader is not None or self._event_queue.full
+        if self._direct_links is None or is_needed_elsewhere or not self._can_lead():
+            return False
+        self._leader = threading.get_ident()
+        try:
+            self._pause_engine()
+            if seconds and not self._direct_links.inbox_is_ready:
+                self._direct_links.poll(_milliseconds(seconds))
+                self._clear_signal()
+            self._read(self._batch)
+        finally:
+            self._leader = 0
+            self.reading.release()
+            self._begin_lease(is_shared=self.is_shared)
+        return True
+
     def _can_lead(self) -> bool:
         """Take the lock ``reading``, if the calling thread can read the socket and no other thread does. Returns
         whether it was taken.

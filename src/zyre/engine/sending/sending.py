@@ -47,6 +47,7 @@ class Sending:
     runs; it is changed only under ``lock``.
 
     Small messages are collected in batches. Before any other message, the batches are sent, so that the order is kept.
+    ``read`` is ``InboxReader.read_for_sender``.
     """
 
     def __init__(
@@ -58,6 +59,7 @@ class Sending:
         *,
         guard: Callable[[Callable[[], int]], int],
         direct_links: DirectLinks | None = None,
+        read: Callable[[float], bool] = lambda seconds: False,
     ) -> None:
         self.life = Life.NEW
         self.patience = patience
@@ -68,6 +70,7 @@ class Sending:
         self._lock = lock
         self._driver = driver
         self._direct_links = direct_links
+        self._read = read
 
     def abandon(self, lock: threading.Lock, full_links: FullLinks) -> None:
         """In a forked child process, drop all batches, and replace the lock, because a thread of the parent process may
@@ -184,7 +187,7 @@ class Sending:
         interpreter lock."""
         record = self._driver.machine.directory.by_id.get(peer)
         connection = None if record is None else direct_links.connections.get(record.link)
-        if connection is not None and connection.is_crowded:
+        if connection is not None and (connection.has_asked or connection.is_crowded):
             self._wait_for_confirmations(connection)
             if self.life is not _RUNNING:
                 return Outcome.ABSENT
@@ -196,12 +199,22 @@ class Sending:
         return outcome
 
     def _wait_for_confirmations(self, connection: Connection) -> None:
-        """Wait until a direct connection accepts a message, but at most ``PUSH_TIMEOUT`` seconds. The caller holds the
-        lock, which is released during the wait."""
+        """Take the peer's acknowledgements, and wait until a direct connection accepts a message, but at most
+        ``PUSH_TIMEOUT`` seconds. The caller holds the lock, which is released during the wait."""
+        connection.has_asked = False
+        self._read_unlocked(0.0)
         deadline = time.monotonic() + PUSH_TIMEOUT
         while connection.is_crowded and (left := deadline - time.monotonic()) > 0:
             connection.is_awaited = True
-            self.full_links.wait(left)
+            if not self._read_unlocked(left) and connection.is_crowded:
+                self.full_links.wait(left)
+
+    def _read_unlocked(self, seconds: float) -> bool:
+        self._lock.release()
+        try:
+            return self._read(seconds)
+        finally:
+            self._lock.acquire()
 
     def shout_nowait(self, group: str, content: Content) -> tuple[int, tuple[PeerId, ...]]:
         with self._lock:

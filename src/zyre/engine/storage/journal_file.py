@@ -1,7 +1,7 @@
 """Records all inputs of a node in a file, the *journal*. With it, the node's behaviour can be replayed exactly.
 
 Each input is recorded before the protocol code processes it. The journal also contains the sends that the network
-refused, with their times, because the node's decisions depend on them.
+refused and the answers of direct connections, with their times, because the node's decisions depend on them.
 
 Recording must not slow the node down. So records are collected, and written when they reach 64 KiB, or when 10 ms have
 passed since the previous write. So a single input is written at once, while hundreds of messages that arrive together
@@ -24,12 +24,14 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from zyre.core.io_layer import Clock, Links
+from zyre.core.effects import DirectClosed, DirectReturned
+from zyre.core.io_layer import Clock, DirectLinks, Links
 from zyre.core.journal.checkpoint import freeze
 from zyre.core.journal.journal import (
     VERSION_LINE,
     EventDigest,
     Kind,
+    encode_answer,
     encode_block,
     encode_profile,
     encode_record,
@@ -126,6 +128,10 @@ class Recorder:
         """Wrap the node's connections, so that refused sends are recorded."""
         return _WatchedLinks(links, self)
 
+    def around_direct_links(self, direct_links: DirectLinks) -> DirectLinks:
+        """Wrap the node's direct connections, so that their answers are recorded."""
+        return _WatchedDirectLinks(direct_links, self)
+
     def around_clock(self, clock: Clock) -> Clock:
         """Wrap the node's clock. After a refused send, the wrapped clock returns the time that was recorded for it, so
         that a replay uses the same time.
@@ -151,6 +157,12 @@ class Recorder:
         """
         self._pinned = now = self._read_clock()
         self._append(Kind.REFUSED, now, self.calls.to_bytes(8, "big"))
+
+    def note_answer(self, number: int, messages: Sequence[Sequence[bytes]] = ()) -> None:
+        """Record the result of a call for a direct connection, with the present time, like ``note_refusal``."""
+        self._pinned = now = self._read_clock()
+        if self._file >= 0:
+            self._append(Kind.ANSWER, now, encode_answer(number, messages, self._contents))
 
     def take_pinned(self) -> float | None:
         """After a refused send, return the time that was recorded for it, but only once. Otherwise return None, so that
@@ -292,6 +304,49 @@ class _WatchedLinks:
     def _refused(self) -> bool:
         self._recorder.note_refusal()
         return False
+
+
+class _WatchedDirectLinks:
+    """Passes calls on to the node's direct connections, and records their results. An offer has secrets, so the journal
+    only tells whether there was one."""
+
+    def __init__(self, direct_links: DirectLinks, recorder: Recorder) -> None:
+        self._direct_links = direct_links
+        self._recorder = recorder
+
+    def offer(self, link: int) -> bytes:
+        offer = self._direct_links.offer(link)
+        self._recorder.note_answer(bool(offer))
+        return offer
+
+    def dial(self, link: int, offer: bytes) -> None:
+        self._direct_links.dial(link, offer)
+
+    def accept(self, link: int, acceptance: bytes) -> None:
+        self._direct_links.accept(link, acceptance)
+
+    def expect(self, link: int, records: int) -> None:
+        self._direct_links.expect(link, records)
+
+    def switch(self, link: int, frames: Sequence[bytes]) -> bool:
+        self._recorder.calls += 1
+        if self._direct_links.switch(link, frames):
+            return True
+        self._recorder.note_refusal()
+        return False
+
+    def read(self, link: int) -> None:
+        self._direct_links.read(link)
+
+    def close(self, link: int) -> DirectClosed:
+        closed = self._direct_links.close(link)
+        self._recorder.note_answer(closed.received)
+        return closed
+
+    def reclaim(self, link: int, received: int) -> DirectReturned:
+        returned = self._direct_links.reclaim(link, received)
+        self._recorder.note_answer(len(returned.messages), returned.messages)
+        return returned
 
 
 class _PinnedClock:

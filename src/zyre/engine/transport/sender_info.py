@@ -11,20 +11,22 @@ from zyre.core.effects import HelloFrom
 from zyre.core.own_addresses import is_address
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.wire import zre
+from zyre.wire.direct import LINK
 from zyre.wire.revocations import BULLETIN
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection
     from zyre.engine.transport.connections import Connections
 
-__all__ = ["TELLING", "note", "proven_key"]
+__all__ = ["TELLING", "note", "proven_key", "screen"]
 
 _MESSAGE_ID = slice(2, 3)
 _HELLO = bytes((zre.HELLO,))
 _BULLETIN = bytes((BULLETIN,))
 #: Types of messages that a peer sends first on a new connection. When a peer's connection breaks, the peer opens a new
 #: one, so these messages show which connection it uses now.
-TELLING = frozenset(bytes((message,)) for message in (zre.HELLO, zre.PING, zre.PING_OK, BULLETIN))
+TELLING = frozenset(bytes((message,)) for message in (zre.HELLO, zre.PING, zre.PING_OK, BULLETIN, LINK))
+_SCREENED = _HELLO, _BULLETIN
 
 
 def note(
@@ -65,6 +67,22 @@ def _note_member(frames: list[bytes], frame: zmq.Frame, protection: Protection, 
     connections.mark_identified(frame)
     if frames[1][_MESSAGE_ID] == _BULLETIN:
         protection.hear(frames[1])
+
+
+def screen(messages: list[list[bytes]], protection: Protection) -> list[list[bytes]]:
+    """Do for messages from a direct connection what ``note`` does for the inbox, and return those that may pass.
+
+    A HELLO may not: its certificate and permissions are checked only in the inbox, and no honest node sends one here.
+    """
+    for frames in messages:
+        if frames[1][_MESSAGE_ID] in _SCREENED:
+            break
+    else:
+        return messages
+    for frames in messages:
+        if frames[1][_MESSAGE_ID] == _BULLETIN:
+            protection.hear(frames[1])
+    return [frames for frames in messages if frames[1][_MESSAGE_ID] != _HELLO]
 
 
 def proven_key(frame: zmq.Frame) -> bytes:

@@ -17,7 +17,7 @@ import zmq
 
 from zyre.config import NodeConfig
 from zyre.core.effects import HelloFrom, RouteFound
-from zyre.core.own_addresses import Interface, Locality, is_loopback
+from zyre.core.own_addresses import Interface, Locality, is_loopback, without_scope
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.context import new_socket
@@ -242,11 +242,19 @@ class ZmqTransport:
 
     def is_own_address(self, host: str) -> bool:
         """Whether an address belongs to this computer."""
-        return is_loopback(host) or host in self._locality.own_addresses
+        return is_loopback(host) or without_scope(host) in self._locality.own_addresses
 
     def listening_host(self) -> str:
         """The address at which the inbox listens, or ``*``."""
         return self._locality.bound.host
+
+    def listening_hosts(self) -> tuple[str, ...]:
+        """All addresses at which the inbox listens, or only ``*``. A peer may know this node by any of them, for
+        example by the IPv6 address of the selected interface."""
+        bound = self.listening_host()
+        if bound == "*" or self._listener.is_fixed:
+            return (bound,)
+        return tuple(dict.fromkeys((bound, *(one.address for one in self._locality.interfaces))))
 
     def _admits(self, host: str) -> bool:
         return self._locality.admits(host)

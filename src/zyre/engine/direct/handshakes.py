@@ -1,0 +1,183 @@
+"""How the two ends of a direct connection prove who they are, and get their keys. ``zyre.wire.direct_offers`` has the
+bytes. The callers carry them, and own the sockets: ``opening`` for messages, ``files.data_connection`` for files.
+
+Each object serves one attempt. So new secrets make new keys, and no key ever encrypts two streams."""
+
+from __future__ import annotations
+
+import hmac
+import secrets
+from typing import NamedTuple
+
+from zyre.engine.direct.ciphers import agree, ciphers, fastest_cipher
+from zyre.errors import DecodeError
+from zyre.security.direct_keys import PROOF_SIZE, derive_keys, prove
+from zyre.wire.direct_offers import (
+    GREETING,
+    KEY_PART_SIZE,
+    SECRET_SIZE,
+    SECURED_GREETING,
+    Acceptance,
+    Offer,
+    SecuredOffer,
+    decode_acceptance,
+    decode_offer,
+    decode_secured_offer,
+    encode_acceptance,
+    encode_offer,
+    encode_secured_offer,
+)
+
+__all__ = ["Accepting", "Keys", "Offering", "Parties", "SecuredAccepting", "SecuredOffering"]
+
+
+class Parties(NamedTuple):
+    """The UUIDs of this node and of its peer, and the number of their attempt to connect."""
+
+    own: bytes
+    peer: bytes
+    attempt: int
+
+
+class Keys(NamedTuple):
+    """The cipher of a connection, and the keys of one end."""
+
+    cipher: int
+    sending: bytes
+    receiving: bytes
+
+    def __repr__(self) -> str:
+        return f"<Keys for cipher {self.cipher}>"
+
+
+class Offering:
+    """The end that offers a connection and listens, in an open cluster."""
+
+    greeting_size = len(GREETING) + SECRET_SIZE
+    keys: Keys | None = None
+    """After ``answer``, the keys of the connection; None if it is not encrypted."""
+
+    def __init__(self) -> None:
+        self._id, self._secret = secrets.token_bytes(SECRET_SIZE), secrets.token_bytes(SECRET_SIZE)
+
+    def offer(self, port: int, name: str) -> bytes:
+        """The offer to connect to this TCP port or Unix domain socket."""
+        return encode_offer(Offer(port, self._id, self._secret, name))
+
+    def accept(self, acceptance: bytes) -> None:
+        """Take the peer's answer to the offer. Raises DecodeError."""
+
+    @property
+    def can_answer(self) -> bool:
+        """False while the peer's answer to the offer is missing."""
+        return True
+
+    def is_meant_by(self, greeting: bytes) -> bool:
+        """Whether a greeting belongs to this offer. Takes constant time, so that no secret can be guessed byte by
+        byte."""
+        return hmac.compare_digest(greeting, GREETING + self._id)
+
+    def answer(self, greeting: bytes, *, is_own_user: bool) -> bytes:
+        """The answer to a greeting that belongs to this offer; empty if the connection must be closed."""
+        return self._secret
+
+
+class Accepting:
+    """The end that has got an offer and connects, in an open cluster."""
+
+    answer_size = SECRET_SIZE
+    acceptance = b""
+    """The bytes that the offering node needs before it can answer; empty if it needs none."""
+    keys: Keys | None = None
+    """After ``check``, the keys of the connection; None if it is not encrypted."""
+
+    def take(self, offer: bytes) -> tuple[int, str]:
+        """Take an offer, and return its TCP port and the name of its Unix domain socket. Raises DecodeError."""
+        self._open_offer = decode_offer(offer)
+        return self._open_offer.port, self._open_offer.name
+
+    def greeting(self, *, is_own_user: bool) -> bytes:
+        return GREETING + self._open_offer.secret
+
+    def check(self, answer: bytes) -> bool:
+        """Whether the answer comes from the node that has made the offer."""
+        return hmac.compare_digest(answer, self._open_offer.answer)
+
+
+class SecuredOffering(Offering):
+    """The end that offers a connection and listens, in a secured cluster."""
+
+    greeting_size = len(SECURED_GREETING) + SECRET_SIZE + PROOF_SIZE
+
+    def __init__(self, parties: Parties) -> None:
+        self._parties = parties
+        self._id, self._secret = secrets.token_bytes(SECRET_SIZE), secrets.token_bytes(KEY_PART_SIZE)
+        self._derived: Keys | None = None
+
+    def offer(self, port: int, name: str) -> bytes:
+        return encode_secured_offer(SecuredOffer(port, fastest_cipher(), self._id, self._secret, name))
+
+    def accept(self, acceptance: bytes) -> None:
+        if self._derived is None:
+            theirs = decode_acceptance(acceptance)
+            own, peer, attempt = self._parties
+            cipher = agree(fastest_cipher(), theirs.cipher)
+            self._derived = Keys(cipher, *derive_keys((self._secret, theirs.secret), (own, peer), attempt, cipher))
+
+    @property
+    def can_answer(self) -> bool:
+        return self._derived is not None
+
+    def is_meant_by(self, greeting: bytes) -> bool:
+        return hmac.compare_digest(greeting[:-PROOF_SIZE], SECURED_GREETING + self._id)
+
+    def answer(self, greeting: bytes, *, is_own_user: bool) -> bytes:
+        assert self._derived is not None
+        try:
+            self.keys = _keys_after(greeting[-PROOF_SIZE:], self._derived, is_own_user=is_own_user)
+        except DecodeError:
+            return b""
+        return prove(self._derived.sending, is_own_user)
+
+
+class SecuredAccepting(Accepting):
+    """The end that has got an offer and connects, in a secured cluster."""
+
+    answer_size = PROOF_SIZE
+
+    def __init__(self, parties: Parties) -> None:
+        self._parties = parties
+        self._secret = secrets.token_bytes(KEY_PART_SIZE)
+        self.acceptance = encode_acceptance(Acceptance(fastest_cipher(), self._secret))
+
+    def take(self, offer: bytes) -> tuple[int, str]:
+        theirs = decode_secured_offer(offer)
+        own, peer, attempt = self._parties
+        cipher = agree(fastest_cipher(), theirs.cipher)
+        receiving, sending = derive_keys((theirs.secret, self._secret), (peer, own), attempt, cipher)
+        self._id, self._derived = theirs.id, Keys(cipher, sending, receiving)
+        return theirs.port if cipher in ciphers() else 0, theirs.name
+
+    def greeting(self, *, is_own_user: bool) -> bytes:
+        self._is_own_user = is_own_user
+        return SECURED_GREETING + self._id + prove(self._derived.sending, is_own_user)
+
+    def check(self, answer: bytes) -> bool:
+        try:
+            self.keys = _keys_after(answer, self._derived, is_own_user=self._is_own_user)
+        except DecodeError:
+            return False
+        return True
+
+
+def _keys_after(proof: bytes, derived: Keys, *, is_own_user: bool) -> Keys | None:
+    """Check the peer's proof. Returns the keys, or None if the system has vouched for the other end to both nodes.
+    Raises DecodeError if the proof is wrong, or if the connection needs a cipher and the nodes have none in common."""
+    is_vouched_for = proof[:1] == b"\x01"
+    if not hmac.compare_digest(proof, prove(derived.receiving, is_vouched_for)):
+        raise DecodeError("the proof on a direct connection is wrong")
+    if is_vouched_for and is_own_user:
+        return None
+    if derived.cipher not in ciphers():
+        raise DecodeError("the nodes have no cipher in common")
+    return derived

@@ -1,0 +1,224 @@
+"""The sockets of direct connections, on every system.
+
+The code that reads and writes them uses the sockets of Linux: they block for a limited time, and a flag makes a single
+call return at once. Windows lacks this flag and ``sendmsg``, and macOS ignores the flag when it sends. There, a class
+gives a non-blocking socket the same behaviour."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import select
+import selectors
+import socket
+import struct
+import sys
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, Protocol, TypeAlias
+
+from zyre.endpoint import Endpoint
+from zyre.engine.network.dns_lookup import socket_address
+from zyre.engine.transport.probing import socket_for
+from zyre.engine.transport.tcp_options import set_retry_delay
+
+__all__ = [
+    "IS_LINUX", "NOW", "WHOLE", "Buffer", "Reader", "Stream", "Writer", "is_own_user", "is_unix", "keep_alive",
+    "listen_tcp", "listen_unix", "stream_of", "wait_for", "ways_to",
+]  # fmt: skip
+
+Buffer: TypeAlias = "bytes | memoryview"
+
+#: Only Linux has Unix domain sockets without a file, which no crash leaves behind. Other systems use TCP on one
+#: computer, too.
+IS_LINUX: Final = sys.platform == "linux"
+#: Flag for calls that must not wait.
+NOW: Final = int(getattr(socket, "MSG_DONTWAIT", 1 << 30))
+#: Flag for a ``recv`` that waits for all bytes. It returns fewer after its timeout.
+WHOLE: Final = int(socket.MSG_WAITALL)
+
+_BACKLOG: Final = 64
+#: TCP keepalive, as for the ZeroMQ inbox: seconds between probes, and the number of lost probes that ends a connection.
+#: macOS has another name for the first option.
+_KEEPALIVE: Final = {"TCP_KEEPIDLE": 10, "TCP_KEEPALIVE": 10, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
+#: Linux's ``struct timeval``: seconds and microseconds; and its ``struct ucred``: process, user and group.
+_TIMEVAL: Final = struct.Struct("ll")
+_CREDENTIALS: Final = struct.Struct("iII")
+#: Linux shows this user instead of all users that the user namespace of a process does not know.
+_OVERFLOW_USER: Final = Path("/proc/sys/kernel/overflowuid")
+_USUAL_OVERFLOW_USER: Final = 65534
+#: Without ``sendmsg``, pieces below this size in bytes are joined, because a copy is cheaper than a system call.
+_JOINED: Final = 16384
+
+
+class Writer(Protocol):
+    """The methods of a socket that write. They raise BlockingIOError if no byte was taken."""
+
+    def send(self, octets: Buffer, flags: int, /) -> int: ...
+
+    def sendmsg(self, pieces: Sequence[Buffer], ancillary: tuple[()], flags: int, /) -> int: ...
+
+
+class Reader(Protocol):
+    """The method of a socket that reads. It raises BlockingIOError if no byte has arrived."""
+
+    def recv(self, size: int, flags: int, /) -> bytes: ...
+
+
+class Stream(Writer, Reader, Protocol):
+    """A connected socket that behaves as on Linux."""
+
+    def recv_into(self, target: memoryview, size: int, flags: int, /) -> int: ...
+
+
+def stream_of(connected: socket.socket, send_timeout: float, read_timeout: float) -> Stream:
+    """Prepare a connected socket. Calls without the flag NOW then wait for at most these numbers of seconds."""
+    if not is_unix(connected):
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    connected.setblocking(IS_LINUX)
+    if not IS_LINUX:
+        return _PortableStream(connected, send_timeout, read_timeout)
+    for option, seconds in ((socket.SO_SNDTIMEO, send_timeout), (socket.SO_RCVTIMEO, read_timeout)):
+        connected.setsockopt(socket.SOL_SOCKET, option, _TIMEVAL.pack(*divmod(round(seconds * 1e6), 1_000_000)))
+    return connected
+
+
+class _PortableStream:
+    """A non-blocking socket with the behaviour of a blocking one on Linux."""
+
+    def __init__(self, connected: socket.socket, send_timeout: float, read_timeout: float) -> None:
+        self._socket = connected
+        self._timeouts = {selectors.EVENT_WRITE: send_timeout, selectors.EVENT_READ: read_timeout}
+
+    def _wait(self, event: int) -> None:
+        wait_for((self._socket,), event, self._timeouts[event])
+
+    def send(self, octets: Buffer, flags: int, /) -> int:
+        if not flags & NOW:
+            self._wait(selectors.EVENT_WRITE)
+        return self._socket.send(octets)
+
+    def sendmsg(self, pieces: Sequence[Buffer], ancillary: tuple[()], flags: int, /) -> int:
+        total = 0
+        for piece in _join_small(pieces):
+            try:
+                sent = self.send(piece, NOW if total else flags)
+            except OSError:
+                if total:  # the next call raises the error again
+                    break
+                raise
+            total += sent
+            if sent < len(piece):
+                break
+        return total
+
+    def recv(self, size: int, flags: int, /) -> bytes:
+        if not flags & NOW:
+            self._wait(selectors.EVENT_READ)
+        return self._socket.recv(size, flags & socket.MSG_PEEK)
+
+    def recv_into(self, target: memoryview, size: int, flags: int, /) -> int:
+        if not flags & NOW:
+            self._wait(selectors.EVENT_READ)
+        return self._socket.recv_into(target, size)
+
+
+def wait_for(watched: Iterable[socket.socket], event: int, seconds: float) -> list[socket.socket]:
+    """Wait for an event of ``selectors``, or for an error. Returns the sockets that have one; none after the
+    timeout."""
+    # Neither selector needs a descriptor. ``select`` fails for descriptors above 1023, except on Windows.
+    with selectors.PollSelector() if hasattr(select, "poll") else selectors.SelectSelector() as selector:
+        for one in watched:
+            selector.register(one, event, one)
+        return [key.data for key, _ in selector.select(seconds)]
+
+
+def _join_small(pieces: Iterable[Buffer]) -> Iterable[Buffer]:
+    small: list[Buffer] = []
+    for piece in pieces:
+        if len(piece) < _JOINED:
+            small.append(piece)
+            continue
+        if small:
+            yield b"".join(small)
+            small = []
+        yield piece
+    if small:
+        yield b"".join(small)
+
+
+def keep_alive(connected: socket.socket) -> None:
+    """Let the system notice a dead TCP connection, and continue soon after an interruption of the network."""
+    connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in _KEEPALIVE.items():
+        with suppress(AttributeError, OSError):  # not every system has each option
+            connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    if IS_LINUX:
+        set_retry_delay(connected)
+
+
+def is_unix(connected: socket.socket) -> bool:
+    return connected.family == getattr(socket, "AF_UNIX", None)
+
+
+def is_own_user(connected: socket.socket) -> bool:
+    """Whether the system vouches that the other end of a connection is a process of this user on this computer."""
+    if not IS_LINUX or not is_unix(connected):
+        return False
+    _, user, _ = _CREDENTIALS.unpack(connected.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
+    try:
+        unknown = int(_OVERFLOW_USER.read_bytes())
+    except OSError:
+        unknown = _USUAL_OVERFLOW_USER
+    return bool(user == os.geteuid() != unknown)
+
+
+def listen_unix() -> tuple[socket.socket, str]:
+    """Listen on a Unix domain socket with a random name. Only Linux can do this. Raises OSError."""
+    name = f"zyre-{secrets.token_hex(8)}"
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        listener.bind("\0" + name)
+        listener.listen(_BACKLOG)
+    except OSError:
+        listener.close()
+        raise
+    return listener, name
+
+
+def listen_tcp(hosts: Sequence[str], ports: Sequence[int]) -> list[socket.socket]:
+    """Listen at all ``hosts`` (addresses, or ``*``) on one of the ``ports`` that users open in their firewall, or else
+    on any port. The search begins with the highest port, because the inboxes of nodes use the lowest ones. Raises
+    OSError if the first host is not possible."""
+    for port in reversed(ports):
+        with suppress(OSError):  # the port is in use
+            return _listen_at_all(hosts, port)
+    return _listen_at_all(hosts, 0)
+
+
+def _listen_at_all(hosts: Sequence[str], port: int) -> list[socket.socket]:
+    listeners = [_listen_at(hosts[0], port)]
+    for host in hosts[1:]:
+        with suppress(OSError):  # the system may still be checking a new IPv6 address
+            listeners.append(_listen_at(host, listeners[0].getsockname()[1]))
+    return listeners
+
+
+def _listen_at(host: str, port: int) -> socket.socket:
+    is_both = host == "*" and socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if is_both or ":" in host else socket.AF_INET
+    place = socket_address("" if host == "*" else host, port)
+    return socket.create_server(place, family=family, backlog=_BACKLOG, dualstack_ipv6=is_both)
+
+
+def ways_to(host: str, port: int, name: str) -> Iterable[tuple[socket.socket, Any]]:
+    """Yield the ways to connect to a peer, each as a new socket and its address: first a Unix domain socket, then TCP.
+    Yields no more if this process has no file descriptor left."""
+    try:
+        if name and IS_LINUX:
+            yield socket.socket(socket.AF_UNIX, socket.SOCK_STREAM), "\0" + name
+        if port and (made := socket_for(Endpoint("tcp", host, port))) is not None:
+            yield made
+    except OSError:
+        return

@@ -1,0 +1,230 @@
+"""Tells which direct connections have received bytes, and which full ones accept bytes again.
+
+On Linux (epoll) and macOS (kqueue), one descriptor stands for the node's ZeroMQ socket (the inbox) and all its
+connections. So any thread or event loop can wait for it, and then read. Windows has only ``select``. There, the
+engine's thread watches each connection, as it watches the inbox."""
+
+from __future__ import annotations
+
+import select
+import selectors
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection
+from functools import partial
+from typing import Any, Final
+
+from zyre.engine.background_thread import Engine
+from zyre.engine.direct.connection import Connection
+
+__all__ = ["POSSIBLE", "Found", "Watcher", "new_watcher"]
+
+#: Pairs of a ready descriptor and a mask of events. Callers ignore the mask.
+Found = list[tuple[int, int]]
+
+_HAS_DESCRIPTOR: Final = hasattr(selectors.DefaultSelector, "fileno")
+#: Whether direct connections work on this system. With ``poll`` alone, a thread that waits for events would read the
+#: inbox itself, and miss the connections.
+POSSIBLE: Final = _HAS_DESCRIPTOR or not hasattr(select, "poll")
+#: Largest number of connections in a process if the system has only ``select``. Python's ``select`` takes 512 sockets
+#: on Windows, and the engine's thread needs some for other things.
+_MOST_SELECTED: Final = 256
+_READ: Final = selectors.EVENT_READ
+_WRITE: Final = selectors.EVENT_WRITE
+
+
+class Watcher(ABC):
+    """Watches the connections of one node. ``on_room(descriptors)`` is called in the engine's thread for connections
+    that accept bytes again. The callers of ``set_reading``, ``await_room`` and ``forget`` hold the node's lock."""
+
+    poll: Callable[[float | None, int], Found]
+    """Wait at most this number of seconds, and return about this number of descriptors that may have received bytes."""
+
+    def __init__(self, engine: Engine, on_room: Callable[[Collection[int]], None]) -> None:
+        self._engine = engine
+        self._on_room = on_room
+
+    @property
+    def is_full(self) -> bool:
+        """Whether no further connection can be watched."""
+        return False
+
+    @abstractmethod
+    def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
+        """Begin to watch, in the engine's thread. Returns the descriptor that the reader of the inbox must watch.
+        ``on_readable`` is its callback for this descriptor, which returns whether there is more to read."""
+
+    @abstractmethod
+    def add(self, descriptor: int) -> None:
+        """Let ``poll`` also return when this descriptor is readable."""
+
+    @abstractmethod
+    def set_reading(self, connection: Connection, *, wanted: bool) -> None:
+        """Begin or stop to report received bytes."""
+
+    @abstractmethod
+    def await_room(self, connection: Connection) -> None:
+        """Call ``on_room`` when the connection accepts bytes, until ``has_room`` is called."""
+
+    @abstractmethod
+    def has_room(self, connection: Connection) -> None:
+        """Stop waiting for room."""
+
+    def forget(self, connection: Connection) -> None:
+        self.set_reading(connection, wanted=False)
+        self.has_room(connection)
+
+    @abstractmethod
+    def unwatch(self) -> None:
+        """Let the engine's thread stop watching. Runs in that thread."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """Close own descriptors. In a forked child process, this has no effect on the parent."""
+
+
+class _Selector:
+    """The selector of the system, with the methods of ``select.epoll``. Linux uses these directly, which saves 2 us."""
+
+    def __init__(self) -> None:
+        self._selector: Any = selectors.DefaultSelector()
+        self.register, self.unregister = self._selector.register, self._selector.unregister
+        self.fileno, self.close = self._selector.fileno, self._selector.close
+
+    def poll(self, seconds: float | None, most: int = -1) -> Found:
+        return [(key.fd, events) for key, events in self._selector.select(seconds)]
+
+
+class _NestedWatcher(Watcher):
+    """Has two selectors, which are descriptors themselves: one for received bytes, and one for room."""
+
+    def __init__(self, engine: Engine, on_room: Callable[[Collection[int]], None]) -> None:
+        super().__init__(engine, on_room)
+        new, self._in, self._out = _Selector, _READ, _WRITE
+        if hasattr(select, "epoll"):
+            new, self._in, self._out = select.epoll, select.EPOLLIN, select.EPOLLOUT  # type: ignore[assignment]
+        self._readable = new()
+        try:
+            self._writable = new()
+        except OSError:
+            self._readable.close()
+            raise
+        self.poll = self._readable.poll
+        self._read: set[int] = set()
+        self._full: set[int] = set()
+
+    def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
+        self.add(inbox)
+        self._engine.watch(self._writable.fileno(), self._on_writable)
+        return int(self._readable.fileno())
+
+    def _on_writable(self) -> bool:
+        self._on_room({descriptor for descriptor, _ in self._writable.poll(0)})
+        return False
+
+    def add(self, descriptor: int) -> None:
+        if descriptor not in self._read and descriptor != self._readable.fileno():
+            self._readable.register(descriptor, self._in)
+            self._read.add(descriptor)
+
+    def set_reading(self, connection: Connection, *, wanted: bool) -> None:
+        if wanted:
+            self.add(connection.fileno())
+        elif connection.fileno() in self._read:
+            self._read.remove(connection.fileno())
+            self._readable.unregister(connection.fileno())
+
+    def await_room(self, connection: Connection) -> None:
+        if connection.fileno() not in self._full:
+            self._writable.register(connection.fileno(), self._out)
+            self._full.add(connection.fileno())
+
+    def has_room(self, connection: Connection) -> None:
+        if connection.fileno() in self._full:
+            self._full.remove(connection.fileno())
+            self._writable.unregister(connection.fileno())
+
+    def unwatch(self) -> None:
+        self._engine.unwatch(self._writable.fileno())
+
+    def close(self) -> None:
+        self._readable.close()
+        self._writable.close()
+
+
+class _EngineWatcher(Watcher):
+    """Lets the engine's thread watch each connection. Only that thread reads, so ``poll`` never waits."""
+
+    def __init__(self, engine: Engine, on_room: Callable[[Collection[int]], None]) -> None:
+        super().__init__(engine, on_room)
+        self.poll = self._take_found
+        self._wanted: dict[Connection, int] = {}
+        """The events for which each connection must be watched."""
+        self._watched: dict[Connection, int] = {}
+        """The descriptors that the engine's thread watches. Only that thread uses this attribute. It keeps the
+        connections alive, so that their descriptors stay open."""
+        self._found: set[int] = set()
+        self._inbox = -1
+        self._on_readable: Callable[[], bool] = lambda: False
+
+    @property
+    def is_full(self) -> bool:
+        return self._engine.watched >= _MOST_SELECTED
+
+    def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
+        self._inbox, self._on_readable = inbox, on_readable
+        return inbox
+
+    def add(self, descriptor: int) -> None:
+        raise NotImplementedError("no other thread waits for the inbox on this system")
+
+    def set_reading(self, connection: Connection, *, wanted: bool) -> None:
+        self._want(connection, _READ, wanted=wanted)
+
+    def await_room(self, connection: Connection) -> None:
+        self._want(connection, _WRITE, wanted=True)
+
+    def has_room(self, connection: Connection) -> None:
+        self._want(connection, _WRITE, wanted=False)
+
+    def _want(self, connection: Connection, event: int, *, wanted: bool) -> None:
+        before = self._wanted.get(connection, 0)
+        after = before | event if wanted else before & ~event
+        if after == before:
+            return
+        self._wanted[connection] = after
+        if not after:
+            del self._wanted[connection]
+        self._engine.call_soon(partial(self._apply, connection))
+
+    def _apply(self, connection: Connection) -> None:
+        if connection in self._watched:
+            self._engine.unwatch(self._watched.pop(connection))
+        if (events := self._wanted.get(connection)) and self._inbox >= 0:
+            self._watched[connection] = connection.fileno()
+            self._engine.watch(connection.fileno(), partial(self._on_ready, connection.fileno(), events), events)
+
+    def _on_ready(self, descriptor: int, events: int) -> bool:
+        if events & _WRITE:
+            self._on_room((descriptor,))
+        if events & _READ:
+            self._found.add(descriptor)
+            if self._on_readable():
+                self._engine.poke(self._inbox)
+        return False
+
+    def _take_found(self, seconds: float | None, most: int) -> Found:
+        found, self._found = self._found, set()
+        return [(descriptor, _READ) for descriptor in (*found, self._inbox)]
+
+    def unwatch(self) -> None:
+        self._inbox = -1
+        for connection in tuple(self._watched):
+            self._apply(connection)
+
+    def close(self) -> None:
+        self._wanted.clear()
+
+
+def new_watcher(engine: Engine, on_room: Callable[[Collection[int]], None]) -> Watcher:
+    """The best watcher for this system. Raises OSError if the process has no descriptors left."""
+    return (_NestedWatcher if _HAS_DESCRIPTOR else _EngineWatcher)(engine, on_room)

@@ -1,0 +1,124 @@
+"""The bytes with which two nodes open a direct connection. A offers and listens, B connects. Numbers are big endian.
+
+Version 1, in open clusters:
+
+    offer       over ZeroMQ   1 | port, 2 | B's secret, 16 | A's secret, 16 | name of a Unix domain socket
+    greeting    from B        GREETING | B's secret
+    answer      from A        A's secret
+
+Version 2, in secured clusters:
+
+    offer       over ZeroMQ   2 | port, 2 | cipher, 1 | id, 16 | A's secret, 32 | name of a Unix domain socket
+    acceptance  over ZeroMQ   cipher, 1 | B's secret, 32
+    greeting    from B        SECURED_GREETING | id | B's proof
+    answer      from A        A's proof
+
+The secrets of version 2 never travel on the direct connection; ``zyre.security.direct_keys`` derives the keys and the
+proofs from them. Each node refuses the version of the other kind of cluster.
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import Final, NamedTuple
+
+from zyre.errors import DecodeError
+
+__all__ = [
+    "GREETING", "KEY_PART_SIZE", "SECRET_SIZE", "SECURED_GREETING", "Acceptance", "Offer", "SecuredOffer",
+    "decode_acceptance", "decode_offer", "decode_secured_offer", "encode_acceptance", "encode_offer",
+    "encode_secured_offer",
+]  # fmt: skip
+
+GREETING: Final = b"ZYRE direct 1\r\n\0"
+SECURED_GREETING: Final = b"ZYRE direct 2\r\n\0"
+#: Size in bytes of a secret of version 1, and of an id. 128 bits cannot be guessed in the few seconds and attempts for
+#: which an offer is valid.
+SECRET_SIZE: Final = 16
+#: Size in bytes of a secret of version 2: as long as a key.
+KEY_PART_SIZE: Final = 32
+
+_OFFER: Final = struct.Struct(f">BH{SECRET_SIZE}s{SECRET_SIZE}s")
+_SECURED_OFFER: Final = struct.Struct(f">BHB{SECRET_SIZE}s{KEY_PART_SIZE}s")
+_ACCEPTANCE: Final = struct.Struct(f">B{KEY_PART_SIZE}s")
+
+
+class Offer(NamedTuple):
+    """An offer of a direct connection in an open cluster."""
+
+    port: int
+    """TCP port; 0 for none."""
+    secret: bytes
+    """Secret with which the connecting node proves that it got this offer."""
+    answer: bytes
+    """Secret with which the offering node answers."""
+    name: str = ""
+    """Abstract name of a Unix domain socket, which only processes on the same computer reach; or empty."""
+
+
+class SecuredOffer(NamedTuple):
+    """An offer of a direct connection in a secured cluster. ``port`` and ``name`` are as in ``Offer``."""
+
+    port: int
+    cipher: int
+    """The cipher that the offering node prefers; 0 if it has none."""
+    id: bytes
+    """Tells the offering node to which of its offers a connection belongs. It is no secret."""
+    secret: bytes
+    name: str = ""
+
+    def __repr__(self) -> str:
+        return f"<SecuredOffer at {self.name or self.port}>"
+
+
+class Acceptance(NamedTuple):
+    """The answer to an offer in a secured cluster."""
+
+    cipher: int
+    secret: bytes
+
+    def __repr__(self) -> str:
+        return f"<Acceptance with cipher {self.cipher}>"
+
+
+def encode_offer(offer: Offer) -> bytes:
+    return _OFFER.pack(1, *offer[:-1]) + offer.name.encode()
+
+
+def decode_offer(octets: bytes) -> Offer:
+    """Decode an offer of version 1. Raises DecodeError."""
+    name = _name_after(_OFFER, 1, octets)
+    _, port, secret, answer = _OFFER.unpack_from(octets)
+    return Offer(port, secret, answer, name)
+
+
+def encode_secured_offer(offer: SecuredOffer) -> bytes:
+    return _SECURED_OFFER.pack(2, *offer[:-1]) + offer.name.encode()
+
+
+def decode_secured_offer(octets: bytes) -> SecuredOffer:
+    """Decode an offer of version 2. Raises DecodeError."""
+    name = _name_after(_SECURED_OFFER, 2, octets)
+    _, port, cipher, offer_id, secret = _SECURED_OFFER.unpack_from(octets)
+    return SecuredOffer(port, cipher, offer_id, secret, name)
+
+
+def _name_after(fields: struct.Struct, version: int, octets: bytes) -> str:
+    """Check the version and the length of an offer, and return the name at its end."""
+    name = octets[fields.size :]
+    if len(octets) < fields.size or not name.isascii():
+        raise DecodeError("the offer of a direct connection is malformed")
+    if octets[0] != version:
+        raise DecodeError("the offer of a direct connection has an unknown version")
+    return name.decode("ascii")
+
+
+def encode_acceptance(acceptance: Acceptance) -> bytes:
+    return _ACCEPTANCE.pack(*acceptance)
+
+
+def decode_acceptance(octets: bytes) -> Acceptance:
+    """Decode the answer to an offer of version 2. Raises DecodeError."""
+    if len(octets) != _ACCEPTANCE.size:
+        raise DecodeError("the answer to the offer of a direct connection has the wrong length")
+    return Acceptance(*_ACCEPTANCE.unpack(octets))
