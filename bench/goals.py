@@ -36,6 +36,10 @@ class Judgement:
         return self.got.median <= self.goal.ratio
 
 
+_ROUND_TRIP: Final = "round trip 32 B, p50"
+_SMALL: Final = "whisper 32 B"
+_LARGE: Final = "whisper 64 KiB", "whisper 1 MiB"
+
 GOALS: Final = (
     Goal("whisper 32 B", "zyre", "libzyre", 2.5),
     Goal("round trip 32 B, p50", "zyre", "libzyre", 0.8),
@@ -57,6 +61,11 @@ GOALS: Final = (
     Goal("shout to 10, 32 B, deliveries", "zyre asyncio", "libzyre", 1.0),
     Goal("whisper 64 KiB", "zyre", "pyzmq", 0.9),
     Goal("whisper 1 MiB", "zyre", "pyzmq", 0.9),
+    *(Goal(measure, "zyre secret, own kind", "zyre own kind", 1.0) for measure in (_SMALL, *_LARGE, _ROUND_TRIP)),
+    Goal(_ROUND_TRIP, "zyre secret, TCP", "zyre own kind, TCP", 1.5),
+    Goal(_SMALL, "zyre secret, TCP", "zyre own kind, TCP", 0.9),
+    *(Goal(measure, "zyre secret, TCP", "zyre own kind, TCP", 0.5) for measure in _LARGE),
+    *(Goal(measure, "zyre secret, TCP", "zyre secret, CURVE", 2.0) for measure in _LARGE),
 )
 
 

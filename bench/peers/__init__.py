@@ -39,6 +39,9 @@ class Contestant:
 
 PLAIN: Mapping[str, Any] = {"extensions": ()}
 _SECURED: Mapping[str, Any] = {"secured": True, "skips": _TRAFFIC_ONLY, "largest_group": 10}
+_SECURED_PAIR: Mapping[str, Any] = {"secured": True, "skips": _TRAFFIC_ONLY | {"shout"}}
+_SECRET: Mapping[str, Any] = {"secret": "correct horse battery staple"}
+_WHISPERS: Mapping[str, Any] = {"skips": _TRAFFIC_ONLY | {"roundtrip", "two-way", "shout"}}
 
 #: Contestants that differ from others in the way a program waits.
 _ROUND_TRIPS: Mapping[str, Any] = {"skips": _TRAFFIC_ONLY | {"whisper", "two-way", "shout"}}
@@ -51,14 +54,23 @@ CONTESTANTS = (
     Contestant("zyre own kind, TCP", "zyre_threads", {"tcp": True}, pace=5.0, skips=_TRAFFIC_ONLY | {"shout"}),
     Contestant("zyre own kind, asyncio", "zyre_async", face="asyncio", **_ROUND_TRIPS),
     Contestant("zyre own kind, trio", "zyre_async", face="trio", **_ROUND_TRIPS),
+    Contestant("zyre journal", "zyre_threads", {"journal": True}, **_ROUND_TRIPS),
+    Contestant("zyre journal, ZeroMQ", "zyre_threads", {"journal": True, "direct": False}, **_ROUND_TRIPS),
     Contestant("zyre own kind, many", "zyre_threads", {"bulk": True}, pace=5.0, skips=_TRAFFIC_ONLY),
-    Contestant("zyre secret", "zyre_threads", {**PLAIN, "secret": "correct horse battery staple"}, **_SECURED),
+    Contestant("zyre secret, own kind", "zyre_threads", _SECRET, pace=5.0, **_SECURED),
+    Contestant("zyre secret, TCP", "zyre_threads", {**_SECRET, "tcp": True}, pace=5.0, **_SECURED_PAIR),
+    Contestant("zyre secret, CURVE", "zyre_threads", {**_SECRET, "direct": False}, pace=5.0, **_SECURED_PAIR),
+    Contestant("zyre secret", "zyre_threads", {**PLAIN, **_SECRET}, **_SECURED),
     Contestant("zyre curve", "zyre_threads", {**PLAIN, "curve": True}, **_SECURED),
     Contestant("libzyre", "libzyre"),
     Contestant("libzyre curve", "libzyre", {"curve": True}, **_SECURED),
     Contestant("pyre", "pyre", pace=0.3, skips=_TRAFFIC_ONLY - {"memory"}, largest_group=10),
     Contestant("zenoh", "zenoh_peer", pace=5.0, skips=_TRAFFIC_ONLY),
+    Contestant("zenoh TLS", "zenoh_peer", {"tls": True}, pace=5.0, **_SECURED_PAIR),
     Contestant("pyzmq", "bare", pace=3.0, skips=_TRAFFIC_ONLY),
+    Contestant("socket", "bare_socket", **_WHISPERS),
+    Contestant("socket, TCP", "bare_socket", {"tcp": True}, **_WHISPERS),
+    Contestant("socket, TCP, AES", "bare_socket", {"tcp": True, "cipher": True}, secured=True, **_WHISPERS),
 )
 
 

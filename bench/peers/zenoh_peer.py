@@ -1,17 +1,20 @@
 """zenoh-python, with a transport in Rust that batches messages: the upper bound for a Python program.
 
-Sessions connect by address over TCP on loopback, without scouting. The receiver subscribes to a key for whispers and
-one for shouts. Publishers block when the network is full, because a dropped message would not be counted; those of a
-round trip send at once (``express``). Floods are received by callback, which is the faster way.
+Sessions connect by address over TCP or TLS on loopback, without scouting. The receiver subscribes to a key for whispers
+and one for shouts. Publishers block when the network is full, because a dropped message would not be counted; those of
+a round trip send at once (``express``). Floods are received by callback, which is the faster way.
 """
 
 from __future__ import annotations
 
 import json
 import socket
+import tempfile
 import threading
 import time
 import uuid
+from base64 import b64encode
+from pathlib import Path
 
 import zenoh
 
@@ -22,7 +25,9 @@ _PATIENCE = 20.0
 
 
 class ZenohPeer(End):
-    def __init__(self) -> None:
+    def __init__(self, tls: bool = False) -> None:
+        self._tls = _new_identity() if tls else {}
+        self._trusted = ""
         self._known: dict[str, str] = {}
         self._got = self._wanted = 0
         self._done = threading.Event()
@@ -30,9 +35,13 @@ class ZenohPeer(End):
     def new(self, port: int, groups: list[str]) -> Answer:
         self._uuid = "1" + uuid.uuid4().hex[1:]  # zenoh drops leading zeros
         with socket.create_server(("127.0.0.1", 0)) as probe:
-            self._endpoint = f"tcp/127.0.0.1:{probe.getsockname()[1]}"
+            self._endpoint = f"{'tls' if self._tls else 'tcp'}/127.0.0.1:{probe.getsockname()[1]}"
         self._keys = [f"whisper/{self._uuid}", "shout"]
-        return {"uuid": self._uuid, "endpoint": self._endpoint}
+        return {
+            "uuid": self._uuid,
+            "endpoint": self._endpoint,
+            "certificate": self._tls.get("listen_certificate_base64"),
+        }
 
     def start(self) -> float:
         began = time.monotonic()
@@ -49,6 +58,11 @@ class ZenohPeer(End):
             "listen/endpoints": [self._endpoint],
             "connect/endpoints": list(self._known.values()),
         }
+        if self._tls:
+            trusted = self._trusted or self._tls["listen_certificate_base64"]
+            tls = {**self._tls, "root_ca_certificate_base64": trusted, "verify_name_on_connect": False}
+            settings["transport/shared_memory/enabled"] = False  # large messages would bypass the encryption
+            settings |= {f"transport/link/tls/{name}": value for name, value in tls.items()}
         for name, value in settings.items():
             config.insert_json5(name, json.dumps(value))
         self._session = zenoh.open(config)
@@ -58,7 +72,7 @@ class ZenohPeer(End):
     def meet(self, peers: list[Answer]) -> float:
         wanted = {peer["uuid"]: peer["endpoint"] for peer in peers}
         if not wanted.keys() <= self._present():
-            self._known = wanted
+            self._known, self._trusted = wanted, peers[0]["certificate"]
             self._session.close()
             self._open()
         deadline = time.monotonic() + _PATIENCE
@@ -135,6 +149,20 @@ class ZenohPeer(End):
             receive().payload.to_bytes()
             times.append((clock() - began) * 1e6)
         return times
+
+
+def _new_identity() -> dict[str, str]:
+    """A certificate that has signed itself, and its key, as zenoh's settings."""
+    from tests.support.certificates import make_certificate
+
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder, "identity")
+        certificate = make_certificate(file).encode()
+        key = file.read_bytes().removeprefix(certificate)
+    return {
+        "listen_certificate_base64": b64encode(certificate).decode(),
+        "listen_private_key_base64": b64encode(key).decode(),
+    }
 
 
 def _pause(deadline: float) -> None:

@@ -2,20 +2,31 @@
 
 from __future__ import annotations
 
+import tempfile
 import time
 from itertools import repeat
+from pathlib import Path
 from typing import Any
 
 import zyre
+from zyre.config import SUPPORTED_EXTENSIONS
 
 from .console import GROUP, INTERFACE, NAME, Answer, End, serve
 
 
 class ZyreThreads(End):
-    def __init__(self, curve: bool = False, bulk: bool = False, tcp: bool = False, **options: Any) -> None:
+    def __init__(
+        self, curve: bool = False, bulk: bool = False, tcp: bool = False, direct: bool = True, **options: Any
+    ) -> None:
         """``bulk``: send a flood by one call of whisper_many or shout_many. ``tcp``: connect as to another computer,
-        not by a Unix domain socket."""
+        not by a Unix domain socket. ``direct``: use direct connections, if the extensions permit. ``journal``: record
+        all inputs."""
         self._bulk, self._tcp = bulk, tcp
+        if not direct:
+            options["extensions"] = SUPPORTED_EXTENSIONS - {"direct"}
+        self._folder = tempfile.TemporaryDirectory() if options.pop("journal", False) else None
+        if self._folder is not None:
+            options |= {"journal": Path(self._folder.name, "journal"), "journal_limit": 1 << 40}
         if curve:
             options |= {"certificate": zyre.new_certificate(), "access": "*"}
         self._options = options
@@ -23,6 +34,8 @@ class ZyreThreads(End):
     def new(self, port: int, groups: list[str]) -> Answer:
         self._known: dict[str, float] = {}
         self._node = zyre.Node(NAME, port=port, interface=INTERFACE, groups=groups, **self._options)
+        if self._folder is not None:
+            self._folder.cleanup()  # the open file remains, and is gone when this process is killed
         if self._tcp:
             self._node._host._direct._is_near = lambda host: False
         return {"uuid": str(self._node.uuid)}
