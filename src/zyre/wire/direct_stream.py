@@ -8,7 +8,7 @@ other frames. It is left out if there are only two frames, as in nearly all mess
 The highest bit of the number of frames (ASK) asks for an acknowledgement. This is a message of 0 frames, with the
 number of messages received so far in the field ``size``.
 
-Before the first message, both ends prove who they are; see direct_offers.py.
+Before the first message, both ends prove their identity; see direct_offers.py.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Who gets the keys of a direct connection in a secured cluster, and when it may stay plain."""
+"""The keys of a direct connection in a secured cluster, and when it may stay plain."""
 
 import os
 import socket

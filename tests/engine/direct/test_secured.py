@@ -1,4 +1,4 @@
-"""Direct connections of secured nodes, on real sockets: who gets one, what the network sees, and what it can do."""
+"""Direct connections of secured nodes, on real sockets: their kinds, a recorder, and faults on the wire."""
 
 import random
 import socket

@@ -1,4 +1,4 @@
-"""How the two ends of a direct connection prove who they are, and get their keys. ``zyre.wire.direct_offers`` has the
+"""How the two ends of a direct connection prove their identity, and get their keys. ``zyre.wire.direct_offers`` has the
 bytes. The callers carry them, and own the sockets: ``opening`` for messages, ``files.data_connection`` for files.
 
 Each object serves one attempt. So new secrets make new keys, and no key ever encrypts two streams."""

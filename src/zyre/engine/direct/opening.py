@@ -23,7 +23,7 @@ from zyre.errors import DecodeError
 
 __all__ = ["Meeting", "Ready"]
 
-#: Gets a connection on which both nodes have proven who they are, and its keys if it must be encrypted.
+#: Gets a connection on which both nodes have proven their identity, and its keys if it must be encrypted.
 Ready = Callable[[socket.socket, Keys | None], object]
 
 #: Timeout in seconds for opening a connection, from the offer to the proofs of both nodes.
