@@ -57,13 +57,18 @@ class Kind:
     """The number of our group changes that it survives."""
 
     old_port_after_crash: bool = True
-    """Whether our node may restart on the TCP port that its dead predecessor had."""
+    """Whether our node may restart at once on the TCP port that its dead predecessor had.
+
+    The DEALER to the dead node reconnects until it is closed. If it arrives after the new DEALER, which has the same
+    identity, the ROUTER of libzmq ignores the new one from then on, but keeps its connection open. zyre.js closes the
+    old DEALER only when the peer expires. libzyre and pyre close it when they meet the new node, but libzmq does that
+    in another thread, which can be late on a busy computer."""
 
     reentries: int = 0
     """How often it may drop and readmit our node while that sends more than 65,535 messages."""
 
 
-LIBZYRE = Kind("libzyre", default_name=lambda uuid: uuid[:6])
+LIBZYRE = Kind("libzyre", default_name=lambda uuid: uuid[:6], old_port_after_crash=False)
 
 PYRE = Kind(
     "pyre",
@@ -71,6 +76,7 @@ PYRE = Kind(
     pronounce=cut,
     # It does not reduce its status modulo 256, and the thread of its node crashes at the 256th change.
     changes_sent=255,
+    old_port_after_crash=False,
     # It expects 0 after 65534. Our node detects this, possibly after the loss of that message.
     reentries=1,
 )
@@ -83,8 +89,6 @@ ZYREJS = Kind(
     gone=("EXPIRED", "EXIT"),
     # It counts its status modulo 255.
     wrong_status=1,
-    # It keeps the DEALER to a dead peer until that expires, and the DEALER reconnects. Two connections with the same
-    # identity then compete for the ROUTER of the new node, and messages are lost.
     old_port_after_crash=False,
     # Like pyre. If a beacon of ours arrives while old messages are still coming in, it also adds and drops our node
     # once more, because it does not wait for a HELLO.
