@@ -4,16 +4,20 @@ import os
 import socket
 import threading
 import time
+from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.engine.direct.helpers import await_data_connections
 from tests.files.conftest import MIB, deliver, write
 from tests.support.nodes import maker, meeting, until
 from tests.support.patience import PATIENCE
-from zyre.engine.direct.handshakes import Accepting, Offering, SecuredAccepting
+from zyre.engine.direct.ciphers import AES_GCM
+from zyre.engine.direct.handshakes import Accepting, Keys, Offering, SecuredAccepting
+from zyre.engine.direct.records import ForgedRecord
 from zyre.errors import DecodeError
 from zyre.files import data_connection
 from zyre.files.data_connection import DataConnections
@@ -41,18 +45,7 @@ def ends():
 
 @pytest.fixture
 def requests(monkeypatch):
-    """Let all requests wait for a data connection. Returns a list that gets the name of each one."""
-    take, sent = DataConnections._take, []
-
-    def wait_for_one(self, peer):
-        found = []
-        until(lambda: found.append(take(self, peer)) or found[-1])
-        return found[-1]
-
-    exchange = DataConnections._exchange_on
-    monkeypatch.setattr(DataConnections, "_take", wait_for_one)
-    monkeypatch.setattr(DataConnections, "_exchange_on", lambda *some: sent.append(some[3].do) or exchange(*some))
-    return sent
+    return await_data_connections(monkeypatch)
 
 
 def send(a, b, folder):
@@ -131,6 +124,29 @@ def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, mon
     assert b.requests == ["have", "open", "have", "have", "open"]
 
 
+@pytest.mark.skipif(not data_connection.IS_LINUX, reason="offline nodes have only Unix domain sockets")
+@pytest.mark.parametrize("fault", [ForgedRecord("wrong tag"), TimeoutError()], ids=["altered", "withheld"])
+def test_altered_or_withheld_data_are_followed_by_30_seconds_without_a_connection(linked, clock, monkeypatch, fault):
+    _, b, ask = linked
+    ask()
+    b.work()
+    connection_receive, main = data_connection._Channel.receive, threading.current_thread()
+
+    def receive(self, deadline):
+        if threading.current_thread() is main:
+            raise fault
+        return connection_receive(self, deadline)
+
+    monkeypatch.setattr(data_connection._Channel, "receive", receive)
+    with suppress(zyre.RequestTimeout):
+        ask()
+    for seconds, opened in ((29, 1), (1, 2)):
+        clock.now += seconds
+        assert ask() == (b"[]",)
+        b.work()
+        assert b.requests.count("open") == opened
+
+
 def test_strangers_at_the_port_of_a_data_connection_change_nothing():
     offering, accepting = Offering(), Accepting()
     accepting.take(offering.offer(0, ""))
@@ -168,6 +184,21 @@ def test_a_long_message_may_take_longer_than_its_timeout(ends):
     rest.start()
     assert ours.receive(time.monotonic()) == [b"sum", data]
     rest.join()
+
+
+def test_a_part_of_an_encrypted_record_counts_as_progress(ends):
+    ours, _ = ends
+    ours.use(Keys(AES_GCM, bytes(32), bytes(32)))
+    steps = iter([100, 0, None])
+
+    def recv(size, flags):
+        if (arrived := next(steps)) is None:
+            return b"x"
+        ours._reader.arrived += arrived
+        raise BlockingIOError
+
+    ours._reader = Mock(ours._reader, arrived=0, recv=recv)
+    assert ours.read(1, time.monotonic() - 1, PATIENCE) == b"x"
 
 
 def test_a_silent_or_malformed_peer_ends_the_wait(ends):

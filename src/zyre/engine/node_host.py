@@ -52,7 +52,7 @@ from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.transport.probing import Prober
-from zyre.engine.transport.sender_info import screen
+from zyre.engine.transport.sender_info import need_screening, screen
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
@@ -213,6 +213,7 @@ class NodeHost(Host):
             is_near=transport.is_own_address,
             hosts=transport.listening_hosts,
             on_room=self._full_links.release,
+            is_paused=lambda: self._backpressure.paused,
         )
         transport.dealers.on_close = direct.forget
         return direct
@@ -678,12 +679,16 @@ class NodeHost(Host):
         connection.may_wait = self.event_reader.may_wait
         messages = connection.read()
         count = len(messages)
-        if self.protection is not None:
-            messages = screen(messages, self.protection)
+        senders = None
+        if self.protection is not None and need_screening(messages):
+            senders = screen(messages, self.protection, direct.host_of(connection.link))
         with self._lock:
             if not connection.is_open:  # the peer sends these messages again, over ZeroMQ
                 return 0
             connection.received += count
+            if senders:
+                for sender in senders:
+                    self._driver.on_hello_from(sender)
             if messages:
                 self._pass_on(messages)
             if connection.has_news:

@@ -15,6 +15,8 @@ use data connections, because it shows that the network permits such connections
 
 from __future__ import annotations
 
+import logging
+import math
 import selectors
 import socket
 import threading
@@ -25,7 +27,7 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, SecuredAccepting, SecuredOffering
-from zyre.engine.direct.records import RecordReader, RecordWriter
+from zyre.engine.direct.records import ForgedRecord, RecordReader, RecordWriter
 from zyre.engine.direct.streams import (
     IS_LINUX,
     WHOLE,
@@ -56,7 +58,7 @@ _LONGEST: Final = 2 << 20
 #: Timeout in seconds for opening a connection.
 _OPENING: Final = 2.0
 #: After an attempt to open a connection has failed, for example because of a firewall, the next one follows after this
-#: number of seconds.
+#: number of seconds. So does the next connection after one on which data were altered or did not arrive.
 _PAUSE: Final = 30.0
 #: Seconds without a request after which the serving node closes a connection.
 _IDLE: Final = 60.0
@@ -72,6 +74,8 @@ _MOST_SERVED: Final = 128
 #: Linux's priority for data that may wait (TC_PRIO_BULK). On a busy network card with the default queue, packets of
 #: other connections are sent first, such as the program's messages.
 _BULK: Final = 2
+
+_log = logging.getLogger("zyre")
 
 
 class _Channel:
@@ -93,6 +97,11 @@ class _Channel:
             self._writer = RecordWriter(self._stream, keys.cipher, keys.sending)
             self._reader = RecordReader(self._stream, keys.cipher, keys.receiving)
 
+    @property
+    def _encrypted_bytes(self) -> int:
+        """Number of encrypted bytes that have arrived."""
+        return self._reader.arrived if isinstance(self._reader, RecordReader) else 0
+
     def interrupt(self) -> None:
         """End the connection while another thread uses it. This wakes the thread, which then calls ``close``."""
         try:
@@ -113,22 +122,24 @@ class _Channel:
             try:
                 sent = self._writer.sendmsg(unsent, (), 0)
             except BlockingIOError:  # no byte was taken within a tick
-                sent = 0
+                _check(deadline)
+                continue
             while unsent and sent >= len(unsent[0]):
                 sent -= len(unsent.pop(0))
             if unsent:
                 unsent[0] = unsent[0][sent:]
-                deadline = _check(deadline, progress if sent else 0.0)
+                deadline = _check(deadline, progress)
 
     def read(self, size: int, deadline: float, progress: float = 0.0) -> bytes:
         """Wait until ``size`` bytes have arrived, and return them. Each received part extends the deadline to at least
         ``progress`` seconds from then."""
         parts = []
         while size:
+            before = self._encrypted_bytes
             try:
                 parts.append(self._reader.recv(size, WHOLE))
-            except BlockingIOError:  # no byte has arrived within a tick
-                _check(deadline)
+            except BlockingIOError:  # no byte has arrived within a tick, but perhaps a part of a record before it
+                deadline = _check(deadline, progress if self._encrypted_bytes > before else 0.0)
                 continue
             if not parts[-1]:
                 raise ConnectionResetError("the other node has closed the data connection")
@@ -305,12 +316,20 @@ class DataConnections:
             reply = tuple(channel.receive(deadline))
             self._own_node.thread_priority.adjust(time.monotonic())
         except TimeoutError:
+            self._pause(peer)
             raise RequestTimeout(SERVICE, peer, timeout) from None
+        except ForgedRecord:
+            _log.warning("a part of a file was altered on its way; it is requested again as a message")
+            self._pause(peer)
         except (OSError, DecodeError):
             pass
         finally:
             self._give_back(peer, channel, is_usable=reply is not None)
         return reply
+
+    def _pause(self, peer: PeerId) -> None:
+        with self._guard:
+            self._next_try[peer] = time.monotonic() + _PAUSE
 
     def _take(self, peer: PeerId) -> _Channel | None:
         """Return an unused connection to a peer. If there is none, return None, and open another one in the background,
@@ -328,7 +347,7 @@ class DataConnections:
                 and time.monotonic() >= self._next_try[peer]
                 and self._own_node.has_direct_link(peer)
             ):
-                self._next_try[peer] = float("inf")
+                self._next_try[peer] = math.inf
                 self._own_node.spawn(lambda: self._add(peer))
             return None
 
@@ -341,7 +360,8 @@ class DataConnections:
         except (OSError, ZyreError):  # a firewall, a node with an earlier release, or the peer is gone
             pass
         with self._guard:
-            self._next_try[peer] = next_try
+            if self._next_try[peer] == math.inf:  # otherwise another connection has begun a pause
+                self._next_try[peer] = next_try
         if opened is not None:
             self._give_back(peer, opened, is_usable=True)
 

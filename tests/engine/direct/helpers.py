@@ -3,6 +3,9 @@
 import zyre
 from tests.support.nodes import expect, until
 from zyre.core.membership.direct_links import Phase
+from zyre.files.data_connection import DataConnections
+
+SECRET = "the secret of this test"
 
 
 def connection_of(node, peer):
@@ -30,3 +33,18 @@ def connected(one, other):
 
 def receive(node, count):
     return [int(expect(node, zyre.Whisper).content[0]) for _ in range(count)]
+
+
+def await_data_connections(monkeypatch):
+    """Let all requests for files wait for a data connection. Returns a list that gets the name of each one."""
+    take, sent = DataConnections._take, []
+
+    def wait_for_one(self, peer):
+        found = []
+        until(lambda: found.append(take(self, peer)) or found[-1])
+        return found[-1]
+
+    exchange = DataConnections._exchange_on
+    monkeypatch.setattr(DataConnections, "_take", wait_for_one)
+    monkeypatch.setattr(DataConnections, "_exchange_on", lambda *some: sent.append(some[3].do) or exchange(*some))
+    return sent

@@ -4,14 +4,14 @@ import random
 import socket
 import threading
 from contextlib import suppress
+from dataclasses import replace
 
 import pytest
 
 import zyre
-from tests.engine.direct.helpers import connected, connection_of, receive
+from tests.engine.direct.helpers import SECRET, await_data_connections, connected, connection_of, receive
 from tests.engine.direct.wire_faults import FAULTS, Relay, recording
 from tests.engine.helpers import meet_all
-from tests.peers import raw
 from tests.support.clusters import look
 from tests.support.nodes import drain, expect, maker, meeting, until
 from tests.support.patience import PATIENCE
@@ -22,12 +22,12 @@ from zyre.engine.direct.encrypted_connection import EncryptedConnection
 from zyre.engine.security.authority import save_revoked
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.sim.replay import Replay
+from zyre.wire import zre
 from zyre.wire.direct_offers import decode_secured_offer
 
 pytestmark = pytest.mark.lan
 only_linux = pytest.mark.skipif(not links.IS_LINUX, reason="only Linux uses Unix domain sockets")
 
-SECRET = "the secret of this test"
 MODES = ["secret", "certificates", "authority"]
 
 
@@ -63,7 +63,8 @@ def cluster(lab):
         "certificates": lambda name: {"certificate": zyre.new_certificate(), "access": "*"},
         "authority": lambda name: {"membership": lab.member(name)},
     }
-    with maker(interface="va", config=zyre.NodeConfig(timing=zyre.Timing(beacon=0.1))) as start:
+    timing = zyre.Timing(beacon=0.1, send_patience=PATIENCE)  # queues fill up while records are withheld
+    with maker(interface="va", config=zyre.NodeConfig(timing=timing)) as start:
 
         def make(mode, names=("alice", "bob")):
             nodes = [start(name, **options[mode](name)) for name in names]
@@ -127,10 +128,11 @@ def test_without_cryptography_only_plain_unix_sockets_are_used(cluster, monkeypa
 
 
 @pytest.mark.parametrize("mode", ["open", *MODES])
-def test_a_recorder_in_the_network_finds_no_content(cluster, far, soon, tmp_path, mode):
+def test_a_recorder_in_the_network_finds_no_content(cluster, far, soon, monkeypatch, tmp_path, mode):
     """Messages and a file travel before, during and after changes of the way. The open cluster tests the recorder."""
     words = [b"short and confidential", b"long and confidential", b"a confidential file"]
     (tmp_path / "file").write_bytes(words[2] * 200_000)
+    requests = await_data_connections(monkeypatch)
     with recording() as packets:
         alice, bob = cluster(mode)
         for _ in range(3):
@@ -145,6 +147,7 @@ def test_a_recorder_in_the_network_finds_no_content(cluster, far, soon, tmp_path
         connected(alice, bob)
         bob.files.receive(tmp_path / "in", accept="always")
         assert alice.files.send("bob", tmp_path / "file").wait(PATIENCE)
+    assert "read" in requests
     assert len(packets) > 200_000
     assert [word in packets for word in (*words, b"alice")] == [mode == "open"] * 4
 
@@ -177,18 +180,27 @@ def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed)
         with suppress(zyre.RecvTimeout):
             while len(arrived[node]) < len(messages):
                 event = node.recv(PATIENCE)
-                arrived[node].append(event.content if isinstance(event, zyre.Whisper) else event)
+                if not isinstance(event, (zyre.Evasive, zyre.Silent)):
+                    arrived[node].append(event.content if isinstance(event, zyre.Whisper) else event)
 
+    def choose():
+        if is_due.is_set() or chance.random() < 0.02:
+            is_due.clear()
+            return chance.choice(list(FAULTS))
+        return None
+
+    is_due = threading.Event()
     readers = [threading.Thread(target=take, args=(node,)) for node in arrived]
     connected(alice, bob)
     for node in arrived:
         drain(node)
-    relay.choose = lambda: chance.choice(list(FAULTS)) if chance.random() < 0.02 else None
+    relay.choose = choose
     for reader in readers:
         reader.start()
     for number, frames in enumerate(messages):
         if not number % 250:
             until(lambda: connection_of(alice, bob), "a new direct connection")
+            is_due.set()  # a fast computer puts many messages into one record, so chance alone brings few faults
         assert alice.whisper(bob, *frames)
         assert bob.whisper(alice, *frames)
     for reader in readers:
@@ -196,7 +208,7 @@ def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed)
     for got in arrived.values():
         wrong = [(at, repr(one)[:80]) for at, (one, sent) in enumerate(zip(got, messages, strict=False)) if one != sent]
         assert (len(got), wrong[:5]) == (len(messages), [])
-    assert len(relay.faults) > 10
+    assert len(relay.faults) >= 20
 
 
 def test_a_program_that_does_not_read_is_not_taken_for_an_attack(far, monkeypatch):
@@ -235,16 +247,40 @@ def test_revocations_travel_on_direct_connections_and_end_them(cluster, far, lab
         assert not node._host.ask(lambda machine, connection=connection: connection.is_open)
 
 
-def test_a_hello_on_a_direct_connection_is_ignored(cluster):
-    """Its certificate would not be checked, so a member could give itself other permissions."""
-    alice, bob = cluster("certificates")
+def repeat_hello(node, peer, **changes):
+    """Send HELLO again, as a node does to a silent peer, and a whisper after it."""
+
+    def send(machine):
+        record = machine.directory.by_id[peer.uuid]
+        hello = zre.decode_hello(
+            zre.pack_header(zre.HELLO, 1) + machine._own_hello.hello_to(record.endpoint, answer="")
+        )
+        machine._delivery.send(record, zre.HELLO, zre.encode_hello(replace(hello, **changes)))
+        node._host._driver._settle()
+
+    node._host.ask(send)
+    node.whisper(peer, b"after")
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_repeated_hello_on_a_direct_connection_changes_nothing(cluster, mode):
+    alice, bob = cluster(mode)
     connection = connected(alice, bob)
-    fields = raw.hello(alice.endpoint, "mallory", ["G"], status=1, headers=[("X-PUBLICKEY", alice.public_key)])
-    alice._host.ask(lambda machine: connection.send((raw.header(raw.HELLO, 1) + fields,)))
-    alice.whisper(bob, b"after")
-    event = bob.recv(PATIENCE)
-    assert (event.name, event.content) == ("alice", (b"after",))
-    assert not bob.peers[alice.uuid].groups
+    drain(bob)
+    repeat_hello(alice, bob)
+    assert bob.recv(PATIENCE).content == (b"after",)
+    assert any(frames[0][2] == zre.HELLO for frames in connection._kept)
+
+
+def test_a_hello_on_a_direct_connection_gains_no_permission(lab):
+    with maker(interface="va") as start:
+        alice = start("alice", membership=lab.member("alice", groups="lab-*"))
+        bob = start("bob", membership=lab.member("bob"))
+        meet_all(alice, bob)
+        connected(alice, bob)
+        repeat_hello(alice, bob, groups=("lab-1", "secrets"))
+        expect(bob, zyre.Whisper, content=(b"after",))
+        assert set(bob.peers[alice.uuid].groups) == {"lab-1"}
 
 
 def test_a_greeting_may_be_faster_than_the_acceptance(cluster, monkeypatch):

@@ -506,7 +506,7 @@ class Delivery:
 
     def _on_link_message_refused(self, record: PeerRecord | None, frame: bytes) -> None:
         """Handle a LINK message (about a direct connection) that a full ZeroMQ connection has refused. It is not
-        stored, because a timer repeats it if necessary."""
+        stored, because a timer repeats it if necessary, or begins a new attempt."""
         self.count_unnumbered(-1)
         if record is None:
             return

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import socket
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from io import BytesIO
@@ -293,11 +294,11 @@ class Connection:
         if count:
             unsent[0] = memoryview(unsent[0])[count:]
 
-    def push(self, lock: threading.Lock) -> bool:
+    def push(self, lock: threading.Lock, deadline: float) -> bool:
         """Write the rest of a large message, in the thread that sends it. This thread does not hold the node's ``lock``
         while it writes, so other threads can use the node. The socket is blocking, so writing continues whenever the
-        peer has read a part. Returns False if the peer reads too slowly, so that the engine's thread must write the
-        rest."""
+        peer has read a part. Returns False if the peer reads too slowly or ``deadline`` has passed, so that the
+        engine's thread must write the rest."""
         sent = 0
         while True:
             with lock:
@@ -305,6 +306,9 @@ class Connection:
                 if not self.unsent or not self.is_open:
                     self.is_pushed = False
                     return True
+                if time.monotonic() > deadline:
+                    self.is_pushed, self.is_slow = False, True
+                    return False
                 pieces = self._pieces()
             try:
                 sent = self._writer.sendmsg(pieces, (), 0)

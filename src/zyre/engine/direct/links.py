@@ -63,6 +63,10 @@ _REACTION: Final = 0.0001 if IS_LINUX and len(os.sched_getaffinity(0)) > 1 else 
 #: Largest number of checks for a reaction to skip. When a check finds no reaction, the next one is skipped. After each
 #: further failure, about twice as many are skipped. So a peer that answers slowly costs little processor time.
 _MOST_SKIPS: Final = 1023
+#: Seconds after which a sending thread leaves the rest of a large message to the engine's thread. Ctrl-C waits only two
+#: seconds for a thread inside a node, and must not interrupt it while it writes: the count of written bytes would be
+#: lost.
+_LONGEST_PUSH: Final = 0.25
 #: Seconds between two checks of the encrypted connections for records that do not arrive.
 _CHECK: Final = 1.0
 
@@ -84,7 +88,7 @@ class DirectLinks:
     ``report`` passes a report to the node's protocol code, with the node's ``lock`` held. ``other_end(link)`` returns
     the peer, if the link is open, ``is_near(host)`` whether an address belongs to this computer, and ``hosts()`` the
     addresses at which the inbox listens. ``on_room`` wakes the threads that wait until a connection is not crowded any
-    more."""
+    more. ``is_paused()`` tells whether the node has stopped reading, because its event queue is full."""
 
     def __init__(
         self,
@@ -99,6 +103,7 @@ class DirectLinks:
         is_near: Callable[[str], bool],
         hosts: Callable[[], Sequence[str]],
         on_room: Callable[[], None],
+        is_paused: Callable[[], bool],
     ) -> None:
         self.connections: dict[int, Connection] = {}
         """The connections by link. A closed connection stays here until its unconfirmed messages were taken back, to be
@@ -124,6 +129,7 @@ class DirectLinks:
         self._other_end = other_end
         self._is_near = is_near
         self._on_room = on_room
+        self._is_paused = is_paused
         self._meeting = Meeting(lock, hosts, 0 if config.peer_port else port, self._on_failed)
         self._check_alarm = EngineAlarm(self._check_records)
         self.alarms = self._meeting.alarm, self._check_alarm
@@ -185,12 +191,13 @@ class DirectLinks:
     def push(self) -> None:
         """Write the rest of the large message that the calling thread has just sent. This also writes the rest of other
         threads' large messages, if these threads have not begun to write it. The caller must not hold the lock."""
+        deadline = time.monotonic() + _LONGEST_PUSH
         while True:
             with self._lock:
                 if not self.to_push:
                     return
                 connection = self.to_push.pop()
-            if not connection.push(self._lock):
+            if not connection.push(self._lock, deadline):
                 with self._lock:
                     self._on_unsent(connection)
 
@@ -201,7 +208,7 @@ class DirectLinks:
     # -- methods of core.io_layer.DirectLinks, with the lock held ----------------------------------------------------
 
     def offer(self, link: int) -> bytes:
-        host, peer = self._host_of(link), self._other_end(link)
+        host, peer = self.host_of(link), self._other_end(link)
         by_unix = IS_LINUX and self._is_near(host)
         if not host or peer is None or (self._needs_unix and not by_unix) or not self._take_descriptor():
             return b""
@@ -209,22 +216,33 @@ class DirectLinks:
         ready = partial(self._on_ready, link, peer.identity)
         made = self._meeting.offer(link, handshake, ready, by_unix=by_unix)
         if not made:
-            budget.give(1)
+            self._give_descriptor()
         return made
 
     def dial(self, link: int, offer: bytes) -> None:
-        host, peer = self._host_of(link), self._other_end(link)
+        host, peer = self.host_of(link), self._other_end(link)
         if host and peer is not None and self._take_descriptor():
             self._engine.call_soon(partial(self._dial, link, peer, host, offer))
         else:
             self._engine.call_soon(partial(self._tell_locked, DirectFailed(link)))
 
-    def _host_of(self, link: int) -> str:
+    def host_of(self, link: int) -> str:
+        """The address of a link's peer; empty if the link is closed."""
         endpoint = self._dealers.endpoints.get(link)
         return "" if endpoint is None else Endpoint.parse(endpoint).host
 
     def _take_descriptor(self) -> bool:
-        return self._watcher is not None and not self._watcher.is_full and budget.take_spare(1)
+        if self._watcher is None or not self._watcher.reserve():
+            return False
+        if budget.take_spare(1):
+            return True
+        self._watcher.release()
+        return False
+
+    def _give_descriptor(self) -> None:
+        budget.give(1)
+        if (watcher := self._watcher) is not None:
+            watcher.release()
 
     def accept(self, link: int, acceptance: bytes) -> None:
         self._meeting.accept(link, acceptance)
@@ -289,7 +307,7 @@ class DirectLinks:
 
     def _withdraw(self, link: int) -> None:
         if self._meeting.withdraw(link):
-            budget.give(1)
+            self._give_descriptor()
 
     def _end(self, connection: Connection) -> None:
         if not connection.is_open:
@@ -301,7 +319,7 @@ class DirectLinks:
         self._by_descriptor.pop(connection.fileno(), None)
         if self._watcher is not None:
             self._watcher.forget(connection)
-        budget.give(1)
+        self._give_descriptor()
         try:
             connection.socket.shutdown(socket.SHUT_RDWR)
         except OSError:  # the peer has already closed the connection
@@ -328,7 +346,7 @@ class DirectLinks:
             self._report(report)
 
     def _on_failed(self, link: int) -> None:
-        budget.give(1)
+        self._give_descriptor()
         self._tell_locked(DirectFailed(link))
 
     def _dial(self, link: int, peer: OtherEnd, host: str, offer: bytes) -> None:
@@ -360,7 +378,7 @@ class DirectLinks:
             earlier = self.connections.get(link)
             is_taken = earlier is not None and (earlier.is_open or earlier.has_unconfirmed)
             if self._other_end(link) is None or self._watcher is None or is_taken:
-                budget.give(1)
+                self._give_descriptor()
                 return
             self.connections[link] = made
             self._report(DirectReady(link))
@@ -379,11 +397,12 @@ class DirectLinks:
     def _check_records(self) -> None:
         """Tell peers how many records they must get, and end the connections on which records do not arrive."""
         with self._lock:
+            is_reading = not self.is_muted and not self._is_paused()
             for link, connection in tuple(self.connections.items()):
                 if not isinstance(connection, EncryptedConnection) or not connection.is_open:
                     continue
                 self._check_alarm.set(clock.now() + _CHECK)
-                if connection.is_stalled(is_reading=connection.is_watched and not self.is_muted):
+                if connection.is_stalled(is_reading=is_reading and connection.is_watched):
                     self._report(DirectLost(link, is_attacked=True))
                 elif connection.told < connection.written and link in self._dealers.direct:
                     connection.told = connection.written

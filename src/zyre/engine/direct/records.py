@@ -41,6 +41,7 @@ _FIRST_BUFFER: Final = 4096
 _AHEAD: Final = 256
 #: Size in bytes of the buffers for long records, with room for the short records before them.
 _BUFFER: Final = LONGEST + 4 * _ALONE
+_MOST_AT_ONCE: Final = 16 * LONGEST
 _NOTHING: Final = memoryview(b"")
 _pack: Final = _LENGTH.pack
 _unpack: Final = _LENGTH.unpack_from
@@ -108,7 +109,11 @@ class RecordWriter(_Direction):
         raise BlockingIOError
 
     def sendmsg(self, pieces: Sequence[Buffer], ancillary: tuple[()], flags: int, /) -> int:
+        """Without the flag NOW, this returns soon also on a slow network: after ``_MOST_AT_ONCE`` bytes, or when the
+        socket has taken only a part of a record. So the result may be 0."""
         done, total = 0, sum(map(len, pieces))
+        if not flags & NOW:
+            total = min(total, _MOST_AT_ONCE)
         while done < total:
             if not self._rest:
                 self._encrypt(pieces, done)
@@ -121,10 +126,10 @@ class RecordWriter(_Direction):
             self._rest = self._rest[sent:]
             if not self._rest:
                 done += self._rest_stands_for
-            elif flags & NOW and done:
-                break
-            elif flags & NOW:
+            elif flags & NOW and not done:
                 raise BlockingIOError
+            else:
+                break
         return done
 
     def _encrypt(self, pieces: Sequence[Buffer], skipped: int) -> None:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import select
 import selectors
+import threading
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from zyre.engine.background_thread import Engine
 from zyre.engine.direct.connection import Connection
@@ -43,10 +45,12 @@ class Watcher(ABC):
         self._engine = engine
         self._on_room = on_room
 
-    @property
-    def is_full(self) -> bool:
-        """Whether no further connection can be watched."""
-        return False
+    def reserve(self) -> bool:
+        """Reserve the place of a connection, before it is opened. Returns False if no further one can be watched."""
+        return True
+
+    def release(self) -> None:  # noqa: B027  (most have no limit)
+        """Give back the place of a connection."""
 
     @abstractmethod
     def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
@@ -154,6 +158,10 @@ class _NestedWatcher(Watcher):
 class _EngineWatcher(Watcher):
     """Lets the engine's thread watch each connection. Only that thread reads, so ``poll`` never waits."""
 
+    _places: ClassVar[Counter[_EngineWatcher]] = Counter()
+    """The reserved places of all nodes in this process."""
+    _guard: ClassVar[threading.Lock] = threading.Lock()
+
     def __init__(self, engine: Engine, on_room: Callable[[Collection[int]], None]) -> None:
         super().__init__(engine, on_room)
         self.poll = self._take_found
@@ -166,9 +174,17 @@ class _EngineWatcher(Watcher):
         self._inbox = -1
         self._on_readable: Callable[[], bool] = lambda: False
 
-    @property
-    def is_full(self) -> bool:
-        return self._engine.watched >= _MOST_SELECTED
+    def reserve(self) -> bool:
+        with self._guard:
+            if max(self._places.total(), self._engine.watched) >= _MOST_SELECTED:
+                return False
+            self._places[self] += 1
+            return True
+
+    def release(self) -> None:
+        with self._guard:
+            if self in self._places:
+                self._places[self] -= 1
 
     def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
         self._inbox, self._on_readable = inbox, on_readable
@@ -223,6 +239,8 @@ class _EngineWatcher(Watcher):
 
     def close(self) -> None:
         self._wanted.clear()
+        with self._guard:
+            self._places.pop(self, None)
 
 
 def new_watcher(engine: Engine, on_room: Callable[[Collection[int]], None]) -> Watcher:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection
     from zyre.engine.transport.connections import Connections
 
-__all__ = ["TELLING", "note", "proven_key", "screen"]
+__all__ = ["TELLING", "need_screening", "note", "proven_key", "screen"]
 
 _MESSAGE_ID = slice(2, 3)
 _HELLO = bytes((zre.HELLO,))
@@ -69,20 +69,27 @@ def _note_member(frames: list[bytes], frame: zmq.Frame, protection: Protection, 
         protection.hear(frames[1])
 
 
-def screen(messages: list[list[bytes]], protection: Protection) -> list[list[bytes]]:
-    """Do for messages from a direct connection what ``note`` does for the inbox, and return those that may pass.
-
-    A HELLO may not: its certificate and permissions are checked only in the inbox, and no honest node sends one here.
-    """
-    for frames in messages:
+def need_screening(messages: list[list[bytes]]) -> bool:
+    """Whether ``screen`` has anything to do for these messages. It rarely has."""
+    for frames in messages:  # noqa: SIM110  (a generator is slower)
         if frames[1][_MESSAGE_ID] in _SCREENED:
-            break
-    else:
-        return messages
-    for frames in messages:
-        if frames[1][_MESSAGE_ID] == _BULLETIN:
-            protection.hear(frames[1])
-    return [frames for frames in messages if frames[1][_MESSAGE_ID] != _HELLO]
+            return True
+    return False
+
+
+def screen(messages: list[list[bytes]], protection: Protection, address: str) -> list[HelloFrom]:
+    """Do for messages from a direct connection to ``address`` what ``note`` does for the inbox.
+
+    A HELLO is checked against the key in the identity frame, which CURVE had proven when the connection was agreed.
+    """
+    senders = []
+    for identity, frame, *_ in messages:
+        if frame[_MESSAGE_ID] == _BULLETIN:
+            protection.hear(frame)
+        elif frame[_MESSAGE_ID] == _HELLO:
+            standing = protection.greeted(address, identity[IDENTITY_SIZE:].decode(), identity[:IDENTITY_SIZE], frame)
+            senders.append(HelloFrom(identity, "", standing.groups, standing.refused, standing.rekeyed))
+    return senders
 
 
 def proven_key(frame: zmq.Frame) -> bytes:
