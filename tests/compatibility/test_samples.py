@@ -99,8 +99,9 @@ def test_durable_messages_arrive_that_were_not_sent_or_not_taken(stored):
 
 
 @pytest.mark.parametrize("name", ["birth", "middle", "sizes"])
-def test_a_journal_is_replayed_with_the_same_events(name, stored):
-    folder = stored / "journals"
+@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd"])
+def test_a_journal_is_replayed_with_the_same_events(commit, name):
+    folder = SAMPLES.with_name(commit) / "journals"
     replayed = [json.loads(line) for line in run("replay", "--json", folder / f"{name}.journal").splitlines()]
     recorded = [json.loads(line) for line in (folder / f"{name}.expected.jsonl").read_text().splitlines()]
     del recorded[-1]["time"]  # of the replay
