@@ -63,7 +63,7 @@ def main() -> None:
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench", description="Compare zyre with other implementations.")
     parser.add_argument("--rounds", type=int, help="rounds of each measure; more rounds narrow the spread")
-    parser.add_argument("--quick", action="store_true", help="less than two minutes, with a wider spread")
+    parser.add_argument("--quick", action="store_true", help="a sixth of the time, with a wider spread")
     parser.add_argument("--json", type=Path, metavar="FILE", help="file for the results; default: bench/results/")
     parser.add_argument("--against", metavar="CONTESTANT", help="show ratios to this contestant; default: libzyre")
     parser.add_argument("--baseline", action="store_true", help="keep the ratios of this run in bench/baseline.json")
