@@ -167,6 +167,20 @@ def test_a_fault_in_the_last_record_ends_the_connection_and_loses_nothing(relay,
     assert sum(node.statistics().violations.get("direct_altered", 0) for node in (alice, bob)) >= 1
 
 
+def test_a_full_connection_repeats_a_lost_count_of_its_records(relay, cluster, monkeypatch):
+    monkeypatch.setattr(links, "_CHECK", 0.1)
+    alice, bob = cluster("secret")
+    connection, lost = connected(alice, bob), []
+    until(lambda: bob._host.ask(lambda machine: machine.directory.by_id[alice.uuid].direct.was_read), "silence of bob")
+    with monkeypatch.context() as patch:
+        patch.setattr(bob._host._direct, "expect", lambda link, records: lost.append(records))
+        relay.choose = lambda: None if relay.faults else "withheld"
+        for number in range(1500):
+            assert alice.whisper(bob, b"%d" % number, bytes(5000))
+        until(lambda: connection.is_full and connection.written in lost, "the last count")
+    assert receive(bob, 1500) == list(range(1500))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed):
@@ -199,7 +213,7 @@ def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed)
         reader.start()
     for number, frames in enumerate(messages):
         if not number % 250:
-            until(lambda: connection_of(alice, bob), "a new direct connection")
+            until(lambda: not is_due.is_set() and connection_of(alice, bob), "a fault and a new direct connection")
             is_due.set()  # a fast computer puts many messages into one record, so chance alone brings few faults
         assert alice.whisper(bob, *frames)
         assert bob.whisper(alice, *frames)
@@ -207,7 +221,8 @@ def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed)
         reader.join()
     for got in arrived.values():
         wrong = [(at, repr(one)[:80]) for at, (one, sent) in enumerate(zip(got, messages, strict=False)) if one != sent]
-        assert (len(got), wrong[:5]) == (len(messages), [])
+        assert not wrong, wrong[:5]
+        assert len(got) == len(messages)
     assert len(relay.faults) >= 20
 
 

@@ -49,6 +49,13 @@ class EncryptedConnection(Connection):
         """Number of records that this node has written, or has begun to write."""
         return self._records.records
 
+    @property
+    def must_tell(self) -> bool:
+        """Whether the peer must get the number of written records. The last message about it may be lost, for example
+        if the peer's end was not open yet. Usually the next heartbeat causes another one, but a full connection writes
+        no further record."""
+        return self.told < self.written or self.is_full or bool(self.unsent)
+
     def is_stalled(self, *, is_reading: bool) -> bool:
         """Whether records of the peer have been missing for several calls, although this node reads the connection."""
         progress, self._seen = self._reader.arrived - self._seen, self._reader.arrived

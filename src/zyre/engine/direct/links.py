@@ -404,7 +404,7 @@ class DirectLinks:
                 self._check_alarm.set(clock.now() + _CHECK)
                 if connection.is_stalled(is_reading=is_reading and connection.is_watched):
                     self._report(DirectLost(link, is_attacked=True))
-                elif connection.told < connection.written and link in self._dealers.direct:
+                elif connection.must_tell and link in self._dealers.direct:
                     connection.told = connection.written
                     self._report(DirectWritten(link, connection.told))
 
