@@ -72,13 +72,14 @@ PEER_PORTS: Final = 64
 #: ``probe``        a node asks other peers about a peer that has become silent
 #: ``reliable``     messages are kept and sent again until the peer's node confirms them
 #: ``renewal``      connections are replaced when keys change, without losing messages
+#: ``roster``       in a large cluster, nodes tell each other about all members, and connect only to a few
 #: ``services``     messages of built-in services never reach a program whose node does not run the service
 #: ``tally``        peers report how many messages arrived, for the sender's delivery statistics
 #: ``terms``        elected leaders announce the number of their election (term)
 SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
-        *("news", "probe", "reliable", "renewal", "services", "tally", "terms"),
+        *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:
@@ -247,7 +248,9 @@ class Limits:
     """
 
     peers: int = 4096
-    """Largest number of peers. Each takes a socket. Further peers are refused and counted."""
+    """Largest number of peers to which the node is connected. Each takes a socket. Further peers are refused and
+    counted.
+    """
     groups: int = 1024
     """Largest number of groups that one peer may join. A HELLO or JOIN message that would exceed this is refused and
     counted.
@@ -366,6 +369,15 @@ class Limits:
     """
     service_bytes: int = 64 << 20
     """Largest total size of all requests of peers that run or wait, in bytes. A single request may be larger."""
+    mesh: int = 200
+    """Number of peers up to which the node is connected to all of them. In a larger cluster, it stays connected to
+    eight neighbours, and connects to others when it sends to them. If ``peers`` is not higher than this number, the
+    node is always connected to all its peers.
+    """
+    members: int = 65536
+    """Largest number of peers that the node knows in a large cluster, including those that left in the last ten
+    minutes. Further peers are refused and counted.
+    """
 
     def __post_init__(self) -> None:
         for name in self.__slots__:

@@ -38,7 +38,7 @@ class Peer:
     """The extensions of the protocol 36/ZRE that the peer supports."""
     link: str = field(default="zeromq", compare=False)
     """How messages reach the peer: ``direct``, over one connection without ZeroMQ, if both nodes use this package, or
-    ``zeromq``.
+    ``zeromq``. In a large cluster, most peers have ``on demand``: the first message opens a connection.
     """
 
     @property

@@ -106,6 +106,10 @@ class BeaconDiscovery:
         key = encode_key(self._key) if self._key else ""
         return beacon_of(PeerId.parse(self._octets), port, key, self._envelope)
 
+    def sender_of(self, data: bytes) -> PeerId | None:
+        """The sender of a beacon of this cluster; None for other datagrams. Much faster than ``judge``."""
+        return _sender_of(data, self._envelope)
+
     def judge(self, data: bytes, source: Source, locality: Locality) -> Verdict:
         """Evaluate a datagram from ``source``, an address and a port.
 
@@ -143,6 +147,15 @@ def _decode(data: bytes, address: str, odd_source: bool) -> tuple[Beacon, FoundP
     beacon = decode_beacon(data)
     key = "" if beacon.key is None else encode_key(beacon.key)
     return beacon, FoundPeer(PeerId.parse(beacon.uuid), Endpoint("tcp", address, beacon.port, key), odd_source)
+
+
+@lru_cache(maxsize=_CACHED)
+def _sender_of(data: bytes, envelope: bytes) -> PeerId | None:
+    theirs, data = open_envelope(data)
+    try:
+        return PeerId.parse(decode_beacon(data).uuid) if theirs == envelope else None
+    except DecodeError:
+        return None
 
 
 def _is_echo(port: int, address: str, locality: Locality) -> bool:

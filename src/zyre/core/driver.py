@@ -509,7 +509,7 @@ class Driver:
         """
         able, others = self._bundles.members(group)
         sent, behind = 0, []
-        if able and len(contents) > 1:
+        if able and (len(contents) > 1 or self._directory.listed_in(group)):
             members, blocked = self.shout_bundle(group, contents)
             sent = members * len(contents)
             behind = [(peer, 0) for peer in blocked]

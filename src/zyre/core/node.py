@@ -36,6 +36,7 @@ from zyre.core.messaging.durable_sender import DurableSender
 from zyre.core.messaging.outgoing import Outgoing
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import Delivery
+from zyre.core.overlay.overlay import Overlay
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.counters import Counters
@@ -63,6 +64,8 @@ __all__ = ["NodeMachine", "NodeProfile"]
 _HELLO: Final = zre.kind_of(zre.HELLO)
 _LINK: Final = zre.kind_of(LINK)
 _WHISPER: Final = zre.kind_of(zre.WHISPER)
+#: So many beacons at a time say nothing about the size of the cluster.
+_FEW_BEACONS: Final = 16
 
 
 class NodeMachine:
@@ -78,7 +81,8 @@ class NodeMachine:
         "_group_changes", "_groups", "_handlers", "_membership", "_own_hello", "_parts", "_profile", "_report_handlers",
         "_running", "_timer_handlers", "_timers", "_timing", "asides", "bundles", "cluster", "counters", "deadlines",
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
-        "identity", "introductions", "leases", "name", "outgoing", "reliable", "settled", "state_sync", "transfers",
+        "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
+        "transfers",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -176,6 +180,7 @@ class NodeMachine:
         )
         self.introductions = Introductions(shared, membership)
         self._gossip = GossipDiscovery(shared, membership)
+        self._make_overlay(shared, links, collisions)
         return (
             self.dispatch,
             self._announcer,
@@ -196,7 +201,19 @@ class NodeMachine:
             *self.durable.parts,
             self.transfers,
             self.guests,
+            self.overlay,
         )
+
+    def _make_overlay(self, shared: Shared, links: Links, collisions: Collisions) -> None:
+        """Create the component for large clusters."""
+        self.overlay = Overlay(
+            *(shared, self._membership, links, self._announcer),
+            on_twin=collisions.suspect,
+            needed=(self.reliable.waiting, self.durable.waiting, self.transfers.waiting),
+            has_guests=self.guests.has_own,
+        )
+        self.outgoing.relay = self.bundles.relay = self.overlay.relay.shout
+        self.state_sync.companions.append(self.overlay.on_change)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 
@@ -237,6 +254,7 @@ class NodeMachine:
 
     def _retire(self) -> None:
         """Stop without a goodbye, because another node uses this identity."""
+        self.overlay.retire()
         for record in list(self._membership.everyone()):
             if record.identity is None:
                 self._delivery.close(record)
@@ -335,7 +353,8 @@ class NodeMachine:
     @property
     def peer_groups(self) -> frozenset[str]:
         """Groups in which this node knows another member."""
-        return self._groups.all_known().union(self.guests.table.by_group)
+        listed = (peer.groups for peer in self.directory.listed_peers())
+        return self._groups.all_known().union(self.guests.table.by_group, *listed)
 
     def group_snapshot(self, group: str) -> GroupSnapshot:
         """The present members of a group, including guests."""
@@ -377,6 +396,7 @@ class NodeMachine:
         """The node's counters, together with those of the I/O layer, which are the arguments."""
         return self.counters.to_statistics(
             peers=list(self.directory.ready()),
+            listed=len(self.directory.listed),
             pending=self.pending,
             unread=unread,
             mailbox_dropped=mailbox_dropped,
@@ -410,6 +430,9 @@ class NodeMachine:
         """
         known, quiet_at = self.directory.by_beacon.get, now + self._timing.evasive
         others, news = 0, False
+        if len(datagrams) > _FEW_BEACONS or self.overlay.density.is_sparse:
+            was_sparse, datagrams = self.overlay.density.is_sparse, self.overlay.choose_beacons(datagrams, now)
+            news = was_sparse != self.overlay.density.is_sparse
         for data, source in datagrams:
             record = known(data)
             if (

@@ -20,6 +20,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.profile import NodeProfile
 from zyre.core.timers import Deadlines
 from zyre.events import Event
+from zyre.identity import PeerId
 
 __all__ = ["Component", "Handler", "Part", "ReportHandler", "Shared"]
 
@@ -79,6 +80,14 @@ class Part(Component):
 
     def left(self, record: PeerRecord) -> None:
         """Called when a connected peer is gone."""
+
+    def disconnected(self, record: PeerRecord) -> None:
+        """Called in a large cluster when the connection to a peer was closed, although the peer stays present.
+        ``entered`` is called again for the next connection."""
+        self.left(record)
+
+    def unlisted(self, peer: PeerId) -> None:
+        """Called in a large cluster when a peer without a connection is gone."""
 
     def take_leave(self, record: PeerRecord) -> None:
         """Called for each peer when the node is about to stop. The component may still send messages to the peer."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from zyre.config import (
     DISCOVERY_PORT,
@@ -21,6 +21,9 @@ from zyre.identity import PeerId
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 
 __all__ = ["NodeProfile"]
+
+#: The extensions on which ``roster`` builds.
+_FOR_ROSTER: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "news", "tally"})
 
 
 class NodeProfile(NamedTuple):
@@ -75,6 +78,8 @@ class NodeProfile(NamedTuple):
         checked_groups = tuple(dict.fromkeys(check_group(group) for group in check_collection("groups", groups)))
         require_room(checked_groups, checked_headers, config.limits)
         offered = chosen_extensions(extensions) - (frozenset() if durable else {"durable"})
+        if not offered >= _FOR_ROSTER or config.limits.peers <= config.limits.mesh:
+            offered -= {"roster"}
         if offered:  # a plain 36/ZRE node has no notices
             offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}
         return cls(

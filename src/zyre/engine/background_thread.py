@@ -16,6 +16,7 @@ import socket
 import threading
 from collections import deque
 from collections.abc import Callable
+from heapq import heappop, heappush
 from typing import TypeAlias
 
 from zyre.core.timers import NEVER
@@ -45,20 +46,24 @@ class EngineAlarm:
     ``Engine.acquire``.
     """
 
-    __slots__ = ("deadline", "engine", "ring")
+    __slots__ = ("deadline", "engine", "planned", "ring")
 
     def __init__(self, ring: Callable[[], object]) -> None:
         self.engine: Engine | None = None
         self.ring = ring
         self.deadline = NEVER
+        self.planned = NEVER
+        """The time at which the engine looks at this timer again. A later deadline is planned only then."""
 
     def set(self, deadline: float) -> None:
         """Set the time at which the timer expires, or NEVER. Any thread may call this."""
         if deadline == self.deadline:
             return
         self.deadline = deadline
-        if self.engine is not None and deadline < self.engine.sleeping_until:
-            self.engine.wake()
+        if (engine := self.engine) is not None and deadline < self.planned:
+            engine.advanced.append(self)
+            if deadline < engine.sleeping_until:
+                engine.wake()
 
 
 class Engine:
@@ -80,7 +85,12 @@ class Engine:
         self._retry = EngineAlarm(self._poke_failed)
         self._failed: set[int] = set()
         """File descriptors for which the latest callback has raised an exception."""
-        self._alarms: frozenset[EngineAlarm] = frozenset((self._retry,))
+        self._retry.engine = self
+        self.advanced: deque[EngineAlarm] = deque()
+        """Timers that were set to an earlier time. Any thread may add one."""
+        self._planned: list[tuple[float, int]] = []
+        """A heap of times, each with the ``id`` of a timer. A process with a hundred nodes has a thousand timers."""
+        self._by_id = {id(self._retry): self._retry}
         self._busy: dict[int, Callback] = {}
         self._users = 0
         self._guard = threading.Lock()
@@ -106,15 +116,17 @@ class Engine:
                 self._thread = threading.Thread(target=self._run, name="zyre-engine", daemon=True)
                 self._thread.start()
             for alarm in alarms:
-                alarm.engine = self
-            self._alarms |= set(alarms)  # a new set, because the background thread may be iterating over the old one
+                alarm.engine, alarm.planned = self, NEVER
+                self._by_id[id(alarm)] = alarm
+            self.advanced.extend(alarms)
             self._users += 1
         self.wake()
 
     def release(self, *alarms: EngineAlarm) -> None:
         """Remove a user, such as a node, and its timers. The background thread ends with its last user."""
         with self._guard:
-            self._alarms -= set(alarms)
+            for alarm in alarms:
+                self._by_id.pop(id(alarm), None)
             self._users -= 1
         self.wake()
 
@@ -210,12 +222,7 @@ class Engine:
         except OSError:  # on Windows, the wait fails if a descriptor was closed before ``unwatch`` was called
             self._unwatch_closed()
         self.sleeping_until = -NEVER
-        while self._calls:
-            action = self._calls.popleft()
-            try:
-                action()
-            except BaseException:  # even SystemExit, because the thread serves all nodes of the process
-                _log.exception("a call in the engine thread failed: %r", action)
+        self._run_calls()
         busy, self._busy = self._busy, {}
         for descriptor, callback in busy.items():
             try:
@@ -230,7 +237,16 @@ class Engine:
             if self._users or self._calls:
                 return True
             self._thread = None
+            self.advanced.clear()  # the timers would keep their nodes alive
             return False
+
+    def _run_calls(self) -> None:
+        while self._calls:
+            action = self._calls.popleft()
+            try:
+                action()
+            except BaseException:  # even SystemExit, because the thread serves all nodes of the process
+                _log.exception("a call in the engine thread failed: %r", action)
 
     def _unwatch_closed(self) -> None:
         for descriptor in [key.fd for key in self._selector.get_map().values()]:
@@ -248,22 +264,47 @@ class Engine:
         if self._busy or self._calls:
             return 0.0
         self.sleeping_until = NEVER
-        deadline = min((alarm.deadline for alarm in self._alarms), default=NEVER)
+        deadline = self._next_deadline()
         self.sleeping_until = deadline
         if self._calls:
             return 0.0
         return max(0.0, min(deadline - clock.now(), _LONGEST_SLEEP))
 
     def _ring_alarms(self) -> None:
-        now = clock.now()
-        for alarm in self._alarms:
-            if not now < alarm.deadline:
+        now, due = clock.now(), []
+        while not now < self._next_deadline():
+            if (alarm := self._by_id.get(heappop(self._planned)[1])) is not None:
+                alarm.planned = NEVER
+                due.append(alarm)
+        for alarm in due:
+            if not now < alarm.deadline and id(alarm) in self._by_id:
                 alarm.deadline = NEVER
                 try:
                     alarm.ring()
                 except BaseException:
                     _log.exception("an alarm failed: %r", alarm.ring)
                     alarm.deadline = min(alarm.deadline, now + _RETRY_DELAY)
+            self.advanced.append(alarm)
+            self._run_calls()  # otherwise a node that starts would wait for the timers of all others
+
+    def _next_deadline(self) -> float:
+        """Update the heap, and return the earliest deadline of all timers."""
+        planned = self._planned
+        while True:
+            while self.advanced:
+                alarm = self.advanced.popleft()
+                if (deadline := alarm.deadline) < alarm.planned:
+                    alarm.planned = deadline
+                    heappush(planned, (deadline, id(alarm)))
+            if not planned:
+                return NEVER
+            at, first = planned[0][0], self._by_id.get(planned[0][1])
+            if first is not None and first.planned == at:
+                if not at < first.deadline:
+                    return at
+                first.planned = NEVER  # it was postponed
+                self.advanced.append(first)
+            heappop(planned)
 
     def _poke_failed(self) -> None:
         """Call those functions again that have raised an exception. They may have left data unread, which libzmq does

@@ -31,6 +31,8 @@ _LONGEST_FACTOR: Final = 2.0
 #: Upper limit of the beacon interval, as a fraction of the silence after which peers send a PING (``Timing.ask``). It
 #: is below one half, so that a single lost beacon causes no PING.
 _SHARE_OF_ASK: Final = 0.45
+#: A large odd factor that mixes the bits of a checksum.
+_SCRAMBLE: Final = 2654435761
 
 
 class Announcer(Part):
@@ -48,6 +50,8 @@ class Announcer(Part):
         "_is_enabled",
         "companions",
         "discovery",
+        "pause",
+        "_sent_at",
     )
 
     def __init__(self, shared: Shared) -> None:
@@ -68,6 +72,9 @@ class Announcer(Part):
         self._port = 0
         self._beacon = b""
         self._fast_beacons = 0
+        self.pause = 0.0
+        """Average seconds between two beacons in a large cluster, where beacons are no signs of life; otherwise 0."""
+        self._sent_at = 0.0
         self.companions: list[Callable[[float], None]] = []
         """Functions to call with each beacon. Periodic checks run here, because the process is awake anyway."""
 
@@ -106,10 +113,19 @@ class Announcer(Part):
             self._beacon = b""
 
     def _on_due(self, timer: _Beacon, now: float) -> None:
-        self._delivery.effects.append(Broadcast(self._beacon))
+        if self.pause:
+            self._fast_beacons = 0
+        if not self.pause or self._is_turn(now):
+            self._delivery.effects.append(Broadcast(self._beacon))
+        self._sent_at = now
         self._timers.add(now + self._next_interval(), timer)
         for look in self.companions:
             look(now)
+
+    def _is_turn(self, now: float) -> bool:
+        """Whether to send one of the rare beacons. The choice looks random, so that they spread evenly in time."""
+        draw = crc32(self._octets, crc32(self._count.to_bytes(8))) * _SCRAMBLE % (1 << 32) / (1 << 32)
+        return draw * self.pause < min(now - self._sent_at, self._longest)
 
     def _next_interval(self) -> float:
         """Seconds until the next beacon. The interval varies, so that nodes do not send at the same time. The variation

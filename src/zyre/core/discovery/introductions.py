@@ -77,6 +77,8 @@ class Introductions(Part):
         the application has requested a connection that may lead to it. Such a peer may send HELLO first without a
         beacon, after a restart or if it has several addresses.
         """
+        if record.overlay is not None:
+            return  # in a large cluster, the roster has all peers
         dials = record.found_by == "hello" and self._membership.dialling.may_lead_to(record.endpoint)
         if not dials and not self._unicast_hosts and record.found_by in _BY_BROADCAST:
             return

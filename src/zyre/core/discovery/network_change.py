@@ -60,6 +60,7 @@ class NetworkChange(Part):
             if vanished:
                 self._repeat_endpoint(present)
             self._send_new_endpoint(report.locality, now)
+            self._membership.large.on_moved(now)
 
     def _repeat_endpoint(self, addresses: tuple[str, ...]) -> None:
         """Send HELLO again to peers that may use an address which this node has lost.

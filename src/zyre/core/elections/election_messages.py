@@ -79,6 +79,7 @@ class Elections(Part):
         self._votes_to_all = profile.config.votes_to_all or not profile.extensions
         self._started = False
         self._by_group: dict[str, Election] = {}
+        self._groups.watched = self._by_group
         self._recently_departed = RecentlyDeparted()
 
     # -- this node as a candidate --------------------------------------------------------------------------------
@@ -283,8 +284,8 @@ class Elections(Part):
                         copies += 0 if peer in election.rivals else self._recently_departed.count(group, peer, now)
                     for _ in range(copies):
                         self._delivery.send(record, message_id, fields)
-        if ballot.elected is not None and ballot.elected != self._own:
-            self.terms.elected(group, self._directory.by_id[ballot.elected], now)
+        if ballot.elected is not None and (leader := self._directory.receiver(ballot.elected)) is not None:
+            self.terms.elected(group, leader, now)
 
 
 class RecentlyDeparted:

@@ -332,5 +332,11 @@ class Leases(Part):
     def left(self, record: PeerRecord) -> None:
         """Delete the leadership of a peer that has disconnected. The application gets the peer's Exit event, so there
         is no Leaderless event."""
+        self.unlisted(record.peer)
+
+    def disconnected(self, record: PeerRecord) -> None:
+        """Keep the leadership of a peer that stays present."""
+
+    def unlisted(self, peer: PeerId) -> None:
         if self._leaders:
-            self._leaders = {group: known for group, known in self._leaders.items() if known.peer != record.peer}
+            self._leaders = {group: known for group, known in self._leaders.items() if known.peer != peer}

@@ -24,7 +24,6 @@ from zyre.core.elections.lease_state import count_of, token_of
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import PeerState
 from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.roster import Leadership
@@ -105,6 +104,8 @@ class Terms(Part):
 
     def _name_of(self, peer: PeerId) -> str:
         record = self._directory.by_id.get(peer)
+        if (entry := self._directory.listed.get(peer)) is not None and entry.public is not None:
+            return entry.public.name
         return self._name if record is None else record.name
 
     def _of(self, group: str) -> LeaderTerm:
@@ -210,8 +211,8 @@ class Terms(Part):
 
     def _ask_leader(self, group: str, leader_term: LeaderTerm, now: float) -> None:
         """Ask a leader for its term, and repeat the question until the leader sends a term that is high enough."""
-        record = None if leader_term.leader is None else self._directory.by_id.get(leader_term.leader)
-        if record is None or record.state is not PeerState.READY:
+        record = None if leader_term.leader is None else self._directory.receiver(leader_term.leader)
+        if record is None:
             return
         self._send(record, terms.SEEN, group, leader_term.highest if record.peer in leader_term.announced else 0)
         if not leader_term.asked:

@@ -18,7 +18,6 @@ from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import READY
 from zyre.events import Event, Shout, Whisper, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.wire import zre
@@ -71,7 +70,7 @@ class GuestMessages(Component):
         If a guest's node is a member of the group, that node gets the shout as a member, and passes it on to its
         guests. Returns the number of guests that are reached, and the nodes with full queues.
         """
-        members, reached, blocked = self._groups.members(group), 0, []
+        members, reached, blocked = self._groups.connected(group), 0, []
         for gateway, guests in list(self._table.gateways(group).items()):
             outcome = Outcome.SENT if gateway in members else self.shout_to(gateway, group, content)
             reached += len(guests) if outcome is Outcome.SENT else 0
@@ -286,8 +285,7 @@ class GuestMessages(Component):
         events.append(event)
 
     def _ready(self, peer: PeerId) -> PeerRecord | None:
-        record = self._directory.by_id.get(peer)
-        return record if record is not None and record.state is READY else None
+        return self._directory.receiver(peer)
 
     def _relay(self, record: PeerRecord, message: RelayedWhisper | RelayedShout, content: Iterable[bytes]) -> Outcome:
         if message.number and isinstance(message, RelayedShout):

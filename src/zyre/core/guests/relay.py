@@ -83,6 +83,10 @@ class GuestRelay(Part):
         """Number of the last change to this node's guests. Each change increases it."""
         return self._announcements.edition
 
+    def has_own(self) -> bool:
+        """Whether this node represents a guest."""
+        return bool(self.table.of(self._identity))
+
     # -- calls for the guests of this node -----------------------------------------------------------------------
 
     def _refusal(self, guest: PeerId, known: GuestRecord | None, state: GuestState) -> str:
@@ -229,7 +233,8 @@ class GuestRelay(Part):
         guest = self.table.by_id.get(record.peer)
         if guest is None:
             return
-        entry = next(at for at, event in enumerate(self._events) if type(event) is Enter and event.peer == record.peer)
+        entries = (at for at, event in enumerate(self._events) if type(event) is Enter and event.peer == record.peer)
+        entry = next(entries, len(self._events))  # in a large cluster, the node may have entered long ago
         is_own = guest.peer.via == self._identity
         self.table.remove(record.peer, "replaced")
         self._events.insert(entry, self._events.pop())

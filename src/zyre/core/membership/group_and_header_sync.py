@@ -55,6 +55,8 @@ class StateSync(Part):
         """Headers that must still be sent to peers, with their new values; None for removed headers."""
         self._tell_timed = False
         self._confirm_timed = False
+        self.companions: list[Callable[[float], None]] = []
+        """Functions to call after each change of this node's groups or headers."""
 
     def handlers(self) -> Mapping[int, Handler]:
         if not self._wanted:
@@ -113,6 +115,8 @@ class StateSync(Part):
         """Ask all peers to confirm a change of this node's groups or headers."""
         for record in self._directory:
             record.unconfirmed = 0
+        for tell in self.companions:
+            tell(now)
         if self._wanted and not self._confirm_timed:
             self._confirm_timed = True
             self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)

@@ -39,9 +39,10 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.events import Exit, ExitReason, new_enter, new_join
 from zyre.identity import PeerId
+from zyre.roster import Peer
 from zyre.wire.envelope import envelope_of
 
-__all__ = ["Leaving", "Membership", "GroupSnapshot"]
+__all__ = ["LargeCluster", "Leaving", "Membership", "GroupSnapshot"]
 
 #: Maximum time in seconds in which a peer that accepts a connection answers the HELLO on it.
 _ANSWER_TIME: Final = 0.5
@@ -64,6 +65,36 @@ class GroupSnapshot(NamedTuple):
     own: bool
 
 
+class LargeCluster:
+    """The decisions that differ in a large cluster. These are the answers for a small one; see ``core.overlay``."""
+
+    __slots__ = ()
+
+    def may_greet(self, found: FoundPeer, found_by: str, now: float) -> bool:
+        """Whether to connect to a peer that was found."""
+        return True
+
+    def on_stranger(self, now: float) -> None:
+        """Called when an unknown node has sent HELLO."""
+
+    def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
+        """Handle the HELLO of a listed peer. Returns False if the peer must be admitted as a new one."""
+        return False
+
+    def on_resumed(self, record: PeerRecord, now: float) -> None:
+        """Called when the same process of a connected peer has sent HELLO again."""
+
+    def keeps(self, record: PeerRecord, reason: ExitReason) -> bool:
+        """Called before a connected peer is removed. Returns True if only its connection was closed instead."""
+        return False
+
+    def on_shortage(self, now: float) -> None:
+        """Called when this node had no descriptors for a connection."""
+
+    def on_moved(self, now: float) -> None:
+        """Called when this node's addresses or keys have changed."""
+
+
 class Membership(Part):
     """The peers of one node.
 
@@ -72,7 +103,8 @@ class Membership(Part):
 
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_repeats_at",
-        "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "peer_updates", "watch",
+        "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "large", "peer_updates",
+        "_unlisting_listeners", "watch",
     )  # fmt: skip
 
     def __init__(self, shared: Shared, *, access_control: AccessControl) -> None:
@@ -80,9 +112,11 @@ class Membership(Part):
         profile = shared.profile
         self.access_control = access_control
         self.dialling = Dialling()
+        self.large = LargeCluster()
         self._parts: tuple[Part, ...] = ()
         self._entry_listeners: tuple[Callable[[PeerRecord, float], None], ...] = ()
         self._exit_listeners: tuple[Callable[[PeerRecord], None], ...] = ()
+        self._unlisting_listeners: tuple[Callable[[PeerId], None], ...] = ()
         self.peer_updates = PeerUpdates(shared, access_control=access_control)
         self._repeats_at = -NEVER
         self._timing = profile.config.timing
@@ -101,6 +135,9 @@ class Membership(Part):
         also when a peer connects."""
         self._parts = tuple(parts)
         self._exit_listeners = tuple(part.left for part in self._parts if type(part).left is not Part.left)
+        self._unlisting_listeners = tuple(
+            one.unlisted for one in self._parts if type(one).unlisted is not Part.unlisted
+        )
 
     def await_entries(self, part: Part) -> None:
         """Call ``part.entered`` for each new peer from now on. Most components need that only when they have something
@@ -119,7 +156,9 @@ class Membership(Part):
             self._timers.add(now, dial)
 
     def snapshot(self, group: str) -> GroupSnapshot:
-        members = {record.peer: record.name for record in self._groups.members(group).values()}
+        members = {record.peer: record.name for record in self._groups.connected(group).values()}
+        listed = (self._directory.listed[peer].public for peer in self._directory.listed_in(group))
+        members.update((peer.uuid, peer.name) for peer in listed if peer is not None)
         return GroupSnapshot(members, group in self._groups.own)
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
@@ -161,7 +200,8 @@ class Membership(Part):
             return
         for action in ON_FOUND[self._directory.state_of(peer)]:
             if action is GREET:
-                self._greet(peer, endpoint, found_by, now)
+                if self.large.may_greet(found, found_by, now):
+                    self._greet(peer, endpoint, found_by, now)
             elif action is Action.REFRESH:
                 self._refresh(self._directory.by_id[peer], endpoint, now)
             elif action is Action.REGREET:
@@ -226,9 +266,14 @@ class Membership(Part):
             previous = None
         state = ABSENT if previous is None else previous.state
         life = hello_fields.incarnation if self._uses_incarnations else 0
-        if previous is not None and state is READY:
+        if previous is None:
+            self.large.on_stranger(now)
+        elif state is READY:
+            if previous.awaits_hello and life == previous.incarnation:
+                self.large.on_hello(previous, hello_fields, now)
+                return
             if not life and (previous.replaced_often(now) or now < previous.relinked_until):
-                self._apply_hello(previous, hello_fields, now)
+                self.apply_hello(previous, hello_fields, now)
                 return
             again = 0 < life == previous.incarnation
         for action in TRANSITIONS[state, Input.HELLO_AGAIN] if again else ON_HELLO[state]:
@@ -244,6 +289,7 @@ class Membership(Part):
                 self._depart(greeting.peer, action)
             elif action is Action.RESUME and previous is not None:
                 self._resume(previous, hello_fields, now)
+                self.large.on_resumed(previous, now)
 
     def _was_refused(self, record: PeerRecord, now: float) -> bool:
         """Whether a peer has probably refused this node's first connection, although it accepts this node now. Then a
@@ -266,6 +312,8 @@ class Membership(Part):
     def on_stranger(self, peer: PeerId, now: float) -> None:
         """Handle a message from an unknown peer. If the peer was removed because it slept or was unreachable, it still
         knows this node. So send HELLO to its last address."""
+        if self._directory.receiver(peer) is not None:  # a listed peer that has not noticed the end of its connection
+            return
         missed = self._directory.take_vanished(peer)
         if missed is not None:
             self.on_found(FoundPeer(peer, missed[0]), missed[1], now)
@@ -284,11 +332,11 @@ class Membership(Part):
         there = self._directory.at_endpoint(dial.endpoint, self.failure_detector.presence.is_recent)
         if dial.peer is not None:
             taken = there is not None and there.identity != dial.peer
-            if taken or self._directory.state_of(dial.peer) is READY:
+            if taken or self._is_present(dial.peer):
                 return
             self.on_found(FoundPeer(dial.peer, dial.endpoint), "connect", now)
             return
-        answered = dial.answered_by is not None and self._directory.state_of(dial.answered_by) is READY
+        answered = dial.answered_by is not None and self._is_present(dial.answered_by)
         if there is not None or answered:
             return
         if dial.record is not None:
@@ -296,6 +344,35 @@ class Membership(Part):
                 return
             self._delivery.close(dial.record)
         dial.record, dial.asked_at = self._open(None, dial.endpoint, "connect", now), now
+
+    def _is_present(self, peer: PeerId) -> bool:
+        return self._directory.state_of(peer) is READY or peer in self._directory.listed
+
+    # -- connections of a large cluster, which come and go without events ----------------------------------------
+
+    def greet(self, peer: PeerId, endpoint: Endpoint, now: float) -> PeerRecord | None:
+        """Connect to a peer that another member has named. None if this node has too many connections."""
+        self._greet(peer, endpoint, "introduced", now)
+        return self._directory.by_id.get(peer)
+
+    def admit_listed(self, record: PeerRecord, known: Peer, incarnation: int, now: float) -> None:
+        """Mark a peer as connected that the program already knows as ``known``."""
+        record.state, record.is_own_kind, record.incarnation = READY, True, incarnation
+        record.name, record.extensions, record.headers = known.name, known.extensions, known.headers
+        self._groups.attach(record, tuple(sorted(known.groups)))
+        for tell in self._entry_listeners:
+            tell(record, now)
+
+    def disconnect(self, record: PeerRecord, *, flush: bool) -> None:
+        """Close the connection to a peer that stays present."""
+        self._close(record, flush=flush)
+        self._groups.detach(record)
+        for part in self._parts:
+            part.disconnected(record)
+
+    def on_unlisted(self, peer: PeerId) -> None:
+        for tell in self._unlisting_listeners:
+            tell(peer)
 
     # -- actions of the state table ------------------------------------------------------------------------------
 
@@ -346,6 +423,8 @@ class Membership(Part):
         if record is None:  # the node already has the maximum number of peers
             return
         hello_fields = greeting.hello_fields
+        if greeting.peer in self._directory.listed and self.large.on_hello(record, hello_fields, now):
+            return
         record.state = READY
         record.name = hello_fields.name or record.peer.short
         record.extensions = common_extensions(self._extensions, hello_fields.extensions)
@@ -387,7 +466,7 @@ class Membership(Part):
         record.previous_link_received = record.received
         self._delivery.report_loss(record)
         stayed = record.groups.intersection(hello_fields.groups)
-        self._apply_hello(record, hello_fields, now)
+        self.apply_hello(record, hello_fields, now)
         self._groups.repeat_arrivals(record, stayed)
 
     def reopen(self, record: PeerRecord, endpoint: Endpoint, answer: str | None = None) -> None:
@@ -417,7 +496,7 @@ class Membership(Part):
         if record.state is READY:
             self._delivery.report_loss(record)
 
-    def _apply_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> None:
+    def apply_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> None:
         """Apply the headers and groups in a HELLO without answering it.
 
         That also ends an endless exchange between two plain 36/ZRE nodes that each take the other's HELLO for a
@@ -444,12 +523,22 @@ class Membership(Part):
         self._depart(record.peer, *TRANSITIONS[record.state, why])
 
     def remove(self, record: PeerRecord, reason: ExitReason) -> None:
-        """Remove a peer. The application gets an Exit event if it was told about the peer before."""
-        entered = record.state is READY
+        """Remove a peer. In a large cluster it may stay present, if only its connection has failed."""
+        if record.overlay is None or not self.large.keeps(record, reason):
+            self.discard(record, reason)
+
+    def _close(self, record: PeerRecord, *, flush: bool) -> None:
         record.state = ABSENT
         self.failure_detector.end(record)
         self._directory.remove(record)
-        self._delivery.part(record, flush=reason == "revoked")
+        self._delivery.part(record, flush=flush)
+
+    def discard(self, record: PeerRecord, reason: ExitReason) -> None:
+        """Remove a peer. The application gets an Exit event if it was told about the peer before."""
+        if record.state is ABSENT:
+            return
+        entered = record.state is READY
+        self._close(record, flush=reason == "revoked")
         self._groups.remove(record)
         if entered:
             self._directory.remember_vanished(record, reason)

@@ -7,7 +7,7 @@ messages (``window_of``). Peers without the extension get the messages one by on
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -30,7 +30,10 @@ EXTENSION: Final = "bundle"
 class Bundles(Part):
     """Sends and receives bundles: many messages in one frame."""
 
-    __slots__ = ("_bursting", "_access_control", "_guests", "_happenings", "_window")
+    __slots__ = ("_bursting", "_access_control", "_guests", "_happenings", "_window", "relay")
+
+    relay: Callable[[str, Sequence[Sequence[bytes]]], int]
+    """Serves the members of a group that have no connection; see ``overlay.relay``."""
 
     def __init__(self, shared: Shared, access_control: AccessControl, guests: GuestMessages) -> None:
         super().__init__(shared)
@@ -54,6 +57,8 @@ class Bundles(Part):
     def takes(self, peer: PeerId, group: str, contents: Sequence[Content]) -> bool:
         """Whether ``bundle`` can send these messages to a peer: the peer is connected and, for messages to a ``group``,
         a member of it."""
+        if (entry := self._directory.listed.get(peer)) is not None and entry.public is not None:
+            return not group or group in entry.public.groups
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY or (group and group not in record.groups):
             return False
@@ -63,8 +68,8 @@ class Bundles(Part):
         """Send messages to a peer: whispers (messages to one peer) or, with a ``group``, shouts to that group. They are
         sent as one frame if the peer supports that. The caller must have checked with ``takes`` that the peer can get
         them. All messages must have equal numbers of frames."""
-        record = self._directory.by_id.get(peer)
-        if record is None or record.state is not READY or (group and peer not in self._groups.members(group)):
+        record = self._directory.receiver(peer)
+        if record is None or (group and group not in record.groups):
             self._counters.dropped["absent"] += len(contents)
             self._counters.ledger.refuse(len(contents))
             return Outcome.ABSENT
@@ -77,8 +82,10 @@ class Bundles(Part):
     def members(self, group: str) -> tuple[tuple[PeerId, ...], tuple[PeerId, ...]]:
         """The members of a group that support bundles, and all others. The others include nodes that are not members
         themselves, but represent members without a node (guests)."""
-        members = self._groups.members(group)
-        able = tuple(peer for peer, record in members.items() if _understands(record))
+        members = self._groups.connected(group)
+        able = tuple(peer for peer, record in members.items() if _understands(record)) + self._directory.listed_in(
+            group
+        )
         others = (peer for peer, record in members.items() if not _understands(record))
         return able, (*others, *self._guests.gateways(group))
 
@@ -86,8 +93,8 @@ class Bundles(Part):
         """Send shouts as one frame to each member that supports bundles. Returns the number of members that get them,
         and the members with full queues."""
         fields, body = bundle.encode_bundle(group, contents)
-        sent, blocked = 0, []
-        for record in self._groups.members(group).values():
+        sent, blocked = self.relay(group, contents) if self._directory.listed else 0, []
+        for record in self._groups.connected(group).values():
             if _understands(record):
                 outcome = self._delivery.offer_bundle(record, len(contents), fields, body)
                 sent += outcome is Outcome.SENT

@@ -80,6 +80,10 @@ class ChunkedTransfers(Part):
         present = self._directory.by_id
         return [present[peer].name for peer, queue in self._queues.items() if queue.queue and peer in present]
 
+    def waiting(self) -> list[PeerId]:
+        """The peers to which a large message is being sent."""
+        return [peer for peer, transfer_queue in self._queues.items() if transfer_queue.queue]
+
     # -- sending a large message in pieces -----------------------------------------------------------------------
 
     def _start_transfer(

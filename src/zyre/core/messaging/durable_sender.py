@@ -125,6 +125,10 @@ class DurableSender(Part):
         self._messages += 1
         self._octets += octets
 
+    def waiting(self) -> list[PeerId]:
+        """The peers for which messages are stored."""
+        return [peer for peer, outbox in self._outboxes.items() if outbox.letters]
+
     # -- sending durable messages --------------------------------------------------------------------------------
 
     def keep(
@@ -133,8 +137,8 @@ class DurableSender(Part):
         """Store a message and send it later. The result SENT means that it is being written to disk."""
         if not self._able:
             return Outcome.UNABLE
-        record = self._directory.by_id.get(peer)
-        if record is not None and record.state is PeerState.READY and EXTENSION not in record.extensions:
+        record = self._directory.receiver(peer)
+        if record is not None and EXTENSION not in record.extensions:
             self._counters.dropped["plain_peer"] += 1
             self._ledger.refuse()
             return Outcome.PLAIN

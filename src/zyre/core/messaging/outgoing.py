@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from zyre.core.guests.messages import GuestMessages
@@ -24,7 +24,10 @@ _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
 class Outgoing(Component):
     """Sends best-effort messages to a peer or a group."""
 
-    __slots__ = ("_guest_groups", "_guests")
+    __slots__ = ("_guest_groups", "_guests", "relay")
+
+    relay: Callable[[str, Sequence[Sequence[bytes]]], int]
+    """Serves the members of a group that have no connection; see ``overlay.relay``."""
 
     def __init__(self, shared: Shared, guests: GuestMessages) -> None:
         super().__init__(shared)
@@ -34,14 +37,16 @@ class Outgoing(Component):
     def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY:
-            return self._guests.whisper(peer, content)
+            record = self._directory.receiver(peer)
+            if record is None:
+                return self._guests.whisper(peer, content)
         return self._delivery.offer(record, zre.WHISPER, b"", content)
 
     def tell(self, peers: Iterable[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
         """Send one message of a service to several peers. Returns how many of them are connected, and those with full
         queues."""
-        by_id = self._directory.by_id
-        records = [record for peer in peers if (record := by_id.get(peer)) is not None and record.state is READY]
+        receiver = self._directory.receiver
+        records = [record for peer in peers if (record := receiver(peer)) is not None]
         return len(records), self._delivery.offer_to_all(records, zre.WHISPER, b"", content)[1]
 
     def number_whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> tuple[int, tuple[bytes, bytes]] | None:
@@ -68,8 +73,10 @@ class Outgoing(Component):
         """Send a message to all members of a group. Returns the number of receivers, and the peers with full queues.
         Some members are guests, which have no node of their own. The nodes that represent them get the message for
         them."""
-        members = self._groups.members(group).values()
+        relayed = self.relay(group, (content,)) if self._directory.listed else 0
+        members = self._groups.connected(group).values()
         sent, blocked = self._delivery.offer_to_all(members, zre.SHOUT, zre.encode_shout(group), content)
+        sent += relayed
         if group in self._guest_groups:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
@@ -77,8 +84,8 @@ class Outgoing(Component):
 
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
-        record = self._groups.members(group).get(peer)
-        if record is None:
+        record = self._directory.receiver(peer)
+        if record is None or group not in record.groups:
             return self._guests.shout_to(peer, group, content)
         return self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
 

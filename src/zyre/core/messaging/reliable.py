@@ -114,7 +114,7 @@ class Reliable(Part):
         connected."""
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not PeerState.READY:
-            return None
+            return Fates() if peer in self._directory.listed else None
         best_effort = Ledger().fates((record,))
         flow = self._outgoing.get(peer)
         if flow is None:
@@ -126,12 +126,16 @@ class Reliable(Part):
         records = (self._directory.by_id.get(peer) for peer, flow in self._outgoing.items() if flow.kept)
         return [record.name for record in records if record is not None and record.state is PeerState.READY]
 
+    def waiting(self) -> list[PeerId]:
+        """The peers for which messages are stored."""
+        return [peer for peer, flow in self._outgoing.items() if flow.kept]
+
     # -- sending reliable messages -------------------------------------------------------------------------------
 
     def post(self, peer: PeerId, ticket: int, group: str, content: tuple[bytes, ...], now: float) -> Outcome:
         """Send a reliable message. The result SENT means that it is stored; the outcome is reported later."""
-        record = self._directory.by_id.get(peer)
-        if record is None or record.state is not PeerState.READY:
+        record = self._directory.receiver(peer)
+        if record is None:
             return self._refuse("absent", Outcome.ABSENT)
         if EXTENSION not in record.extensions:
             return self._refuse("plain_peer", Outcome.PLAIN)
@@ -374,9 +378,16 @@ class Reliable(Part):
         """Stop sending to a peer that is gone. Unacknowledged messages are kept for ``Timing.keep`` seconds."""
         if record.peer in self._incoming:
             self._present -= 1
-        flow = self._outgoing.get(record.peer)
+        self.unlisted(record.peer)
+
+    def disconnected(self, record: PeerRecord) -> None:
+        """Keep the stream to a peer that stays present, so that its numbers continue."""
+        self._present -= record.peer in self._incoming
+
+    def unlisted(self, peer: PeerId) -> None:
+        flow = self._outgoing.get(peer)
         if flow is not None and not flow.kept:
-            del self._outgoing[record.peer]
+            del self._outgoing[peer]
         elif flow is not None:
             self._delivery.wake_waiting()
 

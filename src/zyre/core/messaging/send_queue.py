@@ -34,7 +34,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
-from zyre.wire import bundle, chunk, delivery_reports, durable, leases, reliable, state_sync, zre
+from zyre.wire import bundle, chunk, delivery_reports, durable, leases, relay, reliable, roster, state_sync, zre
 from zyre.wire.direct import Step, decode_link, is_link
 
 __all__ = ["Delivery", "MessagesLost"]
@@ -62,6 +62,9 @@ _AWAITED: Final = (delivery_reports.TALLIED, reliable.ACK, chunk.CHUNKED)
 #: permanently, and libzyre would abort at the next one. They cannot fill the memory: only the local application causes
 #: them, and a peer is removed if its connection stays full.
 _NEVER_DROPPED: Final = (zre.HELLO, zre.JOIN, zre.LEAVE)
+#: Messages of a large cluster that a full connection drops, because they may be large. The receiver notices what it
+#: lacks, and asks for it.
+_REPAIRED: Final = (roster.STATUS, relay.RELAYED)
 _ONE_EMPTY_FRAME: Final = (b"",)
 #: Copied into this module, because an enum lookup would add measurable time to every message.
 _SENT: Final = Outcome.SENT
@@ -426,6 +429,8 @@ class Delivery:
         component gets the message back through ``on_refused``."""
         if record.direct is None or record.direct.is_new:
             self.want_direct(record)
+        if record.overlay is not None:
+            record.transmitted += 1
         if self._goes_in_chunks(record, contents):
             self.send_chunked(record, message_id, fields, contents, kept=True)
         else:
@@ -470,7 +475,9 @@ class Delivery:
     def _hold(self, record: PeerRecord, message_id: int, fields: bytes) -> None:
         if record.awaits_count and message_id in _AWAITED:
             record.backlog = tuple(held for held in record.backlog if held[0] != message_id)
-        elif message_id in _PERISHABLE:
+        elif message_id in _PERISHABLE and not (record.on_hold and record.overlay is not None):
+            return
+        if message_id in _REPAIRED:
             return
         if len(record.backlog) >= self._backlog_limit and message_id not in _NEVER_DROPPED:
             self._counters.dropped["peer_slow"] += 1

@@ -8,7 +8,7 @@ A whisper counts as one message, and a shout as one message for each member of t
     refused     the message was never sent: the peer is not connected, or its queue was full until the timeout
     expired     the message's time to live ended before it was delivered
     lost        the peer has reported that the message has not arrived
-    unknown     there is no confirmation: the peer is a plain 36/ZRE node, or has disappeared
+    unknown     there is no confirmation: the peer is a plain 36/ZRE node or has disappeared, or the shout was relayed
 
 Until then the message is in flight. ``offered`` is always the sum of all outcomes and of the messages in flight.
 """
@@ -56,6 +56,7 @@ class Counters:
         self,
         *,
         peers: Sequence[PeerRecord],
+        listed: int,
         pending: int,
         unread: int,
         mailbox_dropped: int,
@@ -69,7 +70,7 @@ class Counters:
         if beacons_failed:
             failures["beacon"] = beacons_failed
         return Statistics(
-            peers=len(peers),
+            peers=len(peers) + listed,
             pending=pending,
             messages_sent=self.sent,
             messages_received=self.received,
@@ -124,6 +125,11 @@ class Ledger:
         """Count messages that were never sent: the peer is not connected, or its queue was full until the timeout."""
         self.offered += messages
         self.refused += messages
+
+    def relay(self, messages: int) -> None:
+        """Count shouts that other nodes pass on. Their receivers confirm nothing."""
+        self.offered += messages
+        self.unknown += messages
 
     def retire(self, record: PeerRecord) -> None:
         """Add the counts of a peer when its connection ends. The outcome of messages in flight is then unknown."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
-from typing import Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ABSENT, ALIVE, READY, WITHOUT_A_WORD, PeerState
@@ -14,7 +14,13 @@ from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.wire.zre import identity_frame
 
+if TYPE_CHECKING:
+    from zyre.core.overlay.entry import Entry
+
 __all__ = ["Directory"]
+
+#: Number of groups for which the listed members are cached. A program may shout to any number of groups.
+_MOST_GROUPS: Final = 1024
 
 
 @lru_cache(maxsize=4096)
@@ -55,6 +61,9 @@ class Directory:
         "by_frame",
         "by_id",
         "changed",
+        "listed",
+        "reach",
+        "_listed_in",
     )
 
     def __init__(self, most_missed: int, *, proven: bool = False) -> None:
@@ -75,6 +84,36 @@ class Directory:
         """For each peer with beacons from an address other than its endpoint: that address, and the time of the last
         such beacon. Computers with several interfaces send such beacons."""
         self._by_other_address: dict[str, PeerId] = {}
+        self.listed: dict[PeerId, Entry] = {}
+        """The peers of a large cluster that are present without a connection. Call ``on_listed`` after a change."""
+        self._listed_in: dict[str, tuple[PeerId, ...]] = {}
+        self.reach: Callable[[PeerId], PeerRecord | None] = self.by_id.get
+        """Connects to a listed peer; set by Overlay."""
+
+    def on_listed(self) -> None:
+        self.changed = True
+        self._listed_in.clear()
+
+    def listed_in(self, group: str) -> tuple[PeerId, ...]:
+        """The listed peers in a group."""
+        members = self._listed_in.get(group) if self.listed else ()
+        if members is None:
+            if len(self._listed_in) >= _MOST_GROUPS:
+                self._listed_in.clear()
+            found = [peer for peer, entry in self.listed.items() if entry.public and group in entry.public.groups]
+            members = self._listed_in[group] = tuple(found)
+        return members
+
+    def listed_peers(self) -> Iterator[Peer]:
+        return (entry.public for entry in self.listed.values() if entry.public is not None)
+
+    def receiver(self, peer: PeerId) -> PeerRecord | None:
+        """The record on which a message to a peer is sent; None if the peer is not present. Connects to a listed
+        peer."""
+        record = self.by_id.get(peer)
+        if record is not None and record.state is READY:
+            return record
+        return self.reach(peer) if peer in self.listed else None
 
     def add(self, record: PeerRecord) -> None:
         peer = record.peer
@@ -174,23 +213,28 @@ class Directory:
     def is_quiet(self, peer: PeerId) -> bool:
         """Whether a peer is gone, or has been silent for so long that it counts as evasive."""
         record = self.by_id.get(peer)
-        return record is None or record.phase is not ALIVE
+        return peer not in self.listed if record is None else record.phase is not ALIVE
 
     def acquaintances(self) -> tuple[tuple[bytes, str, str, str, bool, bool, bool], ...]:
         """For each known peer: UUID, name, endpoint, how it was found, whether it is connected, whether attempts to
         connect to it directly have failed, and whether it has shown no sign of life for some seconds."""
-        return tuple(
+        listed = (
+            (one.uuid.octets, one.name, one.address, one.found_by, True, False, False) for one in self.listed_peers()
+        )
+        return tuple(listed) + tuple(
             (
                 *(record.peer.octets, record.name, str(record.endpoint), record.found_by),
                 *(record.state is READY, record.direct is not None and record.direct.pause > 0),
                 record.phase is not ALIVE,
             )
             for record in self
+            if record.peer not in self.listed
         )
 
     def roster(self, guests: Iterable[PublicPeer] = ()) -> Roster:
-        """An immutable copy of the connected peers, together with ``guests``."""
+        """An immutable copy of the present peers, together with ``guests``."""
         peers: dict[PeerId, Peer] = {record.peer: record.to_public() for record in self.ready()}
+        peers.update({peer: entry.public for peer, entry in self.listed.items() if entry.public is not None})
         peers.update((guest.peer, guest.to_public()) for guest in guests)
         return Roster(peers)
 

@@ -7,7 +7,7 @@ counted in the statistics.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import lru_cache
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -43,7 +43,7 @@ class Departure(NamedTuple):
 class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
-    __slots__ = ("_members", "changes", "own", "status")
+    __slots__ = ("_members", "changes", "own", "reach", "status", "watched")
 
     def __init__(self) -> None:
         self.changes: list[Arrival | Departure] = []
@@ -52,6 +52,10 @@ class Groups:
         self.own: dict[str, None] = {}
         self.status = 0
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
+        self.reach: Callable[[str], object] = self.connected
+        """Connects to all members of a group; set by Overlay."""
+        self.watched: Collection[str] = ()
+        """The groups with elections, for which ``changes`` matters; set by Elections."""
 
     def join(self, group: str) -> bool:
         """Add this node to a group. Returns False if it was already a member."""
@@ -81,6 +85,12 @@ class Groups:
             yield group, (self.status + number) % _STATUS_MODULUS
 
     def members(self, group: str) -> Mapping[PeerId, PeerRecord]:
+        """All peers in a group, for a caller that sends to each. In a large cluster, this connects to them."""
+        self.reach(group)
+        return self._members.get(group, _NO_MEMBERS)
+
+    def connected(self, group: str) -> Mapping[PeerId, PeerRecord]:
+        """The peers in a group to which this node is connected."""
         return self._members.get(group, _NO_MEMBERS)
 
     def enter(self, record: PeerRecord, group: str) -> bool:
@@ -95,6 +105,11 @@ class Groups:
 
     def set_groups(self, record: PeerRecord, groups: tuple[str, ...]) -> None:
         """Set the groups of a peer that has just connected."""
+        self.attach(record, groups)
+        self.changes += [Arrival(group, record.peer) for group in groups]
+
+    def attach(self, record: PeerRecord, groups: tuple[str, ...]) -> None:
+        """Set the groups of a peer, which was a member of them before it connected."""
         record.groups = _set_of(groups)
         record.snapshot = None
         for group in groups:
@@ -102,7 +117,12 @@ class Groups:
             if members is None:
                 members = self._members[group] = {}
             members[record.peer] = record
-        self.changes += [Arrival(group, record.peer) for group in groups]
+
+    def detach(self, record: PeerRecord) -> None:
+        """Forget a peer that stays in its groups without a connection."""
+        before = len(self.changes)
+        self.remove(record)
+        del self.changes[before:]
 
     def exit(self, record: PeerRecord, group: str) -> bool:
         """Remove a peer from a group. Returns False if it was not a member."""

@@ -20,6 +20,7 @@ from zyre.support.frozen_dict import FrozenDict
 
 if TYPE_CHECKING:
     from zyre.core.membership.direct_links import DirectLink
+    from zyre.core.overlay.link import Link
     from zyre.core.presence.timer_wheel import WheelSlot
 
 __all__ = ["SOON", "OUR_ADDRESS_CHANGED", "PeerRecord", "common_extensions"]
@@ -92,6 +93,13 @@ class _RareAttributes:
     direct: DirectLink | None = None
     """State of the direct connection to the peer (a plain socket that replaces ZeroMQ); None until one of the two nodes
     wants such a connection."""
+    # large clusters
+    overlay: Link | None = None
+    """State of the connection if both nodes take part in the roster of a large cluster."""
+    awaits_hello = False
+    """Whether the peer is present because other members have listed it, and has not answered this connection yet."""
+    transmitted = 0
+    """Number of reliable and durable messages sent to the peer, in a large cluster. It shows that a link is in use."""
 
 
 class _SignsOfLife:
@@ -115,6 +123,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         membership/group_and_header_sync        confirmed
         messaging/send_queue                    sent on_hold shedding
         messaging/chunks                        shedding_large
+        overlay/connections                     overlay awaits_hello
         peers/groups                            groups status
         peers/sequence                          received peer_sequence previous_link_received
         presence/timeouts                       phase quiet_at presumed_at

@@ -60,6 +60,8 @@ class IndirectProbe(Part):
 
     def ask(self, record: PeerRecord, now: float) -> None:
         """Ask up to three other nodes whether they hear a quiet peer. The next call asks different nodes."""
+        if record.overlay is not None:
+            return  # in a large cluster, few others are connected to the peer; see ``overlay.watch``
         if self._reachable_at != now:
             self._reachable, self._reachable_at = (
                 [peer for peer in self._directory.ready() if self._can_answer(peer)],

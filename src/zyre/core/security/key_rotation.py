@@ -137,6 +137,7 @@ class KeyRotation(Part):
             self._key = report.public_key
             self._membership.access_control.rekey(report.public_key)
             self._own_hello.rekey(report.public_key, report.certificate)
+            self._membership.large.on_moved(now)
         for record in list(self._membership.everyone()):
             if record.state is not PeerState.READY:  # this node's HELLO contained the earlier key or certificate
                 self._membership.greet_anew(record)

@@ -2,7 +2,7 @@
 
 On a quiet network, each beacon is read at once. On a busy network, the node reads only every 0.2 s, and then all
 waiting beacons. This is cheaper, because waking the engine's background thread costs about a hundred times as much as
-reading one more datagram.
+reading one more datagram. A node of a large cluster needs few of the beacons, and leaves the others to the kernel.
 """
 
 from __future__ import annotations
@@ -27,6 +27,11 @@ _BUSY: Final = 40
 _SECOND: Final = 1.0
 #: Seconds between reading two batches of beacons. Discovery is delayed by this time at most.
 _PAUSE: Final = 0.2
+#: Largest number of datagrams that a node of a large cluster reads from a socket between two pauses. While a thousand
+#: nodes start, reading all beacons would take longer than meeting all nodes.
+_SAMPLE: Final = 12
+#: Seconds of these pauses. A new node does not wait for them, because it greets the first node that it hears.
+_LONG_PAUSE: Final = 1.0
 
 
 class BeaconReception:
@@ -44,8 +49,9 @@ class BeaconReception:
         guard: Callable[[Callable[[], int]], int],
         before: Callable[[list[Datagram]], None] = lambda datagrams: None,
     ) -> None:
-        self.alarm = EngineAlarm(self._watch)
+        self.alarm = EngineAlarm(self._after_pause)
         self._driver = driver
+        self._overlay = driver.machine.overlay
         self._lock = lock
         self._batch = batch
         self._guard = guard
@@ -76,13 +82,20 @@ class BeaconReception:
         """If reading is paused, read the waiting beacons now. Otherwise a peer could count as silent although its
         beacon has arrived.
         """
-        if self.alarm.deadline < NEVER:
+        if self.alarm.deadline < NEVER and not self._overlay.needs_few_beacons:
             self._read()
 
     def read_now(self) -> None:
         """Read the beacons that have arrived, even if the system has reported none. Called in the engine's thread."""
-        if self._watched:
+        if self._watched or self._overlay.needs_few_beacons:
             self._read()
+
+    def _after_pause(self) -> None:
+        if self._overlay.needs_few_beacons and self._beacons is not None:
+            self._read()
+            self.alarm.set(clock.now() + _LONG_PAUSE)
+        else:
+            self._watch()
 
     def _watch(self) -> None:
         if self._engine is not None and self._beacons is not None:
@@ -99,7 +112,10 @@ class BeaconReception:
     def _on_readable(self) -> bool:
         if self._watched:  # empty if the callback of the other socket has just read both sockets and begun a pause
             taken = self._read()
-            if taken < self._batch and clock.now() < self._arrivals[0] + _SECOND:
+            if self._overlay.needs_few_beacons:
+                self._unwatch()
+                self.alarm.set(clock.now() + _LONG_PAUSE)
+            elif taken < self._batch and clock.now() < self._arrivals[0] + _SECOND:
                 self._unwatch()
                 self.alarm.set(clock.now() + _PAUSE)
         return False  # also if datagrams are left, because the system reports them again
@@ -112,7 +128,7 @@ class BeaconReception:
     def _receive(self) -> int:
         if self._beacons is None:
             return 0
-        datagrams = self._beacons.receive(self._batch)
+        datagrams = self._beacons.receive(_SAMPLE if self._overlay.needs_few_beacons else self._batch)
         if datagrams:
             with self._lock:
                 self._before(datagrams)

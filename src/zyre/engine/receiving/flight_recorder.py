@@ -26,7 +26,7 @@ from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.receiving import recent_warnings
-from zyre.events import Shout, Whisper
+from zyre.events import Enter, Join, Shout, Whisper
 from zyre.large_content import frames_of
 from zyre.roster import Roster
 from zyre.statistics import Statistics
@@ -222,6 +222,10 @@ class FlightRecorder:
             self._note_skipped(now)
         kept: list[Any] = []
         for item in items:
+            if type(item) is Join or (type(item) is Enter and not item.headers):  # thousands in a large cluster
+                self._weight += _ENTRY
+                kept.append(item)
+                continue
             is_bundle = type(item) is ReceivedBundle
             if not is_bundle and not isinstance(item, (Whisper, Shout)):
                 headers = getattr(item, "headers", None) or getattr(item, "changed", None) or {}
@@ -242,7 +246,8 @@ class FlightRecorder:
             kept.append(item)
         if kept:
             self._entries.append((now, kept))
-        if self._weight * _SEGMENTS > self._most:
+        # A segment begins with a copy of all peers, which must not take more memory than its events.
+        if self._weight * _SEGMENTS > self._most and self._weight > _ENTRY * len(self.driver.machine.directory.listed):
             self._begin_segment(now, None)
 
     def _has_room(self, now: float) -> bool:

@@ -100,6 +100,11 @@ class Protection(ABC):
         self._report = report
         self._roster = roster
 
+    @property
+    def members_are_equal(self) -> bool:
+        """Whether each accepted node may do everything, even send under the name of another one."""
+        return False
+
     def tend(self, connections: Connections) -> None:
         """Use ``connections`` to count the connected peers that have not identified themselves yet."""
         self.count_strangers = lambda: connections.strangers
@@ -107,7 +112,11 @@ class Protection(ABC):
     def introduce(self, profile: NodeProfile) -> NodeProfile:
         """Return the description of the node, completed by its security settings."""
         self._handshake_limiter = HandshakeLimiter(profile.config.limits.handshakes)
-        return profile._replace(public_key=self.public_key, proven=self.proven, certificate=self.shown)
+        # In a large cluster, nodes speak for each other. That needs a mode in which all members are trusted alike.
+        extensions = profile.extensions if self.members_are_equal else profile.extensions - {"roster"}
+        return profile._replace(
+            public_key=self.public_key, proven=self.proven, certificate=self.shown, extensions=extensions
+        )
 
     @property
     def public_key(self) -> str:

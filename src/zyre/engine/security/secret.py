@@ -101,6 +101,11 @@ class SecretProtection(Protection):
         """The key pair that all gossip hubs of the cluster share."""
         return _pair_at(self._clusters[0], _HUB)
 
+    @property
+    def members_are_equal(self) -> bool:
+        """True, because all nodes know the same secret."""
+        return True
+
     def hub_key_at(self, endpoint: Endpoint) -> str | None:
         """Return the public key of a gossip hub: the key in the endpoint or, without one, the key that all hubs of the
         cluster derive from the secret.
@@ -172,7 +177,8 @@ class SecretProtection(Protection):
         """Return the present peers, each with the public key by which it last proved that it knows a secret of the
         cluster. Peers in this process (inproc) are left out, because connections to them have no keys.
         """
-        shown = ((peer, self._greeted_with.get(identity_frame(peer.uuid.octets))) for peer in self._roster())
+        connected = (peer for peer in self._roster() if peer.link != "on demand")
+        shown = ((peer, self._greeted_with.get(identity_frame(peer.uuid.octets))) for peer in connected)
         return [(peer, key) for peer, key in shown if key is not None]
 
     def _look(self) -> None:

@@ -1,0 +1,60 @@
+"""Decides whether a node connects to all peers (a full mesh), or only to its neighbours (sparse)."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final
+
+from zyre.config import NodeConfig
+from zyre.core.timers import NEVER
+
+__all__ = ["Density"]
+
+#: A sparse node returns to a full mesh only below this share of its limit, so that it does not change back and forth.
+_RETURN_SHARE: Final = 0.75
+#: If this share of ``Limits.mesh`` appears within ``Timing.handshake``, a large cluster is probably starting. Building
+#: a full mesh first would take longer than the whole start.
+_RUSH_SHARE: Final = 1 / 3
+#: Seconds for which a cluster that was really large must stay small. Most such cases are cuts, which heal.
+_AFTER_LARGE: Final = 600.0
+
+
+class Density:
+    __slots__ = ("_arrivals", "_limit", "_mesh", "_rush", "_sparse_until", "_timing", "is_sparse")
+
+    def __init__(self, config: NodeConfig) -> None:
+        self._timing = config.timing
+        self._mesh = self._limit = config.limits.mesh
+        self._rush = max(16, round(_RUSH_SHARE * self._mesh))
+        self._arrivals: deque[float] = deque()
+        self._sparse_until = -NEVER
+        self.is_sparse = False
+
+    def is_short(self, peers: int) -> bool:
+        """Whether only a lack of descriptors keeps the node from connecting to this many peers."""
+        return self._limit < self._mesh and peers > _RETURN_SHARE * self._limit
+
+    def become_sparse(self, now: float) -> None:
+        self.is_sparse = True
+        self._sparse_until = max(self._sparse_until, now + self._timing.expired)
+
+    def on_shortage(self, peers: int, now: float) -> None:
+        """A node had no descriptor for a connection in a cluster of this size."""
+        self._limit = min(self._limit, peers)
+        self.become_sparse(now)
+
+    def is_rush(self, now: float) -> bool:
+        """Count a node that has just appeared. Returns whether many have."""
+        arrivals = self._arrivals
+        arrivals.append(now)
+        while arrivals[0] < now - self._timing.handshake:
+            arrivals.popleft()
+        return len(arrivals) > self._rush
+
+    def update(self, peers: int, is_growing: bool, now: float) -> None:
+        if peers > self._mesh:
+            self.is_sparse, self._sparse_until = True, now + _AFTER_LARGE
+        elif self.is_sparse and (is_growing or peers > _RETURN_SHARE * self._limit):
+            self.become_sparse(now)
+        elif now >= self._sparse_until:
+            self.is_sparse = False

@@ -1,0 +1,133 @@
+"""The entry of one member: what all nodes of a large cluster know about it.
+
+Entries are immutable, and contain the events that they cause. All nodes of a process share them. So for a node, a
+further member costs two dictionary items, and ten thousand simulated nodes fit into memory.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import lru_cache, partial
+from typing import Final, cast, get_args
+
+from zyre.core.admission.hello import is_group
+from zyre.core.peers.peer import common_extensions
+from zyre.endpoint import Endpoint
+from zyre.errors import DecodeError, InvalidEndpoint
+from zyre.events import Enter, Event, ExitReason, Join
+from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.support.frozen_dict import FrozenDict
+from zyre.wire.extensions import application_headers
+from zyre.wire.roster import Details, Member, State, decode_member, encode_member, extensions_of
+
+__all__ = ["RINGS", "Entry", "entries_of", "entry_of", "notice", "places_of"]
+
+#: Number of orders of all members. In each, a node has two neighbours. With eight neighbours, the chance that all
+#: watchers of a node crash together with it is 1 in 100 million if a tenth of the cluster crashes.
+RINGS: Final = 4
+#: Number of entries that a process keeps decoded: three for each node of the largest simulation.
+_CACHED: Final = 32768
+#: Longer entries are not cached, so that peers cannot fill the memory.
+_LONGEST_CACHED: Final = 1024
+#: Versions begin at the time in nanoseconds. Higher ones are refused, because their member could not exceed them.
+_HIGHEST_VERSION: Final = 1 << 63
+_PLACES: Final = struct.Struct(f">{RINGS}I")
+_REASONS: Final = frozenset(get_args(ExitReason))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Entry:
+    """A decoded ``wire.roster.Member``. The fields from ``public`` on are set only for a member that is alive."""
+
+    octets: bytes
+    peer: PeerId
+    version: int
+    state: State
+    rank: int
+    """Of two entries of one member, the higher rank counts."""
+    reason: ExitReason = "expired"
+    shouts: int = 0
+    public: Peer | None = None
+    endpoint: Endpoint | None = None
+    incarnation: int = 0
+    events: tuple[Event, ...] = ()
+    """The Enter event, and a Join event for each group."""
+    places: tuple[int, ...] = ()
+    """The member's position in each ring."""
+    digest: int = 0
+    size: int = 0
+    """Length of ``octets``."""
+
+
+def _hash(data: bytes, size: int) -> bytes:
+    from hashlib import blake2b  # imported here because it loads OpenSSL, and most clusters are small
+
+    return blake2b(data, digest_size=size).digest()
+
+
+@lru_cache(maxsize=_CACHED)
+def places_of(peer: PeerId) -> tuple[int, ...]:
+    """The position of a node in each ring. It is a hash, because programs may choose identities that are similar."""
+    return _PLACES.unpack(_hash(peer.octets, _PLACES.size))
+
+
+def _decode(ours: frozenset[str], octets: bytes) -> Entry:
+    member = decode_member(octets)
+    peer, version, details = member.peer, member.version, member.details
+    if member.state > State.GONE or version >= _HIGHEST_VERSION or (details is None) == (member.state == State.ALIVE):
+        raise DecodeError("an entry has an impossible state")
+    state = State(member.state)
+    rank = version * len(State) + state
+    if details is None:
+        reason = cast("ExitReason", member.reason if member.reason in _REASONS else "expired")
+        return Entry(octets, peer, version, state, rank, reason, member.shouts)
+    endpoint = _endpoint_of(details)
+    groups = tuple(dict.fromkeys(group for group in details.groups if is_group(group)))
+    name, headers = details.name or peer.short, FrozenDict(application_headers(details.headers))
+    extensions = common_extensions(ours, extensions_of(details.extensions))
+    public = Peer(peer, name, endpoint.text, headers, frozenset(groups), "introduced", extensions, "on demand")
+    return Entry(
+        *(octets, peer, version, state, rank),
+        public=public,
+        endpoint=endpoint,
+        incarnation=details.incarnation,
+        events=(Enter(peer, name, endpoint.text, headers, public.groups), *(Join(peer, name, one) for one in groups)),
+        places=places_of(peer),
+        digest=int.from_bytes(_hash(octets, 8)),
+        size=len(octets),
+    )
+
+
+def _endpoint_of(details: Details) -> Endpoint:
+    try:
+        endpoint = Endpoint.parse(details.endpoint)
+    except InvalidEndpoint:
+        raise DecodeError("an entry has no endpoint") from None
+    if not endpoint.is_tcp or not endpoint.is_reachable or not details.incarnation:
+        raise DecodeError("an entry has no TCP endpoint, or no incarnation")
+    return endpoint
+
+
+@lru_cache(maxsize=8)
+def _cached_decoder(ours: frozenset[str]) -> Callable[[bytes], Entry]:
+    return lru_cache(maxsize=_CACHED)(partial(_decode, ours))
+
+
+def entries_of(encoded: Sequence[bytes], ours: frozenset[str]) -> list[Entry]:
+    """Decode entries for a node with the extensions ``ours``. Raises DecodeError."""
+    decode = _cached_decoder(ours)
+    if max(map(len, encoded), default=0) <= _LONGEST_CACHED:
+        return list(map(decode, encoded))
+    return [decode(one) if len(one) <= _LONGEST_CACHED else _decode(ours, one) for one in encoded]
+
+
+def entry_of(member: Member, ours: frozenset[str]) -> Entry:
+    return entries_of((encode_member(member),), ours)[0]
+
+
+def notice(entry: Entry, state: State, reason: ExitReason, ours: frozenset[str]) -> Entry:
+    """The entry which says that the member of ``entry`` is suspected or gone. All reporters create the same bytes."""
+    return entry_of(Member(entry.peer, entry.version, state, None, reason), ours)

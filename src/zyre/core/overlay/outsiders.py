@@ -1,0 +1,88 @@
+"""Connects the members of a large cluster to peers that take no part in its roster: plain 36/ZRE nodes, and earlier
+versions of this package. Such a peer knows only nodes that are connected to it.
+
+A node tells its neighbours of each such peer that has answered it. They connect, too, and tell their neighbours. So
+only peers that run are passed on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from zyre.core.membership.membership import Membership
+from zyre.core.overlay.connections import Connections
+from zyre.core.own_addresses import is_link_local, is_loopback
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.errors import DecodeError, InvalidEndpoint
+from zyre.identity import PeerId
+from zyre.wire import roster, zre
+from zyre.wire.extensions import decode_extension, encode_extension
+from zyre.wire.introductions import LONGEST_ENDPOINT, MOST, Introduce, Introduced
+
+__all__ = ["Outsiders"]
+
+#: Interval between PINGs, as a share of ``Timing.evasive``. Members send few beacons, and libzyre reports a peer as
+#: evasive after 5 s without a beacon or a message.
+_PING_SHARE: Final = 0.6
+
+
+class Outsiders(Component):
+    """The connected peers without the extension ``roster``."""
+
+    def __init__(self, shared: Shared, membership: Membership, connections: Connections) -> None:
+        super().__init__(shared)
+        self._own, self._timing = shared.profile.identity, shared.profile.config.timing
+        self._membership, self._connections = membership, connections
+        self._records: dict[PeerId, PeerRecord] = {}
+        self._serial = 0
+        self._pinged_at = self._repeated_at = -NEVER
+
+    def add(self, record: PeerRecord) -> None:
+        self._records[record.peer] = record
+        self._serial += 1
+
+    def remove(self, record: PeerRecord) -> None:
+        self._records.pop(record.peer, None)
+
+    def look(self, now: float) -> None:
+        """Send signs of life to the peers, and tell the neighbours of new ones."""
+        if not self._records:
+            return
+        if now >= self._pinged_at + _PING_SHARE * self._timing.evasive:
+            self._pinged_at = now
+            for record in self._records.values():
+                self._delivery.send(record, zre.PING)
+        if now >= self._repeated_at + self._timing.expired:  # a neighbour may have lost one of the peers
+            self._repeated_at = now
+            self._serial += 1
+        for link in self._connections.active:
+            if link.others_told != self._serial and not link.record.awaits_hello:
+                link.others_told = self._serial
+                known = [one for one in self._records.values() if _serves(one.endpoint, link.record)]
+                introduced = [Introduced(one.peer.octets, one.endpoint.contact) for one in known]
+                for at in range(0, len(introduced), MOST):
+                    self._connections.send(link, roster.OTHERS, encode_extension(Introduce(introduced[at : at + MOST])))
+
+    def on_others(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        for one in decode_extension(Introduce, frames[1]).peers if record.overlay is not None else ():
+            peer = PeerId.parse(one.uuid)
+            if peer == self._own or peer in self._directory.by_id or peer in self._directory.listed:
+                continue
+            try:
+                endpoint = Endpoint.parse(one.endpoint)
+            except InvalidEndpoint:
+                raise DecodeError("an introduction to no endpoint") from None
+            # A new process at the endpoint has better evidence than a neighbour that has not noticed the change yet.
+            if endpoint.is_tcp and endpoint.is_reachable and self._directory.is_vacant(endpoint):
+                self._membership.greet(peer, endpoint, now)
+
+
+def _serves(endpoint: Endpoint, neighbour: PeerRecord) -> bool:
+    """Whether a neighbour can use an endpoint."""
+    if not endpoint.is_tcp or len(endpoint.contact.encode()) > LONGEST_ENDPOINT or is_link_local(endpoint.host):
+        return False
+    return not is_loopback(endpoint.host) or is_loopback(neighbour.endpoint.host)

@@ -1,0 +1,336 @@
+"""Large clusters (protocol extension ``roster``): a node knows all peers, but keeps connections to eight.
+
+In a small cluster this part does nothing. It begins when ``density`` finds the cluster large, or when a peer has
+begun, and then runs until the node stops.
+
+    table        the entries of all members, and the events that they cause
+    rings        which members are neighbours
+    exchange     spreads entries, and builds the tree
+    watch        reports silent and departed members
+    connections  opens and closes connections
+    relay        passes shouts on
+    outsiders    peers that take no part
+    greetings    keeps a new node from connecting to hundreds of others before it knows better
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from enum import Enum
+from itertools import chain, islice
+from typing import Final
+
+from zyre.core.admission.hello import HelloFields
+from zyre.core.beacon import FoundPeer, Source
+from zyre.core.discovery.announcer import Announcer
+from zyre.core.membership.link_state import Links
+from zyre.core.membership.membership import LargeCluster, Membership
+from zyre.core.overlay.connections import Connections
+from zyre.core.overlay.density import Density
+from zyre.core.overlay.entry import RINGS
+from zyre.core.overlay.exchange import Exchange, Round
+from zyre.core.overlay.greetings import Greetings, Turn
+from zyre.core.overlay.link import Link
+from zyre.core.overlay.outsiders import Outsiders
+from zyre.core.overlay.relay import Relay
+from zyre.core.overlay.table import Table
+from zyre.core.overlay.watch import Watch
+from zyre.core.own_addresses import Locality
+from zyre.core.part import Handler, Part, ReportHandler, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.events import ExitReason
+from zyre.identity import PeerId
+from zyre.wire import roster
+
+__all__ = ["EXTENSION", "Overlay"]
+
+EXTENSION: Final = "roster"
+
+#: Interval of the periodic check, as a share of ``Timing.ask``. Every fourth check sends a sign of life, just before
+#: the neighbour would ask for one.
+_CHECK_SHARE: Final = 0.22
+#: Beacons of all members together in one ``Timing.beacon``. Every member must read each of them.
+_BEACONS: Final = 4
+#: Largest number of beacons that a sparse node examines between two checks. More come only while many nodes start,
+#: and these find each other themselves.
+_EXAMINED: Final = 32
+#: Largest number of unknown nodes that a sparse node greets between two checks.
+_GREETED: Final = 3
+#: A node with fewer neighbours that answer also uses other connected members as neighbours.
+_LEAST_NEIGHBOURS: Final = 4
+#: While more than this share of the members is new, a node connects only to its neighbours in the first ring. The
+#: others would be replaced in a moment.
+_GROWTH: Final = 0.05
+#: Largest number of connections that a node opens in one check, if it wants a full mesh.
+_OPENED: Final = 64
+#: A node needs at least this many peers to blame the cluster's size for a lack of descriptors.
+_MANY_PEERS: Final = 4 * RINGS
+
+
+class _Check(Enum):
+    DUE = "due"
+
+
+class Overlay(Part, LargeCluster):
+    """Connects the parts for large clusters with the rest of the node.
+
+    ``needed`` has functions that return the peers for which messages are stored. ``has_guests`` tells whether this
+    node represents guests; it then connects to all peers, because only it can tell them of its guests.
+    """
+
+    def __init__(
+        self,
+        shared: Shared,
+        membership: Membership,
+        links: Links,
+        announcer: Announcer,
+        *,
+        on_twin: Callable[[Endpoint, float], None],
+        needed: tuple[Callable[[], Iterable[PeerId]], ...],
+        has_guests: Callable[[], bool],
+    ) -> None:
+        super().__init__(shared)
+        profile = shared.profile
+        self._membership, self._announcer = membership, announcer
+        self._needed, self._has_guests = needed, has_guests
+        self._own, self._timing = profile.identity, profile.config.timing
+        self._interval = _CHECK_SHARE * min(self._timing.ask, self._timing.evasive)
+        self._is_able = EXTENSION in profile.extensions and bool(profile.incarnation)
+        self._mesh, self._beacon_port = profile.config.limits.mesh, profile.cluster.port
+        self.is_running = False
+        self.needs_few_beacons = False
+        """Whether this node has found its place in a large cluster."""
+        self.density = Density(profile.config)
+        self.relay = relay = Relay(shared)
+        self.table = table = relay.table = Table(shared, membership, relay.is_awaited)
+        self.connections = connections = relay.connections = Connections(shared, membership, table, links)
+        self.exchange = exchange = relay.exchange = Exchange(shared, table, connections)
+        self._watch = Watch(shared, table, connections, exchange, announcer.announce_now)
+        self._outsiders = Outsiders(shared, membership, connections)
+        self._greetings = Greetings(shared, membership)
+        connections.own_entry, connections.spread = exchange.own_entry, exchange.spread
+        connections.on_answered = self._on_answered
+        exchange.on_twin, exchange.is_reliable = on_twin, self._watch.is_reliable
+        self._directory.reach, self._groups.reach = connections.reach, connections.reach_group
+        membership.large = self
+        self._started_at = self._grown_at = -NEVER
+        self._added = self._examined = self._greeted = self._turn = 0
+        self._is_lonely = True
+
+    def handlers(self) -> Mapping[int, Handler]:
+        if not self._is_able:
+            return {}
+        own = {roster.STATUS: self._on_status, roster.OTHERS: self._outsiders.on_others}
+        return {**own, **self.connections.handlers(), **self.relay.handlers()}
+
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {_Check: self._on_check, Round: self.exchange.on_round, Turn: self._greetings.on_turn}
+
+    # -- beginning and end ---------------------------------------------------------------------------------------
+
+    def start(self, locality: Locality, now: float) -> None:
+        self._is_able = self._is_able and locality.bound.is_tcp
+        self._started_at = now
+        if self._is_able:
+            self._membership.await_entries(self)
+
+    def _begin(self, now: float) -> None:
+        """Take part in the roster from now on, with a sparse or a full mesh as ``density`` says."""
+        if not self.is_running:
+            self.is_running, self.connections.now, self._grown_at = True, now, now
+            for record in list(self._directory.ready()):
+                self._add(record, now)
+            self._timers.add(now + self._interval / 50, _Check.DUE)
+        self._follow_density(now)
+
+    def _follow_density(self, now: float) -> None:
+        is_sparse, members = self.density.is_sparse, self.table.alive + 1
+        self.exchange.flags = roster.SPARSE * is_sparse | roster.SHORT * (is_sparse and self.density.is_short(members))
+        is_rare = self.needs_few_beacons = is_sparse and not self._is_lonely and not self._watch.is_searching(now)
+        if is_sparse:
+            self._greetings.waiting.clear()
+        self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
+
+    def take_leave(self, record: PeerRecord) -> None:
+        if record.overlay is not None and record.overlay.is_active:
+            self.exchange.send_last(record.overlay, self.relay.recent)
+
+    def retire(self) -> None:
+        """Remove all listed peers, and tell no member, because another node uses this identity."""
+        self.is_running = False
+        for peer in list(self._directory.listed):
+            self.table.unlist(peer, "collision")
+
+    def stop(self) -> None:
+        self.is_running = self._is_able = False
+
+    # -- peers that come and go ----------------------------------------------------------------------------------
+
+    def entered(self, record: PeerRecord, now: float) -> None:
+        self._greetings.on_answer(record.peer, now)
+        if self.is_running and record.overlay is None and (link := self._add(record, now)) is not None:
+            self._on_answered(link, now)
+
+    def _add(self, record: PeerRecord, now: float) -> Link | None:
+        if EXTENSION in record.extensions and record.endpoint.is_tcp and record.incarnation:
+            return self.connections.add(record, now)
+        self._outsiders.add(record)
+        return None
+
+    def _on_answered(self, link: Link, now: float) -> None:
+        if sum(not one.record.awaits_hello for one in self.connections.active) < _LEAST_NEIGHBOURS:
+            link.is_chosen = True
+            self.connections.set_active(link)
+        self.exchange.send(link, now)
+        self.relay.hold_until_reached(link, now)
+
+    def left(self, record: PeerRecord) -> None:
+        self.connections.forget(record)
+        self._outsiders.remove(record)
+        if record.overlay is not None and self.is_running:
+            self.exchange.schedule(self.connections.now)
+
+    def _on_status(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        flags, members = roster.decode_size(frames[1])
+        if not self.is_running and self._is_able:
+            if flags & roster.SPARSE:
+                self.density.become_sparse(now)
+            self._is_lonely = False
+            self._begin(now)
+        if flags & roster.SHORT and not self.density.is_short(members):
+            self.density.on_shortage(members, now)
+        if record.overlay is not None:
+            self.exchange.on_status(record.overlay, frames, now)
+
+    def on_change(self, now: float) -> None:
+        """Publish this node's groups and headers, because they have changed."""
+        if self.is_running:
+            self.exchange.schedule(now)
+
+    def on_moved(self, now: float) -> None:
+        if self.is_running:
+            self.exchange.on_moved(now)
+
+    # -- questions of Membership ---------------------------------------------------------------------------------
+
+    def choose_beacons(self, datagrams: Sequence[tuple[bytes, Source]], now: float) -> Sequence[tuple[bytes, Source]]:
+        """The beacons to examine, of those that have arrived together."""
+        if not self.density.is_sparse:
+            if not self._is_able or len(datagrams) - len(self._directory.by_id) * _BEACONS <= self._mesh:
+                return datagrams
+            self.density.become_sparse(now)
+            self._begin(now)
+        room = _EXAMINED - self._examined
+        if len(datagrams) > room:
+            first = int(self._own[:8], 16) % (len(datagrams) - room + 1)  # otherwise all nodes would greet the same few
+            datagrams = datagrams[first : first + room]
+        self._examined += len(datagrams)
+        if self.needs_few_beacons:
+            return [one for one in datagrams if not self._is_for_others(*one)]
+        return datagrams
+
+    def _is_for_others(self, data: bytes, source: Source) -> bool:
+        """Whether a beacon comes from a member, or from a node of this package that other members will greet."""
+        peer = None if source[1] == self._beacon_port else self._announcer.discovery.sender_of(data)
+        if peer is None or peer == self._own or peer in self._directory.by_id:
+            return False
+        return self.table.is_alive(peer) or not self.table.rings.would_adjoin(peer)
+
+    def may_greet(self, found: FoundPeer, found_by: str, now: float) -> bool:
+        if found.peer in self._directory.listed and (self.table.is_alive(found.peer) or found_by != "beacon"):
+            return False
+        if not self._is_able or found_by == "connect" or (found_by == "beacon" and not found.odd_source):
+            return True  # nodes of this package send beacons from another port than other implementations
+        if not self.density.is_sparse and found.peer not in self._greetings.waiting:
+            self.on_stranger(now, is_new=found_by == "beacon")
+        if not self.density.is_sparse:
+            return found_by != "beacon" or self._greetings.admits(found, now)
+        is_searching = self._is_lonely or self._watch.is_searching(now)
+        if self._greeted >= _GREETED or not (is_searching or self.table.rings.would_adjoin(found.peer)):
+            return False
+        self._greeted += 1
+        return True
+
+    def on_stranger(self, now: float, *, is_new: bool = False) -> None:
+        if not self._is_able or self.density.is_sparse:
+            return
+        # A node that has just started meets all peers of a small cluster at once, mostly by their HELLO.
+        is_rush = (is_new or now > self._started_at + self._timing.handshake) and self.density.is_rush(now)
+        if is_rush or len(self._directory.by_id) + len(self._greetings.waiting) >= self._mesh:
+            self.density.become_sparse(now)
+            self._greeted = _GREETED
+            self._begin(now)
+
+    def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
+        return self.connections.on_hello(record, hello_fields, now)
+
+    def on_resumed(self, record: PeerRecord, now: float) -> None:
+        if record.overlay is not None:
+            self.connections.on_resumed(record.overlay, now)
+
+    def keeps(self, record: PeerRecord, reason: ExitReason) -> bool:
+        return self.is_running and self._watch.on_departure(record, reason, self.connections.now)
+
+    def on_shortage(self, now: float) -> None:
+        peers = len(self._directory.by_id) + len(self._directory.listed)
+        if self._is_able and peers >= _MANY_PEERS:
+            self.density.on_shortage(peers, now)
+            self._begin(now)
+
+    # -- the periodic check --------------------------------------------------------------------------------------
+
+    def _on_check(self, timer: _Check, now: float) -> None:
+        table, connections = self.table, self.connections
+        self._timers.add(now + self._interval, timer)
+        elapsed, connections.now = now - connections.now, now
+        self._examined = self._greeted = 0
+        table.pass_time(min(elapsed, 2 * self._interval))
+        if table.added - self._added > max(2 * RINGS, _GROWTH * table.alive):
+            self._grown_at = now
+        self._added = table.added
+        is_growing = now < self._grown_at + 2.5 * self._interval
+        self._watch.look(now)
+        self._choose_neighbours(1 if is_growing else RINGS, now)
+        self.density.update(table.alive, is_growing, now)
+        self._follow_density(now)
+        wants_all = not self.density.is_sparse or self._has_guests()
+        if wants_all and self._directory.listed:
+            self._open_some((peer for peer in self._directory.listed if peer not in table.avoided), _OPENED, now)
+        elif self._is_lonely and (former := table.doubted()):  # for networks without beacons
+            self._turn += _GREETED
+            self._open_some(former[(int(self._own[:8], 16) + self._turn) % len(former) :], _GREETED, now)
+        needed = chain.from_iterable([peers() for peers in self._needed])
+        connections.review(list(needed), wants_all, now)
+        self.exchange.send_due(now, 3.5 * self._interval)
+        self.relay.look(now)
+        self._outsiders.look(now)
+
+    def _open_some(self, peers: Iterable[PeerId], most: int, now: float) -> None:
+        for peer in list(islice(peers, most)):
+            self.connections.open(peer, now)
+
+    def _choose_neighbours(self, rings: int, now: float) -> None:
+        table, connections = self.table, self.connections
+        table.rings.update(table.living() if table.rings.is_outdated else ())
+        neighbours = table.rings.neighbours()
+        for peer in neighbours[: 2 * rings]:
+            if peer not in connections.links:
+                connections.open(peer, now)
+        heard, links = connections.heard_by(now), connections.links
+        chosen = {peer for peer in neighbours if peer in links}
+        answering = [link for link in links.values() if link.record.quiet_at > heard and not link.record.awaits_hello]
+        self._is_lonely = not answering
+        missing = _LEAST_NEIGHBOURS - sum(link.record.peer in chosen for link in answering)
+        if missing > 0:
+            others = sorted((link for link in answering if link.record.peer not in chosen), key=_is_passive)
+            chosen.update(link.record.peer for link in others[:missing])
+        for peer, link in links.items():
+            if link.is_chosen != (peer in chosen):
+                link.is_chosen = not link.is_chosen
+                connections.set_active(link)
+
+
+def _is_passive(link: Link) -> bool:
+    return not link.is_chosen

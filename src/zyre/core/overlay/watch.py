@@ -1,0 +1,128 @@
+"""Turns what this node notices about its connected peers into news for all members.
+
+- A crash and a goodbye are reported as facts.
+- Silence is reported as a suspicion, because only the way between two nodes may be broken. A member that runs hears of
+  it by another way, and answers with a higher version. Then no node reports it as gone.
+- If half of its neighbours fall silent together, this node has probably been cut off. It cannot test thousands of
+  members, and its suspicions would disturb the whole cluster after the cut. So it starts again like a new node, and
+  removes the peers of which it does not learn a second time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from zyre.core.overlay.connections import Connections
+from zyre.core.overlay.entry import RINGS, Entry, entry_of
+from zyre.core.overlay.exchange import Exchange
+from zyre.core.overlay.link import Link
+from zyre.core.overlay.table import GRACE, Table
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import ALIVE
+from zyre.core.timers import NEVER
+from zyre.events import ExitReason, Returned
+from zyre.wire.roster import Details, Member, State, extension_bits
+
+__all__ = ["Watch"]
+
+#: A member that runs, but cannot be reached, is no neighbour for this multiple of ``Timing.expired``.
+_AVOIDED: Final = 6.0
+#: After starting again, peers have this share of ``Timing.expired`` to become known again.
+_RELEARNING: Final = 0.5
+#: A node that still has a neighbour starts again at most once in this multiple of ``Timing.expired``. Otherwise nodes
+#: could tell each other of the same lost members for ever.
+_RESTART_PAUSE: Final = 6.0
+#: In a cluster of up to this many members, suspicions find all lost ones soon enough.
+_FEW: Final = 4 * RINGS
+
+
+class Watch(Component):
+    """Reports silent and departed members. ``announce`` sends beacons, by which a cut-off node finds others."""
+
+    def __init__(
+        self, shared: Shared, table: Table, connections: Connections, exchange: Exchange, announce: Callable[[], None]
+    ) -> None:
+        super().__init__(shared)
+        self._timing = shared.profile.config.timing
+        self._table, self._connections, self._exchange = table, connections, exchange
+        self._announce = announce
+        self._restarted_at = -NEVER
+
+    def is_searching(self, now: float) -> bool:
+        """Whether this node has just started again, and looks for the members that it can still reach."""
+        return now < self._restarted_at + _RELEARNING * self._timing.expired
+
+    def is_reliable(self, now: float) -> bool:
+        """False if this node seems to be cut off, and has not started again yet."""
+        heard, links = self._connections.heard_by(now), self._connections.links.values()
+        if self._table.alive <= _FEW or self.is_searching(now):
+            return True
+        chosen = [link.record.quiet_at > heard for link in links if link.is_chosen]
+        if not chosen or 2 * sum(chosen) > len(chosen):
+            return True
+        has_company = any(link.record.quiet_at > heard and not link.record.awaits_hello for link in links)
+        return has_company and now < self._restarted_at + _RESTART_PAUSE * self._timing.expired
+
+    def look(self, now: float) -> None:
+        """Report the members that have been silent for too long."""
+        timing = self._timing
+        grace = GRACE * timing.expired
+        suspected = now + timing.evasive - max(timing.expired - grace, timing.evasive + timing.ping)
+        for link in self._connections.links.values():
+            record = link.record
+            if record.quiet_at > suspected:
+                link.accused = 0
+            elif not link.accused and self._table.is_alive(record.peer):
+                is_busy = record.answered_at > now - (
+                    timing.expired - timing.evasive
+                )  # its process accepts connections
+                if not is_busy or now >= record.quiet_at - timing.evasive + timing.unreachable - grace:
+                    self._accuse(link, "unreachable" if is_busy else "expired", now)
+
+    def _accuse(self, link: Link, reason: ExitReason, now: float) -> None:
+        peer = link.record.peer
+        if not self.is_reliable(now):
+            self._restarted_at = now
+            self._table.doubt_all(_RELEARNING * self._timing.expired)
+            self._exchange.publish(now)
+            self._announce()
+            return
+        link.accused = self._table.entries[peer].version
+        if peer not in self._table.avoided:
+            self._exchange.spread(self._table.report(peer, State.SUSPECTED, reason), now)
+
+    def on_departure(self, record: PeerRecord, reason: ExitReason, now: float) -> bool:
+        """Handle the removal of a connected member. Returns True if the member stays present without a connection."""
+        link, table, peer = record.overlay, self._table, record.peer
+        entry = table.entries.get(peer)
+        if link is None or entry is None:
+            return False
+        if entry.state is State.GONE or (entry.public is not None and entry.incarnation != record.incarnation):
+            return False
+        is_certain = record.phase is ALIVE and not record.awaits_hello and reason in ("crashed", "replaced")
+        if is_certain or reason in ("left", "revoked"):
+            state = State.SUSPECTED if reason == "revoked" else State.GONE  # other members may still accept it
+            self._exchange.spread(table.report(peer, state, reason), now)
+            return False
+        if entry.state is State.SUSPECTED and peer not in table.doubted():
+            return False  # its time to answer is over
+        is_local = reason == "unreachable" and record.phase is ALIVE  # this node could not open a socket
+        is_refuted = entry.state is State.ALIVE and (0 < link.accused < entry.version or peer in table.avoided)
+        self._delivery.report_loss(record)
+        self._connections.close(record, entry if entry.public is not None else self._stand_in(record), flush=False)
+        if is_refuted or is_local:
+            table.avoid(peer, self._timing.handshake if is_local else _AVOIDED * self._timing.expired)
+            if peer in table.quiet:
+                table.quiet.discard(peer)
+                self._events.append(Returned(peer, record.name))
+        else:
+            self._exchange.spread(table.report(peer, State.SUSPECTED, reason), now)
+        return True
+
+    def _stand_in(self, record: PeerRecord) -> Entry:
+        """An entry with what the program knows of a suspected peer, to list it until the suspicion ends."""
+        bits = extension_bits(record.extensions)
+        about = record.incarnation, bits, record.endpoint.contact, record.name, tuple(sorted(record.groups))
+        return entry_of(Member(record.peer, 0, State.ALIVE, Details(*about, record.headers)), self._table.extensions)

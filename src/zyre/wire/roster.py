@@ -1,0 +1,167 @@
+"""Messages with which the nodes of a large cluster tell each other about all members (extension ``roster``).
+
+    92 STATUS   flags number-1, members number-4, digest number-8, root UUID, depth number-1, then entries
+    93 REST     token number-4, the sender's entry          "let us close our connections, they are idle"
+    94 RESTED   token number-4, the sender's entry          "yes"; without an entry "no"
+    95 OTHERS   like INTRODUCE                              peers without this extension, to which all must connect
+
+An entry has the fields of ``Member``. Entries are separated by the byte 0A. Inside an entry, 1B 31 stands for 1B and
+1B 32 for 0A. So a receiver splits a thousand entries with one call, and decodes only those that are new to it.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterable
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.wire.codec import Dictionary, Layout, Number1, Number4, Number8, Rest, ShortStr
+from zyre.wire.zre import HEADER_SIZE
+
+__all__ = [
+    "CHOSEN",
+    "KEEP",
+    "MESSAGE_NAMES",
+    "OTHERS",
+    "PARENT",
+    "QUIET",
+    "REST",
+    "RESTED",
+    "SEPARATOR",
+    "SHORT",
+    "SPARSE",
+    "STATUS",
+    "WANTS_WHOLE",
+    "WHOLE",
+    "Details",
+    "Member",
+    "Resting",
+    "State",
+    "decode_member",
+    "decode_size",
+    "decode_status",
+    "encode_member",
+    "extension_bits",
+    "extensions_of",
+    "pack_status",
+]
+
+STATUS: Final = 92
+REST: Final = 93
+RESTED: Final = 94
+OTHERS: Final = 95
+
+MESSAGE_NAMES: Final = {STATUS: "STATUS", REST: "REST", RESTED: "RESTED", OTHERS: "OTHERS"}
+
+#: Flag of STATUS: the sender has chosen the receiver as a neighbour.
+CHOSEN: Final = 1
+#: Flag of STATUS: the sender needs the connection, so the receiver need not ask to close it.
+KEEP: Final = 2
+#: Flag of STATUS: the receiver is the sender's parent in the tree of the cluster.
+PARENT: Final = 4
+#: Flag of STATUS: the sender keeps connections only to some peers.
+SPARSE: Final = 8
+#: Flag of STATUS: no entry has changed at the sender lately, so its digest should equal that of the receiver.
+QUIET: Final = 16
+#: Flag of STATUS: the message has all entries of the sender.
+WHOLE: Final = 32
+#: Flag of STATUS: the sender asks for all entries of the receiver.
+WANTS_WHOLE: Final = 64
+#: Flag of STATUS: the sender has too few descriptors to connect to all peers.
+SHORT: Final = 128
+
+SEPARATOR: Final = b"\n"
+
+#: The extension for each bit of ``Details.extensions``, from the lowest. New names go to the end.
+_EXTENSIONS: Final = (
+    *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
+    *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms", "private", "same-uuid"),
+)
+
+_STATUS: Final = struct.Struct(">BIQ16sB")
+_ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size
+
+#: Encodes the fields of STATUS before its entries: flags, members, digest, root and depth.
+pack_status: Final = _STATUS.pack
+
+
+class State(IntEnum):
+    """What an entry says about a member. Of two entries with the same version, the higher state counts."""
+
+    ALIVE = 0
+    SUSPECTED = 1
+    """A neighbour hears nothing from the member. It counts as gone unless it soon publishes a higher version."""
+    GONE = 2
+
+
+class Details(NamedTuple):
+    """The content of a member's HELLO."""
+
+    incarnation: Number8
+    extensions: Number4
+    endpoint: ShortStr
+    name: ShortStr
+    groups: tuple[ShortStr, ...]
+    headers: Dictionary
+
+
+class Member(NamedTuple):
+    """An entry. Only the member itself raises ``version``."""
+
+    peer: PeerId
+    version: Number8
+    state: Number1
+    details: Details | None = None
+    """Present if the member is alive."""
+    reason: ShortStr = ""
+    """The reason for the Exit event, if the member is not alive."""
+    shouts: Number4 = 0
+    """For a member that has left: the number of its last relayed shout, if that may still be on its way."""
+
+
+class Resting(NamedTuple):
+    """The content of REST and RESTED. The answer repeats the ``token`` of the question."""
+
+    token: Number4
+    entry: Rest
+
+
+_MEMBER: Final = Layout(Member)
+
+
+def encode_member(member: Member) -> bytes:
+    return _MEMBER.encode(member).replace(b"\x1b", b"\x1b1").replace(SEPARATOR, b"\x1b2")
+
+
+def decode_member(entry: bytes) -> Member:
+    """Decode an entry. Raises DecodeError."""
+    if SEPARATOR in entry:
+        raise DecodeError("an entry contains the separator")
+    return _MEMBER.decode(entry.replace(b"\x1b2", SEPARATOR).replace(b"\x1b1", b"\x1b"))
+
+
+def decode_size(frame: bytes) -> tuple[int, int]:
+    """Return the flags and the number of members in a STATUS. Raises DecodeError."""
+    if len(frame) < _ENTRIES_AT:
+        raise DecodeError("STATUS is truncated")
+    return _STATUS.unpack_from(frame, HEADER_SIZE)[:2]
+
+
+def decode_status(frame: bytes) -> tuple[int, int, int, bytes, int, list[bytes]]:
+    """Return the flags, members, digest, root, depth and entries of a STATUS. Raises DecodeError."""
+    if len(frame) < _ENTRIES_AT:
+        raise DecodeError("STATUS is truncated")
+    flags, members, digest, root, depth = _STATUS.unpack_from(frame, HEADER_SIZE)
+    entries = frame[_ENTRIES_AT:]
+    return flags, members, digest, root, depth, entries.split(SEPARATOR) if entries else []
+
+
+def extension_bits(extensions: Iterable[str]) -> int:
+    return sum(1 << _EXTENSIONS.index(name) for name in extensions)
+
+
+def extensions_of(bits: int) -> frozenset[str]:
+    return frozenset(name for place, name in enumerate(_EXTENSIONS) if bits >> place & 1)
