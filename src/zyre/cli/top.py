@@ -20,6 +20,7 @@ from zyre.cli.options import NodeSettings, node_options
 from zyre.cli.output import JsonOutput, make_output, safe
 from zyre.cli.refused_nodes import refusals_reported
 from zyre.cli.tables import make_console
+from zyre.cli.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.overview.columns import NODE_COLUMNS, SORTS
 from zyre.overview.drawing import Screen
@@ -28,6 +29,7 @@ from zyre.overview.observer import Observer
 from zyre.overview.terminal import Terminal
 from zyre.support.event_json import peer_record, timestamp
 from zyre.vitals import Vitals, Watch
+from zyre.vitals.selection import MOST_WATCHED
 
 __all__ = ["top"]
 
@@ -57,7 +59,8 @@ def top(settings: NodeSettings, once: bool, count: int | None, wanted: str, sort
     The keys are shown on the screen. A pipe gets one line per node and second, and --json one object. Exit code 1 if
     --once or --count finds no nodes.
 
-    An asterisk marks the groups that a node leads. Nodes measure and report only while they are watched.
+    An asterisk marks the groups that a node leads. Nodes measure and report only while they are watched. With more
+    than 200 nodes, only the rows on the screen have counters, or the first 100 by name that pass the filter.
     """
     limit = 1 if once else count
     is_terminal = sys.stdin.isatty() and sys.stdout.isatty() and not make_console().is_dumb_terminal
@@ -73,7 +76,11 @@ def top(settings: NodeSettings, once: bool, count: int | None, wanted: str, sort
         overview.filter, overview.sort = wanted, sort.upper()
         if is_screen:
             _run_screen(overview, observer, watch, settings)
-        elif not _print_tables(overview, observer, limit, as_json) and limit is not None:
+            return
+        if limit is None:
+            make_output(as_json).hint("one line per node and second; press Ctrl-C to stop")
+        _wait_for_rates(node, overview, observer, watch)
+        if not _print_tables(overview, observer, watch, limit, as_json) and limit is not None:
             raise NoResult(_why_empty(node, observer, wanted))
 
 
@@ -87,13 +94,18 @@ def _run_screen(overview: Overview, observer: Observer, watch: Watch, settings: 
     """Show the table until the user presses q."""
     console = make_console()
     screen, opened, update_at = Screen(console), None, 0.0
+    wanted: list[zyre.PeerId] = []
     with Terminal(console) as terminal:
         while not overview.is_over:
             now = time.monotonic()
             if now >= update_at:
                 update_at = now + _UPDATE
+                overview.is_partial = watch.is_partial
                 overview.update(observer.entries())
                 overview.news, overview.refusal = observer.news, observer.refusal
+                before, wanted = wanted, overview.wanted(is_screen=True)
+                stayed = set(before)  # rows that only scroll past get no connection
+                watch.select(peer for peer in wanted if peer in stayed)
             width, height = terminal.size
             screen.draw(overview.lines(width, height), width)
             keys = terminal.read(max(0.0, update_at - time.monotonic()))
@@ -130,18 +142,21 @@ def _node_arguments(settings: NodeSettings) -> list[str]:
 # -- pipes and scripts -------------------------------------------------------------------------------------------------
 
 
-def _print_tables(overview: Overview, observer: Observer, limit: int | None, as_json: bool) -> int:
+def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: int | None, as_json: bool) -> int:
     """Print the nodes once a second, ``limit`` times or until Ctrl-C. Returns how many lines were printed."""
     output = make_output(as_json)
-    if limit is None:
-        output.hint("one line per node and second; press Ctrl-C to stop")
-    _wait_for_rates(observer)
+    was_partial = False
     printed = tables = 0
     refusal = ""
     next_at = time.monotonic()
     while True:
         overview.update(observer.entries())
         entries = overview.entries
+        watch.select(overview.wanted(is_screen=False))
+        if watch.is_partial and len(entries) > MOST_WATCHED and not was_partial:
+            was_partial = True
+            note = f"only the first {MOST_WATCHED} of {len(entries):,} nodes by name have counters"
+            click.echo(f"zyre: {note}; choose others with --filter", err=True)
         if isinstance(output, JsonOutput):
             for entry in entries:
                 output.write(_record(entry))
@@ -158,12 +173,18 @@ def _print_tables(overview: Overview, observer: Observer, limit: int | None, as_
         observer.wait(next_at - time.monotonic())
 
 
-def _wait_for_rates(observer: Observer) -> None:
+def _wait_for_rates(node: zyre.Node, overview: Overview, observer: Observer, watch: Watch) -> None:
     """Wait until the nodes were found, and have measured their rates."""
-    begin = time.monotonic()
     observer.wait(_FIRST)
-    while time.monotonic() < begin + _LONGEST:
+    wait_for_all_peers(node, observer.wait)
+    deadline = time.monotonic() + _LONGEST - _FIRST
+    while time.monotonic() < deadline:
         able = [entry for entry in observer.entries() if entry.can_answer]
+        if watch.is_partial:
+            overview.update(able)
+            asked = overview.wanted(is_screen=False)[:MOST_WATCHED]
+            watch.select(asked)
+            able = [entry for entry in overview.entries if entry.uuid in asked]
         if able and all(entry.vitals is not None and entry.vitals.received_rate is not None for entry in able):
             return
         observer.wait(0.1)

@@ -22,6 +22,7 @@ __all__ = [
     "skip_events",
     "sleep_until",
     "wait_for",
+    "wait_for_all_peers",
 ]
 
 Found = TypeVar("Found")
@@ -36,6 +37,10 @@ _SETTLE = 0.3
 _LOOK = 0.5
 #: Seconds for which ``handled_events`` lets Ctrl-C wait if no event arrives.
 _SHIELDED = 0.2
+#: Seconds without a new peer after which the list of a large cluster counts as complete.
+_COMPLETE = 1.0
+#: Longest time in seconds to wait for that, because nodes may enter all the time.
+_LONGEST_GROWTH = 10.0
 
 
 def deadline_after(seconds: float | None) -> float | None:
@@ -106,6 +111,18 @@ def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) 
         found = find()
         if found is not None or next(events, None) is None:
             return found
+
+
+def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
+    """In a large cluster, call ``wait(seconds)`` until no more peers appear. In a small one, return at once."""
+    if not any(peer.link == "on demand" for peer in node.peers):
+        return
+    for _ in range(round(_LONGEST_GROWTH / _COMPLETE)):
+        before = len(node.peers)
+        wait(_COMPLETE)
+        if len(node.peers) <= before:
+            return
+    print("zyre: nodes are still appearing, so the list may be incomplete", file=sys.stderr)
 
 
 def skip_events(node: zyre.Node, seconds: float) -> None:

@@ -58,6 +58,10 @@ def _clock(entry: Entry) -> str:
     return ("+" if vitals.clock_offset > 0 else "") + duration(vitals.clock_offset)
 
 
+def _link(entry: Entry) -> str:
+    return "guest" if entry.peer.via else entry.peer.link.removeprefix("on ")  # "on demand" is too wide
+
+
 NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column(
         "NAME", 14, lambda entry: entry.name, is_text=True, style=lambda entry: "red" if entry.is_silent else "bold"
@@ -77,7 +81,7 @@ NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column("CPU", 4, _counter(lambda vitals: vitals.cpu, _percent), 4),
     Column("MEMORY", 6, _counter(lambda vitals: vitals.memory, short), 6),
     Column("CLOCK", 8, _clock, 7),
-    Column("LINK", 6, lambda entry: "guest" if entry.peer.via else entry.peer.link, 8),
+    Column("LINK", 6, _link, 8),
     Column("ADDRESS", 25, lambda entry: entry.clean(entry.peer.address), 9, is_text=True),
 )
 

@@ -67,6 +67,9 @@ class Overview:
         """Why a node was refused. This is shown while the table has no nodes."""
         self.command: tuple[str, Entry] | None = None
         """The command that the user wants for a node: ``logs`` or ``doctor``. The caller runs it, and resets this."""
+        self.is_partial = False
+        """Whether the cluster is so large that only the nodes from ``wanted`` are asked for their counters."""
+        self._is_untouched = True
         self._is_typing = False
         self.entries: list[Entry] = []
         """The nodes in the table, in its order."""
@@ -94,8 +97,21 @@ class Overview:
         self.entries = sorted(found, key=lambda entry: (key(entry), entry.name.lower(), entry.uuid))
         self._groups = groups_of(entries)
         self._last_opened = next((entry for entry in entries if entry.uuid == self.opened), self._last_opened)
+        if self.is_partial and self._is_untouched:  # do not follow the first node that was found down the table
+            self._selected.clear()
+            self._index[View.NODES] = 0
         self._find(View.NODES, [entry.uuid for entry in self.entries])
         self._find(View.GROUPS, [group.name for group in self._groups])
+
+    def wanted(self, *, is_screen: bool) -> list[PeerId]:
+        """The nodes to ask for counters in a large cluster, the most important first."""
+        if is_screen and self._is_typing:  # each letter would open connections to other nodes
+            return [entry.uuid for entry in self._everything if entry.vitals is not None]
+        if is_screen and self.sort == "NAME":
+            first = self._first[View.NODES]
+            return [entry.uuid for entry in self.entries[first : first + self._page]]
+        # The choice must not depend on the counters, or rows would change places with each answer.
+        return [entry.uuid for entry in sorted(self.entries, key=lambda entry: (entry.name.lower(), entry.uuid))]
 
     def _find(self, view: View, keys: Sequence[object]) -> None:
         """Keep the selected item selected. If it is gone, select its neighbour."""
@@ -111,6 +127,7 @@ class Overview:
 
     def press(self, key: str) -> None:
         """Process a key: a character, or a name such as ``up``, ``enter`` or ``page down``."""
+        self._is_untouched = False
         if self._is_typing:
             self._type(key)
         elif key == "q":
@@ -190,7 +207,8 @@ class Overview:
     def lines(self, width: int, height: int) -> list[Line]:
         """The lines of a terminal of this size."""
         news: list[Line] = [sentence(self.news, width, "red")] if self.news and height > 8 else []
-        room = max(1, height - 2 - len(news))
+        has_coverage = self.is_partial and self.view is not View.NODE
+        room = max(1, height - 2 - len(news) - has_coverage)
         if self.view is View.NODE:
             body = self._opened_lines(width, room)
         elif self.view is View.GROUPS:
@@ -201,7 +219,19 @@ class Overview:
                 body += paragraph(self._emptiness(), width, "dim")
         body = body[:room]
         body += [()] * (room - len(body))
+        if has_coverage:
+            body.append(sentence(self._coverage(), width, "yellow"))
         return [self._title(width), *body, *news, self._footer(width)][:height]
+
+    def _coverage(self) -> str:
+        """Which rows are visible, and how many nodes the figures cover."""
+        nodes = _number(sum(entry.vitals is not None for entry in self._everything), "node")
+        if self.view is View.GROUPS:
+            return f"Totals and leaders cover only {nodes}."
+        first, count = self._first[View.NODES], len(self.entries)
+        rows = f"Rows {first + 1:,}-{min(first + self._page, count):,} of {count:,}. " if count else ""
+        figures = "Counters and totals" if self.sort == "NAME" else "Order and totals"
+        return f"{rows}{figures} cover only {nodes}."
 
     def _table(self, columns: Sequence[Column[T]], items: Sequence[T], width: int, room: int) -> list[Line]:
         shown = layout(columns, width)
@@ -237,7 +267,7 @@ class Overview:
         known = [entry.vitals for entry in self._everything if entry.vitals is not None]
         nodes = _number(len(self._everything), "node")
         if self.filter:
-            nodes = f"{len(self.entries)} of {nodes}"
+            nodes = f"{len(self.entries):,} of {nodes}"
         rate = sum(vitals.received_rate or 0 for vitals in known)
         octets = sum(vitals.bytes_received_rate or 0 for vitals in known)
         lost = sum(vitals.lost for vitals in known)
@@ -255,4 +285,4 @@ class Overview:
 
 
 def _number(count: int, thing: str) -> str:
-    return f"{count} {thing}" if count == 1 else f"{count} {thing}s"
+    return f"{count} {thing}" if count == 1 else f"{count:,} {thing}s"

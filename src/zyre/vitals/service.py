@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Life
@@ -23,6 +23,7 @@ from zyre.services.work_thread import WorkThread
 from zyre.support.closing import Closing
 from zyre.vitals.measuring import Measuring
 from zyre.vitals.reporter import Reporter
+from zyre.vitals.selection import Selection
 from zyre.vitals.values import Vitals
 from zyre.vitals.viewer import Viewer
 from zyre.vitals.wire import REPORT
@@ -50,6 +51,13 @@ class VitalsService:
         self._reporter = Reporter(self._measuring.measure, self._clock, self._system_time)
         self._viewer: Viewer | None = None
         self._roster: Roster | None = None
+        self._mesh = node._limits.mesh
+        self._able: set[PeerId] = set()
+        """The peers in ``_roster`` that may be able to answer."""
+        self._selection = Selection()
+        self._selected: tuple[PeerId, ...] = ()
+        self._opened: PeerId | None = None
+        self._watched: set[PeerId] = set()
         self._thread = WorkThread(self._host, self._advance, self._clock)
         self._questions: deque[tuple[float, PeerId, Frames]] = deque(maxlen=_MOST_WAITING)
         self._reports: deque[tuple[float, PeerId, Frames]] = deque(maxlen=_MOST_WAITING)
@@ -91,11 +99,26 @@ class VitalsService:
         return min(next_look, *(machine.next_timeout for machine in machines))
 
     def _follow(self, viewer: Viewer) -> None:
-        """Let ``viewer`` watch all present peers."""
+        """Let ``viewer`` watch all present peers, or the selected ones in a large cluster."""
         roster = self._host.roster
         if roster is not self._roster:
             self._roster = roster
-            viewer.follow({peer.uuid for peer in roster.nodes if EXTENSION in peer.extensions}, self._clock())
+            self._able = {peer.uuid for peer in roster.nodes if EXTENSION in peer.extensions}
+        now, able = self._clock(), self._able
+        if self.is_large(roster):
+            opened = self._opened if self._opened in able else None
+            watched = self._selection.admit((peer for peer in self._selected if peer in able), opened, now)
+        else:
+            watched = able
+            self._selection.record(watched, now)
+        if watched != self._watched:
+            viewer.release((self._watched - watched) & able)
+            viewer.follow(watched, now)
+            self._watched = watched
+
+    def is_large(self, roster: Roster | None = None) -> bool:
+        """Whether the node has too many peers to connect to all of them."""
+        return len((self._host.roster if roster is None else roster).nodes) > self._mesh
 
     # -- the program's side ------------------------------------------------------------------------------------------
 
@@ -105,14 +128,20 @@ class VitalsService:
             if self._viewer is not None:
                 raise UsageError("this node has a Watch already: use that one, or close it first")
             viewer = self._viewer = Viewer(self._clock, self._system_time)
-            self._roster = None
+            self._roster, self._selected, self._opened, self._watched = None, (), None, set()
         self._thread.wake()
         return viewer
+
+    def select(self, peers: Iterable[PeerId]) -> None:
+        """Set the peers that are watched in a large cluster."""
+        self._selected = tuple(peers)
+        self._thread.wake()
 
     def open(self, peer: PeerId | None) -> None:
         """Also get the counters for each connection of one peer. With None, get them for no peer."""
         with self._thread.lock:
             if self._viewer is not None:
+                self._opened = peer
                 self._viewer.open(peer, self._clock())
         self._thread.wake()
 
@@ -128,6 +157,8 @@ class VitalsService:
 class Watch(Closing):
     """Watches the counters of all peers of a node, until ``close`` or the end of the ``with`` block.
 
+    With more than ``Limits.mesh`` peers, it watches only those that are passed to ``select`` or ``open``.
+
     A node can have one Watch at a time. Raises NodeNotStarted, UsageError.
     """
 
@@ -141,6 +172,19 @@ class Watch(Closing):
         """Return the counters of a peer. None if the peer has not answered yet, or cannot, because it uses another
         implementation or an earlier version."""
         return self._viewer.vitals(peer)
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether the cluster is so large that only selected peers are watched."""
+        return self._service.is_large()
+
+    def select(self, peers: Iterable[PeerId]) -> None:
+        """Watch the first 100 of these peers while ``is_partial`` is true, in place of those selected before.
+
+        Each needs a connection. After 240 different peers within about a minute, further ones wait until the idle
+        connections are closed.
+        """
+        self._service.select(peers)
 
     def open(self, peer: PeerId | None) -> None:
         """Also get the counters for each connection of one peer, in ``Vitals.links``. With None, get them for no

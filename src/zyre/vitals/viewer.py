@@ -86,6 +86,12 @@ class Viewer(ServiceMachine):
                 self._peers[peer] = _Peer()
         self.handle_timeout(now)
 
+    def release(self, peers: Collection[PeerId]) -> None:
+        """Stop watching these peers, which are still present, and tell them so."""
+        for peer in peers:
+            if self._peers.pop(peer, None) is not None:
+                self.send(peer, CODEC.encode(Stop()))
+
     def open(self, peer: PeerId | None, now: float) -> None:
         """Also ask this peer, and no other, for the counters of its connections."""
         for changed in {self._opened, peer} - {None}:
