@@ -8,6 +8,7 @@ import pytest
 
 import zyre
 from tests.cli.command import Command
+from tests.support.crowd import WITH_CROWD
 from tests.support.nodes import expect, until
 from tests.web.browser import PROJECTOR
 from tests.web.conftest import PARTY
@@ -218,6 +219,15 @@ def test_a_map_shows_peers_and_traffic(browser, node, port):
         page.touch("summary")
         has_counted = r"/[1-9]\d* message/.test(document.body.innerText) && !!document.querySelector('#dots circle')"
         until(lambda: node.shout("CLASS", "hello") and page.run(has_counted))
+
+
+def test_a_map_bundles_a_thousand_nodes_and_finds_one(browser, port):
+    with Command("web", "map", "--interface", "lo", "--port", port, "--json", first=WITH_CROWD) as command:
+        page = browser.open(json.loads(command.wait_for('"serving"'))["url"])
+        page.until(SAYS("1,001 nodes, 13 groups"))
+        assert page.run("[...document.querySelectorAll('.peer, .hub')].length") <= 18
+        page.fill("search input", "Light-0996")
+        page.until("document.querySelector('.peer title').textContent === 'light-0996'")
 
 
 UPLOADS = """<!doctype html><script type="module">

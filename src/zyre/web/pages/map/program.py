@@ -6,6 +6,7 @@ import threading
 from typing import Any
 
 from zyre.web.page import Caller, Page
+from zyre.web.pages.map.summary import MOST_NODES, MapNode, summarize
 from zyre.web.pages.map.traffic import COUNTER, Traffic
 
 __all__ = ["start"]
@@ -23,20 +24,20 @@ def start(page: Page, groups: tuple[str, ...] = ()) -> None:
             return counting[0]
 
     @page.call
-    def picture(guest: Caller) -> dict[str, Any]:
+    def picture(guest: Caller, search: str = "") -> dict[str, Any]:
         peers = [peer for peer in node.peers if COUNTER not in peer.headers and not (peer.via and peer.groups == own)]
         shared = {group for peer in peers for group in peer.groups} - own  # not those of pages that no phone has open
         described = [
             (node.uuid, node.name, node.groups, None),
             *((one.uuid, one.name, one.groups, one.via) for one in peers),
         ]
-        return {
-            "peers": [
-                {"id": uuid, "name": name, "groups": sorted(shared.intersection(joined)), "isPhone": via is not None}
-                for uuid, name, joined, via in described
-            ],
-            "traffic": traffic().counts(),
-        }
+        nodes: list[MapNode] = [
+            {"id": uuid, "name": name, "groups": sorted(shared.intersection(joined)), "isPhone": via is not None}
+            for uuid, name, joined, via in described
+        ]
+        if len(peers) > MOST_NODES:
+            return summarize(nodes, traffic().counts(), str(search))
+        return {"peers": nodes, "traffic": traffic().counts()}
 
     if page.surroundings.is_direct:
         traffic()

@@ -1,0 +1,88 @@
+"""Reduces the map of a large cluster to a picture of bounded size: nodes with the same groups become one bundle."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Any, Final, TypedDict
+
+__all__ = ["MOST_NODES", "MapNode", "summarize"]
+
+#: Largest number of other nodes that the map draws one by one. More would cover each other.
+MOST_NODES: Final = 200
+#: Largest numbers of groups and of bundles in a summary. Their labels fit on a phone.
+_HUBS: Final = 6
+_BUNDLES: Final = 12
+#: Largest numbers of groups in the list below the map, and of names for each. The search finds the others.
+_LISTED: Final = 30
+_NAMES: Final = 20
+
+
+class MapNode(TypedDict):
+    id: str
+    name: str
+    groups: list[str]
+    isPhone: bool
+
+
+def summarize(nodes: Sequence[MapNode], traffic: Iterable[tuple[str, str, int]], search: str) -> dict[str, Any]:
+    """Return the picture of the nodes that have ``search`` in their name or in a group."""
+    wanted = search.strip().casefold()
+    found = [node for node in nodes if any(wanted in text.casefold() for text in (node["name"], *node["groups"]))]
+    members: dict[str, list[str]] = {}
+    for node in found:
+        for group in node["groups"] or [""]:
+            members.setdefault(group, []).append(node["name"])
+    ranked = sorted(members, key=lambda group: (wanted not in group.casefold(), -len(members[group]), group))
+    hubs = set([group for group in ranked if group][:_HUBS])
+    bundles = _bundles(found, hubs)
+    places = {node["id"]: key for key, bundle in bundles.items() for node in bundle}
+    totals: Counter[str] = Counter()
+    flows: Counter[tuple[str, str]] = Counter()
+    for group, sender, count in traffic:
+        totals[group] += count
+        if group in hubs and sender in places:
+            flows[group, places[sender]] += count
+    return {
+        "peers": [_drawn(key, bundle, hubs) for key, bundle in bundles.items()],
+        "traffic": [(group, key, count) for (group, key), count in flows.items()],
+        "summary": {
+            "nodes": len(nodes),
+            "groups": len({group for node in nodes for group in node["groups"]}),
+            "found": len(found),
+            "foundGroups": len(members.keys() - {""}),
+            "list": [
+                {
+                    "id": group,
+                    "size": len(members[group]),
+                    "names": sorted(members[group])[:_NAMES],
+                    "messages": totals[group],
+                }
+                for group in ranked[:_LISTED]
+            ],
+        },
+    }
+
+
+def _bundles(nodes: Sequence[MapNode], hubs: set[str]) -> dict[str, list[MapNode]]:
+    """Bundle the nodes by their groups among ``hubs``. If there are too many bundles, the smallest become one."""
+    if len(nodes) <= _BUNDLES:
+        return {node["id"]: [node] for node in nodes}
+    alike: dict[str, list[MapNode]] = {}
+    for node in nodes:
+        alike.setdefault(repr(sorted(hubs.intersection(node["groups"]))), []).append(node)
+    if len(alike) <= _BUNDLES:
+        return alike
+    keys = sorted(alike, key=lambda key: (-len(alike[key]), key))
+    others = [node for key in keys[_BUNDLES - 1 :] for node in alike[key]]
+    return {key: alike[key] for key in keys[: _BUNDLES - 1]} | {"others": others}
+
+
+def _drawn(key: str, bundle: Sequence[MapNode], hubs: set[str]) -> dict[str, Any]:
+    return {
+        "id": key,
+        "name": bundle[0]["name"] if len(bundle) == 1 else f"{len(bundle):,} nodes",
+        "groups": sorted(hubs.intersection(group for node in bundle for group in node["groups"])),
+        "isPhone": all(node["isPhone"] for node in bundle),
+        "isBundle": len(bundle) > 1,
+    }
