@@ -96,7 +96,7 @@ bench: $(VENV)/.bench
 	$(BIN)/python -m bench $(BENCH)
 
 scale: $(VENV)/.run
-	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60 --grain 0.1
+	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60
 	$(BIN)/python -m bench.sim --nodes 100 --seconds 3600
 
 SEEDS ?= 0:10000

@@ -86,6 +86,7 @@ class Cluster(ExitStack):
         for number, process in enumerate(self.processes):
             process.hear()
             _ip("link", "add", f"large-{number}", "type", "veth", "peer", "name", "eth0", "netns", process.pid)
+            self.callback(subprocess.run, ["ip", "link", "delete", f"large-{number}"], capture_output=True, check=False)
             _ip("link", "set", f"large-{number}", "master", "large0", "up")
         self.ask(self.processes, "plug")
 
@@ -105,6 +106,14 @@ class Cluster(ExitStack):
             raise SystemExit(f"the nodes do not agree after {self._patience:g} s")
         return float(max(answers))
 
+    def wait_for(self, question: str, is_done: Callable[[list[Any]], bool]) -> None:
+        """Ask all processes until their answers satisfy ``is_done``."""
+        deadline = time.monotonic() + self._patience
+        while not is_done(answers := self.ask(self.processes, question)):
+            if time.monotonic() > deadline:
+                raise SystemExit(f"{question}: {answers} after {self._patience:g} s")
+            time.sleep(0.2)
+
     def exits(self, processes: Sequence[Child], expected: Sequence[Child] = ()) -> int:
         """Number of new Exit events in the processes, except those about the nodes of ``expected``."""
         gone = {str(self.processes.index(process)) for process in expected}
@@ -119,19 +128,19 @@ class Cluster(ExitStack):
         for step in steps:
             time.sleep(settle)
             wrong = self.exits(self.processes)
-            for what, value, unit in getattr(self, f"_{step}")():
+            for what, value, unit in getattr(self, step)():
                 if what:
                     yield what, value, unit
                 else:
                     wrong += int(value)
             yield f"{step}: wrong Exit events", wrong, ""
 
-    def _idle(self) -> Iterator[Figure]:
+    def idle(self) -> Iterator[Figure]:
         costs = self.ask(self.processes, "idle", 10.0)
         for what, unit in (("descriptors", ""), ("memory", "MB"), ("CPU", "% of a core")):
             yield f"idle: {what} of a node", max(cost[what] for cost in costs), unit
 
-    def _shout(self) -> Iterator[Figure]:
+    def shout(self) -> Iterator[Figure]:
         delays, missing = [], 0
         for number in range(_SHOUTS):
             self.ask([self.processes[number % len(self.processes)]], "shout")
@@ -144,7 +153,7 @@ class Cluster(ExitStack):
             yield f"shout: {what} have it, slowest of {_SHOUTS}", times[-1], "ms"
         yield "shout: missing", missing, ""
 
-    def _pause(self) -> Iterator[Figure]:
+    def pause(self) -> Iterator[Figure]:
         paused, *others = self.processes
         paused.send_signal(signal.SIGSTOP)
         time.sleep(7.0)
@@ -160,14 +169,13 @@ class Cluster(ExitStack):
         time.sleep(_SETTLE)
         yield "", self.exits(others, [paused]) + self.exits([paused]), ""
 
-    def _cut(self) -> Iterator[Figure]:
+    def cut(self) -> Iterator[Figure]:
         for count in (1, len(self.processes) // 2):
             few, others = self.processes[:count], self.processes[count:]
-            change: Callable[[str], float] = lambda bridge, count=count: self._move(count, bridge)  # noqa: E731
-            began = change("large1")
+            began = self._move(count, "large1")
             yield f"cut of {count * self._size}: both sides know after", self.agree(few, others) - began, "s"
             time.sleep(_SETTLE / 2)
-            began = change("large0")
+            began = self._move(count, "large0")
             yield f"cut of {count * self._size}: all know all again after", self.agree(self.processes) - began, "s"
             time.sleep(_SETTLE)
             yield "", self.exits(few, others) + self.exits(others, few), ""
@@ -180,14 +188,14 @@ class Cluster(ExitStack):
             _ip("link", "set", f"large-{number}", "master", bridge)
         return began
 
-    def _kill(self) -> Iterator[Figure]:
+    def kill(self, settle: float = _SETTLE) -> Iterator[Figure]:
         *others, victim = self.processes
         holder = os.open(f"/proc/{victim.pid}/ns/net", os.O_RDONLY)  # its computer stays, and refuses connections
         self.callback(os.close, holder)
         began = time.monotonic()
         victim.kill()
         yield f"kill of {self._size}: all others know after", self.agree(others) - began, "s"
-        time.sleep(_SETTLE)
+        time.sleep(settle)
         yield "", self.exits(others, [victim]), ""
         self.processes = others
 
@@ -270,6 +278,12 @@ class _Process:
 
     def shout(self) -> None:
         self._nodes[-1].shout(_GROUP, str(time.monotonic()).encode())
+
+    def descriptors(self) -> float:
+        return (self._used()[0] - self._before[0]) / self._size
+
+    def heard(self) -> int:
+        return len(self._delays)
 
     def delays(self) -> list[float]:
         delays, self._delays = self._delays, []

@@ -157,8 +157,9 @@ class Timing:
     with more than ``prove / prove_next`` peers, each peer gets a PING less often than ``prove`` says.
     """
     beacon: float = 1.0
-    """Interval between beacons. It varies slightly, so that nodes do not all send at the same moment. In large clusters
-    it is up to twice as long (``Limits.beacons``). The first few beacons are sent at a quarter of this interval.
+    """Interval between beacons. It varies slightly, so that nodes do not all send at the same moment. With many peers
+    it is up to twice as long (``Limits.beacons``), and above ``Limits.mesh`` all nodes together send four beacons in
+    this time. The first few beacons are sent at a quarter of this interval.
     """
     ping: float = 1.0
     """Interval between PINGs to a peer that does not answer."""

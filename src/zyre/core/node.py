@@ -19,7 +19,7 @@ from zyre.core.discovery.gossip import GossipDiscovery
 from zyre.core.discovery.introductions import Introductions
 from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.dispatch import Dispatch
-from zyre.core.effects import Effect, Report
+from zyre.core.effects import Effect, LinkRefused, Report
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.guests.relay import new_guest_relay
@@ -527,6 +527,8 @@ class NodeMachine:
 
     def receive_report(self, report: Report, now: float) -> None:
         """Handle a report of the I/O layer: the result of a requested action, or a change outside of this node."""
+        if type(report) is LinkRefused:
+            self.overlay.connections.now = now  # a crash may have to be reported
         self._report_handlers[type(report)](report, now)
         if self._group_changes:
             self._elections.follow(now)
@@ -535,6 +537,7 @@ class NodeMachine:
         """Handle all timers that are due. A handler may start a new timer, but only for a time after ``now``."""
         if self._membership.failure_detector.on_late(now - self._timers.next_at, now):
             self._announcer.announce_now()
+        self.overlay.connections.now = now
         for timer in self._timers.due(now):
             self._timer_handlers[type(timer)](timer, now)
             if self._group_changes:

@@ -155,7 +155,8 @@ class NodeHost(Host):
         )
         self._subscribers = Subscribers(self._lock, self._driver, self.event_reader, self.event_queue)
         self._beacon_reception = BeaconReception(
-            self._driver, self._lock, config.limits.batch, self._guarded, self._learn_routes
+            *(self._driver, self._lock, config.limits.batch, self._guarded, self._learn_routes),
+            samples=self.machine.overlay.samples_beacons,
         )
         self._seeds = Seeds(join, self, lambda: self.transport.beacons)
         self.gossip = NodeGossip(profile, protection, self.on_gossip, self.transport.endpoint_toward)

@@ -242,7 +242,7 @@ class Membership(Part):
             record.relinked_until = now + self._timing.handshake
             self.reopen(record, endpoint)
             self.failure_detector.heard(record, now)
-        elif record.beacon or record.found_by == "beacon":
+        elif (record.beacon or record.found_by == "beacon") and record.overlay is None:  # else beacons are too rare
             # The peer has several interfaces. Another peer may have used this address before.
             self._remove_at(endpoint)
             self._directory.note_other_address(record, endpoint, now)

@@ -10,6 +10,7 @@ messages are confirmed. So closing loses nothing.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from zyre.core.admission.hello import HelloFields
@@ -18,9 +19,11 @@ from zyre.core.membership.membership import Membership
 from zyre.core.overlay.entry import Entry, entries_of
 from zyre.core.overlay.link import Link
 from zyre.core.overlay.table import Table
+from zyre.core.own_addresses import is_link_local, without_scope
 from zyre.core.part import Component, Handler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY
+from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.events import Returned
 from zyre.identity import PeerId
@@ -58,7 +61,7 @@ class Connections(Component):
         """The links with ``is_active``."""
         self._tokens = 0
         self.now = 0.0
-        """The time of the last periodic check. It is recent enough for calls that come without a time."""
+        """The time of a recent input, for calls that come without a time."""
 
     def handlers(self) -> Mapping[int, Handler]:
         return {roster.REST: self._on_rest, roster.RESTED: self._on_rested}
@@ -121,12 +124,20 @@ class Connections(Component):
             if is_own or (holder is not None and holder.state is READY and not holder.awaits_hello):
                 self.spread(self._table.report(peer, roster.State.SUSPECTED, "replaced"), now)
                 return None
-            record = self._membership.greet(peer, entry.endpoint, now)
+            record = self._membership.greet(peer, self._with_interface(entry.endpoint), now)
             if record is None:
                 return None
         record.awaits_hello = True
         self._connect(record, now)
         return record
+
+    def _with_interface(self, endpoint: Endpoint) -> Endpoint:
+        """A link-local address needs the name of an interface of this computer: the one that leads to other peers."""
+        if not is_link_local(endpoint.host):
+            return endpoint
+        names = (record.endpoint.host.partition("%")[2] for record in self._directory)
+        name = next(filter(None, names), "")
+        return replace(endpoint, host=f"{without_scope(endpoint.host)}%{name}") if name else endpoint
 
     def _connect(self, record: PeerRecord, now: float) -> None:
         """Turn a listed peer into a connected one."""

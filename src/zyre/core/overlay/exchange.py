@@ -24,7 +24,7 @@ from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.entry import Entry, entries_of, entry_of, notice
 from zyre.core.overlay.link import Link
 from zyre.core.overlay.table import Table
-from zyre.core.own_addresses import is_loopback
+from zyre.core.own_addresses import is_link_local, is_loopback
 from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
@@ -35,6 +35,8 @@ __all__ = ["Exchange", "Round"]
 
 #: Shortest time in seconds between two rounds of STATUS messages. News of this time is sent together.
 _ROUND: Final = 0.05
+#: This time while many nodes start. There is always news then, and fewer messages leave more time for it.
+_SLOW_ROUND: Final = 0.3
 #: From this number of unsent entries on, a link outside of the tree gets its turn in a round.
 _MANY: Final = 16
 #: A node asks for all entries at once if it knows less than this share of the members that a neighbour knows.
@@ -67,6 +69,7 @@ class Exchange(Component):
         self._table, self._connections = table, connections
         self.flags = 0
         """Flags of every STATUS."""
+        self.is_growing = False
         self.parent: Link | None = None
         self._root, self._depth = bytes(16), _NO_WAY
         self._own: Entry | None = None
@@ -103,12 +106,13 @@ class Exchange(Component):
         self.send(link, self._connections.now)
 
     def _endpoint(self) -> str:
-        """The endpoint that most peers were told. One on loopback serves only if there is no other. In a secured
-        cluster, the public key follows."""
+        """The endpoint that most peers were told. Loopback and link-local addresses serve only if there is no other.
+        In a secured cluster, the public key follows."""
         locality = self._own_hello.locality
         assert locality is not None
         told = Counter([link.record.told_endpoint for link in self._connections.links.values()])
-        remote = (text for text, _ in told.most_common() if not is_loopback(Endpoint.parse(text).host))
+        hosts = ((text, Endpoint.parse(text).host) for text, _ in told.most_common())
+        remote = (text for text, host in hosts if not is_loopback(host) and not is_link_local(host))
         endpoint, key = next(remote, locality.endpoint), self._own_hello.headers.get(PUBLIC_KEY_HEADER)
         return f"{endpoint}|{key}" if key else endpoint
 
@@ -149,7 +153,9 @@ class Exchange(Component):
     def schedule(self, now: float) -> None:
         if not self._is_scheduled:
             self._is_scheduled = True
-            self._timers.add(max(now + _ROUND / 50, self._round_at + _ROUND), Round.DUE)
+            self._timers.add(
+                max(now + _ROUND / 50, self._round_at + (_SLOW_ROUND if self.is_growing else _ROUND)), Round.DUE
+            )
 
     def on_round(self, timer: Round, now: float) -> None:
         self._is_scheduled, self._round_at = False, now
@@ -281,7 +287,7 @@ class Exchange(Component):
             return False
         if known < _BEHIND * members or (is_stranger and known <= members):
             is_due = rested >= _QUIET * self._timing.ask or (is_stranger and rested >= 2 * _ROUND)
-        elif link.flags & QUIET and self._is_quiet(now):
+        elif (link.flags & QUIET and self._is_quiet(now)) or (known < members and now > link.differs_since):
             is_due = rested >= self._timing.ask
         else:  # a cluster that always changes is never quiet
             is_due = min(rested, now - link.differs_since) >= self._timing.expired

@@ -18,7 +18,7 @@ from zyre.identity import PeerId
 __all__ = ["Greetings", "Turn"]
 
 #: Number of greetings that may be unanswered. It grows by one with every eighth peer.
-_WINDOW, _GROWTH = 3, 8
+_WINDOW, _GROWTH = 2, 8
 #: Unanswered greetings stop counting after this share of ``Timing.beacon``, because a firewall may drop them.
 _PATIENCE: Final = 0.25
 #: Seconds between an answer and the next greetings. The peer's next message may say that the cluster is large.

@@ -17,9 +17,9 @@ class Link:
     """Stored in ``PeerRecord.overlay``. Times are those of the node's clock."""
 
     __slots__ = (
-        "accused", "after", "asked_at", "depth", "differs_since", "flags", "heads_told", "holds", "is_active", "is_chosen",
-        "is_new", "is_wanted", "opened_at", "others_told", "record", "root", "sent_at", "token", "told", "traffic",
-        "unsent", "used_at",
+        "accused", "after", "asked_at", "depth", "differs_since", "flags", "heads_told", "holds", "is_active",
+        "is_chosen", "is_new", "is_wanted", "opened_at", "others_told", "record", "root", "sent_at", "token", "told",
+        "traffic", "unsent", "used_at",
     )  # fmt: skip
 
     def __init__(self, record: PeerRecord, now: float) -> None:

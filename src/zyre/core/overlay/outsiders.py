@@ -41,6 +41,9 @@ class Outsiders(Component):
         self._serial = 0
         self._pinged_at = self._repeated_at = -NEVER
 
+    def __len__(self) -> int:
+        return len(self._records)
+
     def add(self, record: PeerRecord) -> None:
         self._records[record.peer] = record
         self._serial += 1

@@ -51,18 +51,20 @@ EXTENSION: Final = "roster"
 #: Interval of the periodic check, as a share of ``Timing.ask``. Every fourth check sends a sign of life, just before
 #: the neighbour would ask for one.
 _CHECK_SHARE: Final = 0.22
+#: Number of moments in one interval at which checks happen.
+_MOMENTS: Final = 8
 #: Beacons of all members together in one ``Timing.beacon``. Every member must read each of them.
 _BEACONS: Final = 4
 #: Largest number of beacons that a sparse node examines between two checks. More come only while many nodes start,
 #: and these find each other themselves.
 _EXAMINED: Final = 32
 #: Largest number of unknown nodes that a sparse node greets between two checks.
-_GREETED: Final = 3
+_GREETED: Final = 2
 #: A node with fewer neighbours that answer also uses other connected members as neighbours.
 _LEAST_NEIGHBOURS: Final = 4
 #: While more than this share of the members is new, a node connects only to its neighbours in the first ring. The
 #: others would be replaced in a moment.
-_GROWTH: Final = 0.05
+_GROWTH: Final = 0.01
 #: Largest number of connections that a node opens in one check, if it wants a full mesh.
 _OPENED: Final = 64
 #: A node needs at least this many peers to blame the cluster's size for a lack of descriptors.
@@ -97,6 +99,7 @@ class Overlay(Part, LargeCluster):
         self._needed, self._has_guests = needed, has_guests
         self._own, self._timing = profile.identity, profile.config.timing
         self._interval = _CHECK_SHARE * min(self._timing.ask, self._timing.evasive)
+        self._grain = self._interval / _MOMENTS
         self._is_able = EXTENSION in profile.extensions and bool(profile.incarnation)
         self._mesh, self._beacon_port = profile.config.limits.mesh, profile.cluster.port
         self.is_running = False
@@ -115,9 +118,13 @@ class Overlay(Part, LargeCluster):
         exchange.on_twin, exchange.is_reliable = on_twin, self._watch.is_reliable
         self._directory.reach, self._groups.reach = connections.reach, connections.reach_group
         membership.large = self
-        self._started_at = self._grown_at = -NEVER
+        self._started_at = self._grown_at = self._checked_at = -NEVER
         self._added = self._examined = self._greeted = self._turn = 0
         self._is_lonely = True
+
+    def samples_beacons(self) -> bool:
+        """Whether most beacons may stay unread. Not beside plain peers, which say goodbye only by a beacon."""
+        return self.needs_few_beacons and not self._outsiders
 
     def handlers(self) -> Mapping[int, Handler]:
         if not self._is_able:
@@ -139,10 +146,10 @@ class Overlay(Part, LargeCluster):
     def _begin(self, now: float) -> None:
         """Take part in the roster from now on, with a sparse or a full mesh as ``density`` says."""
         if not self.is_running:
-            self.is_running, self.connections.now, self._grown_at = True, now, now
+            self.is_running, self.connections.now, self._grown_at, self._checked_at = True, now, now, now
             for record in list(self._directory.ready()):
                 self._add(record, now)
-            self._timers.add(now + self._interval / 50, _Check.DUE)
+            self._timers.add(now + self._interval / 2, _Check.DUE)
         self._follow_density(now)
 
     def _follow_density(self, now: float) -> None:
@@ -194,10 +201,11 @@ class Overlay(Part, LargeCluster):
 
     def _on_status(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         flags, members = roster.decode_size(frames[1])
+        self.connections.now = now
         if not self.is_running and self._is_able:
             if flags & roster.SPARSE:
                 self.density.become_sparse(now)
-            self._is_lonely = False
+            self._is_lonely, self._greeted = False, _GREETED
             self._begin(now)
         if flags & roster.SHORT and not self.density.is_short(members):
             self.density.on_shortage(members, now)
@@ -222,7 +230,7 @@ class Overlay(Part, LargeCluster):
                 return datagrams
             self.density.become_sparse(now)
             self._begin(now)
-        room = _EXAMINED - self._examined
+        room = max(0, _EXAMINED + _BEACONS * len(self._outsiders) - self._examined)
         if len(datagrams) > room:
             first = int(self._own[:8], 16) % (len(datagrams) - room + 1)  # otherwise all nodes would greet the same few
             datagrams = datagrams[first : first + room]
@@ -283,14 +291,15 @@ class Overlay(Part, LargeCluster):
 
     def _on_check(self, timer: _Check, now: float) -> None:
         table, connections = self.table, self.connections
-        self._timers.add(now + self._interval, timer)
-        elapsed, connections.now = now - connections.now, now
+        # The nodes of a process check at the same few moments, which costs less than a wake-up for each.
+        self._timers.add(round((now + self._interval) / self._grain) * self._grain, timer)
+        elapsed, self._checked_at, connections.now = now - self._checked_at, now, now
         self._examined = self._greeted = 0
-        table.pass_time(min(elapsed, 2 * self._interval))
-        if table.added - self._added > max(2 * RINGS, _GROWTH * table.alive):
+        table.pass_time(min(elapsed, 2 * self._interval), self.exchange.is_growing)
+        if table.added - self._added > max(RINGS, _GROWTH * table.alive):
             self._grown_at = now
         self._added = table.added
-        is_growing = now < self._grown_at + 2.5 * self._interval
+        is_growing = self.exchange.is_growing = now < self._grown_at + 2.5 * self._interval
         self._watch.look(now)
         self._choose_neighbours(1 if is_growing else RINGS, now)
         self.density.update(table.alive, is_growing, now)

@@ -283,9 +283,11 @@ class Table(Component):
         self.avoided[peer] = self.lived + seconds
         self.rings.remove((peer,))
 
-    def pass_time(self, seconds: float) -> None:
-        """Advance ``lived``, and remove the members whose time is over."""
+    def pass_time(self, seconds: float, is_growing: bool) -> None:
+        """Advance ``lived``, and remove the members whose time is over. News is slow while the cluster grows fast."""
         self.lived = lived = self.lived + seconds
+        if is_growing:
+            self._answered_at = lived
         if self._doubted:
             self._end_doubts()
         while self._gone and lived >= self._gone[peer := next(iter(self._gone))] + _REMEMBERED:

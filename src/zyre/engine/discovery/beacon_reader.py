@@ -38,7 +38,7 @@ class BeaconReception:
     """Reads beacons and passes them to the node, at most ``batch`` datagrams at a time.
 
     ``guard`` calls a function and handles its errors. ``before(datagrams)`` is called under the node's lock, before the
-    node gets the datagrams.
+    node gets the datagrams. ``samples`` tells whether a sample of the beacons is enough.
     """
 
     def __init__(
@@ -48,10 +48,11 @@ class BeaconReception:
         batch: int,
         guard: Callable[[Callable[[], int]], int],
         before: Callable[[list[Datagram]], None] = lambda datagrams: None,
+        samples: Callable[[], bool] = lambda: False,
     ) -> None:
         self.alarm = EngineAlarm(self._after_pause)
         self._driver = driver
-        self._overlay = driver.machine.overlay
+        self._samples = samples
         self._lock = lock
         self._batch = batch
         self._guard = guard
@@ -82,16 +83,16 @@ class BeaconReception:
         """If reading is paused, read the waiting beacons now. Otherwise a peer could count as silent although its
         beacon has arrived.
         """
-        if self.alarm.deadline < NEVER and not self._overlay.needs_few_beacons:
+        if self.alarm.deadline < NEVER and not self._samples():
             self._read()
 
     def read_now(self) -> None:
         """Read the beacons that have arrived, even if the system has reported none. Called in the engine's thread."""
-        if self._watched or self._overlay.needs_few_beacons:
+        if self._watched or self._samples():
             self._read()
 
     def _after_pause(self) -> None:
-        if self._overlay.needs_few_beacons and self._beacons is not None:
+        if self._samples() and self._beacons is not None:
             self._read()
             self.alarm.set(clock.now() + _LONG_PAUSE)
         else:
@@ -112,7 +113,7 @@ class BeaconReception:
     def _on_readable(self) -> bool:
         if self._watched:  # empty if the callback of the other socket has just read both sockets and begun a pause
             taken = self._read()
-            if self._overlay.needs_few_beacons:
+            if self._samples():
                 self._unwatch()
                 self.alarm.set(clock.now() + _LONG_PAUSE)
             elif taken < self._batch and clock.now() < self._arrivals[0] + _SECOND:
@@ -128,7 +129,7 @@ class BeaconReception:
     def _receive(self) -> int:
         if self._beacons is None:
             return 0
-        datagrams = self._beacons.receive(_SAMPLE if self._overlay.needs_few_beacons else self._batch)
+        datagrams = self._beacons.receive(_SAMPLE if self._samples() else self._batch)
         if datagrams:
             with self._lock:
                 self._before(datagrams)
