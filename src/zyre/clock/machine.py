@@ -4,6 +4,9 @@ A *timescale* is the common time of nodes that follow one reference. A node alon
 clusters meet, one of their references asks the other one for the time, and decides which timescale continues. The nodes
 of the other cluster then follow it, too. When a reference is gone, the remaining node with the lowest UUID takes its
 place, and continues the timescale with its own clock.
+
+In a large cluster, a node greets only one peer: nodes with a clock join ``GROUP``, and each greets the member with the
+lowest UUID, the *anchor*. All references meet through its answers.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.wire.services import CLOCK
 
-__all__ = ["SYSTEM", "ClockMachine", "Reading"]
+__all__ = ["GROUP", "SYSTEM", "ClockMachine", "Reading"]
 
 #: Number of the first requests to a new reference (the node with the clock to follow), and the pause between them in
 #: seconds. Of several answers, the fastest one gives the most exact time.
@@ -59,6 +62,8 @@ _MEETING_PAUSE: Final = 1.0
 #: Identifies the timescale of nodes that use their operating system's synchronised clock. It began in 1970, so it is
 #: older than all others and always continues.
 SYSTEM: Final = b"\0system\0"
+#: The group that nodes with a clock join in a large cluster, so that they know each other without connections.
+GROUP: Final = "zyre.clock"
 
 
 class Reading(NamedTuple):
@@ -80,7 +85,8 @@ class Reading(NamedTuple):
 
 class ClockMachine(ServiceMachine):
     """The cluster clock of one node. ``read`` returns the time of the local clock. It is needed for exact answers,
-    because a request may have waited before ``receive`` is called. ``guests`` returns the guests in a group."""
+    because a request may have waited before ``receive`` is called. ``guests`` returns the guests in a group.
+    ``is_large`` returns whether the cluster is too large to greet all peers."""
 
     service = CLOCK
 
@@ -92,8 +98,14 @@ class ClockMachine(ServiceMachine):
         now: float,
         read: Callable[[], float],
         guests: Callable[[str], Collection[PeerId]] = lambda group: (),
+        is_large: Callable[[], bool] = lambda: False,
     ) -> None:
         super().__init__()
+        self.was_large = False
+        """Whether the cluster is large, or once was. This node must then be a member of ``GROUP``."""
+        self._is_large = is_large
+        self._anchor: PeerId | None = None
+        self._seeks_anchor = False
         self.me = me
         self.members: dict[PeerId, set[str]] = {}
         """Peers that support services, and their groups."""
@@ -152,10 +164,31 @@ class ClockMachine(ServiceMachine):
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         self.members[peer] = set(groups)
         self.names[peer] = name
+        if GROUP in groups:
+            self._add_clock(peer)
+        if self._is_large():
+            self._seeks_anchor |= not self.was_large
+            self.was_large = True
+            return
         # At its start, this node greets all peers, because their clocks may have run for a long time. Later, only one
         # of two nodes that meet sends a greeting.
         if not self._is_open or self.me < peer:
             self._tell(peer, GREETING, now)
+
+    def _add_clock(self, peer: PeerId) -> None:
+        self.running.add(peer)
+        self._seeks_anchor |= self._anchor is None or peer < self._anchor
+
+    def before_sending(self, now: float) -> None:
+        """Greet a new anchor, once for all peers that have entered together."""
+        if not (self._seeks_anchor and self.was_large):
+            return
+        self._seeks_anchor = False
+        self._anchor = min(self.running, default=None)
+        if self._anchor is not None:
+            self._tell(self._anchor, GREETING, now)
+            if self.source is None:
+                self._next_ask = min(self._next_ask, now + _MEETING_PAUSE)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self.members.pop(peer, None)
@@ -167,11 +200,14 @@ class ClockMachine(ServiceMachine):
 
     def _forget(self, peer: PeerId) -> None:
         self.running.discard(peer)
+        self._seeks_anchor |= peer == self._anchor
         for known in (self.standings, self.round_trips, self._met, self._followers):
             known.pop(peer, None)
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         self.members[peer].add(group)
+        if group == GROUP:
+            self._add_clock(peer)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
         self.members[peer].discard(group)
@@ -510,13 +546,20 @@ class ClockMachine(ServiceMachine):
     def _look_around(self, now: float) -> None:
         """Ask the next peer for the time. This node is a reference, and finds other references in this way."""
         self._followers = {peer: at for peer, at in self._followers.items() if now - at < 3 * _SELDOM}
-        if self.members:
-            later = [peer for peer in self.members if peer > self._last_asked]
-            peer = self._last_asked = min(later or self.members)
+        anchor = self._anchor
+        if anchor is not None and anchor in self.standings and not self._shares_time(self.standings[anchor]):
+            self._ask(anchor, now)
+            self._next_ask = now + _MEETING_PAUSE
+        elif peers := self.running if self._is_large() else self.members.keys():
+            later = [peer for peer in peers if peer > self._last_asked]
+            peer = self._last_asked = min(later or peers)
             if peer in self.running:
                 self._ask(peer, now)
             else:  # the greeting of this node may have been lost
                 self._tell(peer, GREETING, now)
+
+    def _shares_time(self, standing: Standing) -> bool:
+        return standing.reference == self.me or (self.has_system_time and standing.timescale == SYSTEM)
 
     def _ask_source(self, source: PeerId, now: float) -> None:
         if self._unanswered > 3 and now - self._heard_at > _NO_ANSWER[self._adopted]:

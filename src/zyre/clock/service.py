@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from zyre.clock.barriers import Wait
 from zyre.clock.events import Jumped, event_of
-from zyre.clock.machine import ClockMachine
+from zyre.clock.machine import GROUP, ClockMachine
 from zyre.clock.schedule import Timed
 from zyre.core.host import Life, Waker, why_not
 from zyre.core.messaging.outcome import Outcome
@@ -24,6 +24,7 @@ from zyre.errors import BarrierBroken, InvalidConfig, NodeNotStarted, NodeStoppe
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker, take_in_task, take_in_thread
 from zyre.services.absence import add_refusal
+from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.support.deadline import deadline_of
 from zyre.support.signals import ShieldedLock
@@ -86,7 +87,11 @@ class Clock:
         # here.
         self._sleep: Callable[[float], object] = time.sleep if is_real else self._park
         me = node.uuid
-        self._machine = ClockMachine(me, me.octets[:8], born, self._local(), self._local, self._guests_in)
+        self._limit = GroupLimit(node, "group.barrier")
+        self._has_joined = False
+        self._machine = ClockMachine(
+            me, me.octets[:8], born, self._local(), self._local, self._guests_in, self._limit.is_large_cluster
+        )
         self._event_queue: EventQueue | None = None
         """The event queue of the node, in which messages can wait for their moments; None in simulations."""
         if isinstance(host, NodeHost):
@@ -124,6 +129,10 @@ class Clock:
     def _after(self, now: float) -> None:
         """Called after each change of the state machine, in the thread that has changed it."""
         machine = self._machine
+        if machine.was_large and not self._has_joined:
+            self._has_joined = True
+            with suppress(NodeStopped):
+                self._host.join(GROUP, "clock")
         while machine.due:
             self._deliver(machine.due.pop(0))
         if now >= self._next_measurement:
@@ -225,7 +234,7 @@ class Clock:
 
     @property
     def peers(self) -> tuple[ClockPeer, ...]:
-        """The peers that run a clock, too."""
+        """The peers that run a clock, too. In a large cluster, only those that have talked to this node."""
         with self._runner.use() as machine:
             return tuple(
                 ClockPeer(peer, machine.names[peer], about.reference, about.error, machine.round_trips.get(peer))
@@ -325,6 +334,8 @@ class Clock:
         key = check_group(group), check_title("barrier", name)
         if self._host.life is Life.NEW:
             raise NodeNotStarted("barrier")
+        if self._limit.is_large_cluster():  # nodes that will wait here may not have joined yet
+            self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_in(group))))
         self._host.join(group)
         return key
 

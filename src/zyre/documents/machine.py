@@ -17,6 +17,7 @@ from typing import Final, Protocol
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
+from zyre.services.group_limit import CLUSTER
 from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import Frames
 from zyre.wire.fields import Cursor, pack_string
@@ -136,8 +137,9 @@ class DocumentMachine(GroupMachine[Exchange]):
 
     def open(self, name: str, replica: Replica, now: float) -> None:
         """Begin to synchronise a document with the other nodes."""
+        self.admit(CLUSTER, now)
         exchange = self.groups[name] = Exchange(name, self._own, replica, self.send, now)
-        for peer in self.peers:
+        for peer in self.members(CLUSTER):
             exchange.enter(peer, now)
 
     def close(self, name: str) -> None:
@@ -154,13 +156,13 @@ class DocumentMachine(GroupMachine[Exchange]):
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Send the digests of all documents to a new peer."""
-        super().peer_entered(peer, name, ("",), now)
+        super().peer_entered(peer, name, (CLUSTER,), now)
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of a peer about a document."""
         try:
             kind, number, name = _read_head(frames)
-            if name in self.groups:
+            if name in self.groups and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.invalid += 1

@@ -22,6 +22,7 @@ from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout
 from zyre.identity import PeerId
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
+from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
@@ -84,6 +85,7 @@ class Documents:
         self._files: dict[str, ContentFile] = {}
         self._replicas: dict[str, DocReplica] = {}
         self._machine = DocumentMachine(node.uuid)
+        self._limit = self._machine.limit = GroupLimit(node, "node.document")
         self._jobs: Feed[Job] = Feed(host)
         self._runner = Runner(host, _Relay(self._machine, self._jobs.put), self._after)
         self._process = os.getpid()
@@ -93,7 +95,7 @@ class Documents:
         node._last_messages.add(self._send_last_edits)
 
     def open(self, name: str, initial: str = "", store: str | os.PathLike[str] | None = None) -> SharedDoc:
-        """Return the document with a name. The first call creates it. Raises StoreError, NodeStopped."""
+        """Return the document with a name. The first call creates it. Raises StoreError, UsageError, NodeStopped."""
         check_title("document", name)
         if not isinstance(initial, str):
             raise InvalidConfig(f"initial= is a text, not {type(initial).__name__}")
@@ -103,6 +105,7 @@ class Documents:
             if document is None:
                 if self._host.life.over:
                     raise NodeStopped("document")
+                self._limit.require_now(CLUSTER)
                 document = new_document(name, partial(self._remove, name))
             if store is not None:
                 self._keep(name, document, store)

@@ -18,6 +18,7 @@ from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.services.bell import Bell
 from zyre.services.closing import Closable
+from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ANSWER_TIME
 from zyre.support.signals import ShieldedLock
 
@@ -55,8 +56,10 @@ class EventLog(Closable):
         disk: Disk | AgreedDisk | None,
         waits: bool,
         remove: Callable[[EventLog], object],
+        limit: GroupLimit,
     ) -> None:
         self.group = replica.group
+        self._limit = limit
         self._runner = runner
         self._replica = replica
         self._bell = bell
@@ -111,6 +114,7 @@ class EventLog(Closable):
 
     def _append(self, content: tuple[Any, ...], codec: str | Codec | None) -> tuple[Receipt, bool]:
         self.require_running()
+        self._limit.require(self.group)
         frames = encode_content(content, codec)
         size = sum(map(len, frames))
         if not 0 < len(frames) <= MOST_FRAMES or size > _MOST_BYTES:

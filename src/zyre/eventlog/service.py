@@ -24,6 +24,7 @@ from zyre.eventlog.machine import LogMachine
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.node import Node
 from zyre.services.bell import Bell
+from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
@@ -53,7 +54,9 @@ class EventLogs:
         self._bell = Bell(host)
         self._own = node.uuid, new_incarnation()  # a new stream at each start, so that no number is used twice
         self._folder = _folder_of(host)
-        self._runner = Runner(host, LogMachine(self._own, node.name, self._clock), self._after)
+        machine = LogMachine(self._own, node.name, self._clock)
+        self._limit = machine.limit = GroupLimit(node, "node.eventlog")
+        self._runner = Runner(host, machine, self._after)
         node._last_messages.add(self._runner.send_rest)
 
     def open(self, group: str, limits: Limits, order: str | None, votes: int) -> EventLog:
@@ -63,6 +66,7 @@ class EventLogs:
         with self._guard:
             log = self._logs.get(check_group(group))
             if log is None:
+                self._limit.require_now(group)
                 log = self._open_agreed(group, limits, votes) if order else self._open(group, limits)
             elif isinstance(log, AgreedLog) != bool(order):
                 raise InvalidConfig(f"this node has opened the event log of {group!r} with another order= before")
@@ -96,7 +100,7 @@ class EventLogs:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
             waits = isinstance(self._node, Node)
-            log = EventLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove)
+            log = EventLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit)
             self._logs[group] = log
         if disk is not None:
             store_limits(keep, disk.folder)
@@ -130,7 +134,7 @@ class EventLogs:
             if votes and replica.chosen and votes != replica.chosen:
                 _log.warning("the event log of %r began with size=%d; size=%d is ignored", group, replica.chosen, votes)
             waits = isinstance(self._node, Node)
-            log = AgreedLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove)
+            log = AgreedLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit)
             if disk is not None:
                 last = replica.consensus.last
                 summary = replica.summary(disk.has_many_files)

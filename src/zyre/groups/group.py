@@ -15,6 +15,7 @@ from zyre.identity import PeerId
 from zyre.node.receipts import Receipts
 from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Leadership, Peer, Roster
+from zyre.services.group_limit import GroupLimit
 from zyre.support.deadline import deadline_of
 from zyre.valid_names import check_group
 
@@ -63,12 +64,13 @@ class BaseGroup:
         ``size`` and ``lease``.
 
         In both cases the Leader event contains a term and a fencing token, which increase with each leader. Raises
-        InvalidConfig.
+        InvalidConfig, and UsageError if the group has more than ``Limits.mesh`` other nodes.
         """
         if size is None:
             self._node.contest(self.name)
             return
         _check_vote(size, lease)
+        GroupLimit(self._node, "group.contest").require_now(self.name)
         self._node.join(self.name)
         if FEATURE not in self._node._host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
@@ -161,10 +163,11 @@ class Group(BaseGroup):
         lock. All users of the lock must use equal values for ``size`` and ``lease``. Only nodes of this package vote.
 
         The lock belongs to the node, so it does not separate two threads or tasks of one program: they need a lock of
-        ``threading`` or ``asyncio`` besides. Raises InvalidName, InvalidConfig.
+        ``threading`` or ``asyncio`` besides. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if
+        the group has more than ``Limits.mesh`` other nodes.
         """
         _check_vote(1 if size is None else size, lease)
-        return Lock(self._node._host, self._lock_requests, self.name, name, lease, size or 0)
+        return Lock(self._node, self._lock_requests, self.name, name, lease, size or 0)
 
     def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
@@ -190,7 +193,7 @@ class Group(BaseGroup):
         start time, which is equal on all nodes: half a second after the last call, by ``node.clock``.
 
         Joins the group. If one node gives up after its ``timeout``, all get BarrierBroken with the names of the missing
-        nodes. Raises InvalidName, InvalidConfig, NodeStopped.
+        nodes. Raises InvalidName, InvalidConfig, NodeStopped, and UsageError for more than ``Limits.mesh`` other nodes.
         """
         return self._node.clock.barrier(self.name, name, size, timeout)
 
@@ -236,7 +239,7 @@ class AsyncGroup(BaseGroup):
     def lock(self, name: str, *, size: int | None = None, lease: float = 10.0) -> AsyncLock:
         """A lock that at most one member of the group holds at a time. ``Group.lock`` explains the arguments."""
         _check_vote(1 if size is None else size, lease)
-        return AsyncLock(self._node._host, self._lock_requests, self.name, name, lease, size or 0)
+        return AsyncLock(self._node, self._lock_requests, self.name, name, lease, size or 0)
 
     async def wait_for(self, members: int, timeout: float | None = None) -> Roster:
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,

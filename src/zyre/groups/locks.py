@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 from zyre.core.elections.lease_voting import FEATURE, LEADER, LockFreed, LockTaken
 from zyre.core.host import Host, require_own_process, why_ended
@@ -14,8 +14,12 @@ from zyre.events import Leader
 from zyre.groups.waiting import Attention
 from zyre.node.waiting import take_in_task, take_in_thread
 from zyre.roster import Leadership
+from zyre.services.group_limit import GroupLimit
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
 
 __all__ = ["NO_VOTE", "AsyncLock", "BaseLock", "LeaderWatch", "Lock", "Requests", "leader_watch"]
 
@@ -153,9 +157,10 @@ class Requests:
 class BaseLock:
     """The methods that Lock and AsyncLock have in common. None of them waits."""
 
-    def __init__(self, host: Host, requests: Requests, group: str, name: str, lease: float, size: int) -> None:
+    def __init__(self, node: BaseNode, requests: Requests, group: str, name: str, lease: float, size: int) -> None:
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
-        self._host = host
+        self._host = node._host
+        self._limit = GroupLimit(node, "group.lock")
         self._requests = requests
 
     def __repr__(self) -> str:
@@ -184,6 +189,7 @@ class BaseLock:
         key = self.group, self.name
         if FEATURE not in self._host.machine.extensions:
             raise LockTimeout(*key, timeout or 0.0, NO_VOTE)
+        self._limit.require_now(self.group)
         with self._requests.mutex:
             self._host.join(self.group)
             request = self._requests.by_lock.get(key) or _Request(_Holding(self._host, *key))

@@ -113,6 +113,7 @@ class JobsMachine(GroupMachine[Section]):
         """Return the jobs of a group, which this node has joined."""
         section = self.groups.get(group)
         if section is None:
+            self.admit(group, now)
             issuer = Issuer(group, self._book, self._send, self._clock, now)
             worker = Worker(group, self._book.queue, self._send)
             survey = Survey(group, self._book, issuer, self._send)

@@ -25,6 +25,7 @@ from zyre.jobs.wire import Outcome, unpack_content
 from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
+from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 
 if TYPE_CHECKING:
@@ -66,6 +67,7 @@ class JobsService:
         self._is_checking = False
         """Whether a thread checks the processes of silent workers."""
         self._machine = JobsMachine(node.uuid, node.name, self.book, time.time, self._address_of)
+        self._limit = self._machine.limit = GroupLimit(node, "node.jobs")
         try:
             self.runner = Runner(host, self._machine, self._after)
         except BaseException:  # the node has just stopped
@@ -83,6 +85,11 @@ class JobsService:
                 "node a store",
                 lost,
             )
+
+    def require_room(self, group: str) -> None:
+        """Raise UsageError if this node would begin to use a group that has too many members."""
+        if group not in self._groups:
+            self._limit.require_now(group)
 
     def open(self, group: str) -> GroupJobs:
         """Return the jobs of a group, which the node has joined."""
@@ -236,8 +243,9 @@ class GroupJobs:
             raise StoreError(f"the jobs of {self.group!r} cannot be read: {error}") from error
 
     def put(self, content: bytes, priority: int, tries: int) -> Ticket:
-        """Add a job. Raises StoreError, WouldBlock, NodeStopped."""
+        """Add a job. Raises StoreError, WouldBlock, UsageError, NodeStopped."""
         with self._use() as machine:
+            machine.require_room(self.group)
             if self.service.book.is_full:
                 self.service.book.make_room()
             if self.service.book.is_full:

@@ -26,6 +26,7 @@ from zyre.node.headers import Headers
 from zyre.node.sending import Sends
 from zyre.node.services import Services
 from zyre.roster import Peer, Roster
+from zyre.services.group_limit import GroupLimit
 from zyre.statistics import Statistics
 from zyre.support.plain_text import safe
 from zyre.support.replaceable import replaceable
@@ -161,9 +162,11 @@ class BaseNode(Offering, Registering, Sends, Services):
         """Join a group and become a candidate for its leader.
 
         All members get the result as a Leader event. The candidate with the lowest uuid wins. Nodes of libzyre can take
-        part (``set_contest_in_group``). To withdraw, leave the group. Raises InvalidName.
+        part (``set_contest_in_group``). To withdraw, leave the group. Raises InvalidName, and UsageError if the group
+        has more than ``Limits.mesh`` other nodes.
         """
-        self._host.contest(self._joinable(group))
+        GroupLimit(self, "node.contest").require_now(self._joinable(group))
+        self._host.contest(group)
 
     def _joinable(self, group: str) -> str:
         machine = self._host.machine

@@ -70,6 +70,8 @@ class Exchange:
             raise UsageError(f"{self.name}.messages does not have {type(message).__name__}, so it cannot be sent")
         if to is not None and not isinstance(to, PeerId):
             raise UsageError(f"to={to!r} is no uuid of a member; self.members has the uuids and names of all")
+        if to is None:
+            self._services.require_room(self.group)
         frame = self._codec.encode(message)
         self._has_sent = True
         for peer in self.members if to is None else (to,):
@@ -195,6 +197,7 @@ class CustomServices(GroupMachine[Exchange]):
         if any(other.name == exchange.name for other in self.protocols(group)):
             raise UsageError(f"the group {group!r} already has a service with the name {exchange.name!r} on this node")
         service._exchange = exchange
+        self.admit(group, now)
         self.groups[f"{group}\0{exchange.name}"] = exchange
         for peer in self.members(group):
             exchange.enter(peer, now)

@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Sequence
-from typing import Generic, Protocol, TypeVar
+from typing import Final, Generic, Protocol, TypeVar
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ServiceMachine
 
 __all__ = ["GroupMachine", "GroupProtocol"]
+
+#: In a large cluster, this number of members of a group is greeted at once. Further ones wait, because hundreds may
+#: follow, and all connections would be in vain.
+_AT_ONCE: Final = 16
+#: Waiting members are greeted when no member has come or gone for ``_CALM`` seconds, or after ``_LONGEST_WAIT``.
+_CALM: Final = 0.5
+_LONGEST_WAIT: Final = 5.0
 
 
 class GroupProtocol(Protocol):
@@ -39,16 +48,64 @@ P = TypeVar("P", bound=GroupProtocol)
 
 
 class GroupMachine(ServiceMachine, Generic[P]):
-    """Passes each event to the protocols of the groups that it concerns."""
+    """Passes each event to the protocols of the groups that it concerns.
+
+    New members of a group beyond its ``limit`` wait: the protocols are told of them only when the group is small enough
+    again, as if their JOIN were late. The exchange with earlier members continues.
+    """
 
     def __init__(self) -> None:
         super().__init__()
+        self.limit: GroupLimit | None = None
+        """The service sets it before the first peer enters. None for no limit."""
         self.groups: dict[str, P] = {}
         self.peers: dict[PeerId, set[str]] = {}
-        """The groups that each peer has joined, whether this node uses the service in them or not."""
+        """The groups that each peer has joined, whether this node uses the service in them or not. A group in which
+        the peer waits is left out."""
+        self._sizes: Counter[str] = Counter()
+        self._waiting: dict[str, dict[PeerId, None]] = {}
+        self._warned: set[str] = set()
+        self._admit_at = self._admit_by = NEVER
+
+    def require_room(self, group: str) -> None:
+        """Raise UsageError if a group has too many members."""
+        if self.limit is not None:
+            self.limit.require(group)
+
+    def is_waiting(self, peer: PeerId, group: str) -> bool:
+        """Whether a peer has joined a group, but the protocols were not told yet."""
+        return peer in self._waiting.get(group, ())
+
+    def admit(self, group: str, now: float) -> None:
+        """Begin the exchange with the waiting members of a group, unless it is too large."""
+        if self.limit is None or group in self.limit.exceeded:
+            return
+        self._warned.discard(group)
+        for peer in self._waiting.pop(group, ()):
+            self.peers[peer].add(group)
+            for protocol in self.protocols(group):
+                protocol.enter(peer, now)
+                protocol.greet(peer, now)  # its messages were ignored while it waited
+
+    def _resize(self, limit: GroupLimit, group: str, change: int, now: float) -> None:
+        """Count a member that has come or gone, and plan the admission of waiting members."""
+        size = self._sizes[group] = self._sizes[group] + change
+        if not size:
+            del self._sizes[group]
+        if size > limit.most:
+            limit.exceeded[group] = size
+            if group not in self._warned and self.protocols(group):
+                self._warned.add(group)
+                limit.warn(group, size)
+            return
+        limit.exceeded.pop(group, None)
+        if group in self._waiting:
+            self._admit_by = min(self._admit_by, now + _LONGEST_WAIT)
+            self._admit_at = min(self._admit_by, now + _CALM)
 
     def add(self, group: str, protocol: P, now: float) -> None:
         """Begin the exchange in a group, which this node has joined."""
+        self.admit(group, now)
         self.groups[group] = protocol
         for peer in self.members(group):
             protocol.enter(peer, now)
@@ -64,7 +121,7 @@ class GroupMachine(ServiceMachine, Generic[P]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        earliest = NEVER
+        earliest = self._admit_at
         for protocol in self.groups.values():  # faster than ``min``, and this runs after each message
             if (timeout := protocol.next_timeout) < earliest:
                 earliest = timeout
@@ -72,6 +129,10 @@ class GroupMachine(ServiceMachine, Generic[P]):
 
     def handle_timeout(self, now: float) -> None:
         """Let each protocol do what is due."""
+        if self._admit_at <= now:
+            self._admit_at = self._admit_by = NEVER
+            for group in list(self._waiting):
+                self.admit(group, now)
         for protocol in self.groups.values():
             if protocol.next_timeout <= now:
                 protocol.handle_timeout(now)
@@ -89,18 +150,32 @@ class GroupMachine(ServiceMachine, Generic[P]):
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """End the exchange with a peer that is gone."""
-        for group in self.peers.get(peer, set()).copy():
+        waits_in = [group for group, waiting in self._waiting.items() if peer in waiting]
+        for group in (*self.peers.get(peer, ()), *waits_in):
             self.peer_left(peer, group, now)
         self.peers.pop(peer, None)
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
-        """Begin the exchange with a new member."""
+        """Begin the exchange with a new member, or let it wait."""
+        if (limit := self.limit) is not None:
+            size = self._sizes[group] + 1
+            waits = size > limit.most or (size > _AT_ONCE and limit.is_large_cluster())
+            if waits:
+                self._waiting.setdefault(group, {})[peer] = None
+            self._resize(limit, group, 1, now)
+            if waits:
+                return
         self.peers[peer].add(group)
         for protocol in self.protocols(group):
             protocol.enter(peer, now)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
         """End the exchange with a peer that has left a group."""
+        if self.limit is not None:
+            self._resize(self.limit, group, -1, now)
+        if self.is_waiting(peer, group):
+            del self._waiting[group][peer]
+            return
         self.peers[peer].discard(group)
         for protocol in self.protocols(group):
             protocol.leave(peer, now)

@@ -10,6 +10,7 @@ from zyre.core.host import Life
 from zyre.errors import NodeNotStarted, NodeStopped, UsageError
 from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
+from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.services.service import Service
 from zyre.support.signals import ShieldedLock
@@ -36,6 +37,7 @@ class _Services:
         """Held while a service begins or ends, so that no thread leaves a group while another one needs it."""
         self.running: list[Running[Any]] = []
         self.machine = CustomServices(node.uuid, self.host.unadjusted_time)
+        self.limit = self.machine.limit = GroupLimit(node, "zyre.services.start")
         self.runner = Runner(self.host, self.machine, self._after)
         node._last_messages.add(self.runner.send_rest)
 
@@ -135,7 +137,8 @@ class Running(Generic[S]):
 def start(node: BaseNode, service: S, group: str) -> Running[S]:
     """Join a group, and run a service on the node. The members of the group that run it, too, exchange its messages.
 
-    Raises UsageError, InvalidName, NodeNotStarted, NodeStopped.
+    Raises InvalidName, NodeNotStarted, NodeStopped, UsageError. In a group with more than ``Limits.mesh`` other nodes,
+    this call and messages to all members raise UsageError.
     """
     if not isinstance(service, Service):
         raise UsageError(f"{service!r} is no service: pass an object of a subclass of zyre.services.Service")
@@ -144,6 +147,7 @@ def start(node: BaseNode, service: S, group: str) -> Running[S]:
     group = node._joinable(group)
     services = node._service("services", _Services)
     services.refuse_in_use("start")
+    services.limit.require_now(group)
     with services.guard, services.runner.use() as machine:
         exchange = machine.start(service, group, services.host.unadjusted_time())
         running = Running(services, service, exchange)

@@ -70,7 +70,10 @@ class SharedFolder(Closing):
 
     ``direction`` is ``"both"``, ``"send"`` or ``"receive"``. With ``"send"``, changes of other nodes do not arrive in
     this folder. With ``"receive"``, changes made in this folder are not sent, but undone. With ``keep_deleted``, files
-    that are deleted on other nodes stay in this folder. Raises InvalidConfig.
+    that are deleted on other nodes stay in this folder.
+
+    Raises InvalidConfig, and UsageError if more than ``Limits.mesh`` other nodes share the folder. If that happens
+    later, a warning is logged, and changes are not exchanged until there are fewer.
     """
 
     def __init__(
@@ -323,7 +326,7 @@ class SharedFolder(Closing):
 
     def _turn(self) -> None:
         keeper, fetcher = self._keeper, self._fetcher
-        while self._news:
+        while self._news and not self._members.is_too_large():
             keeper.retry()
             fetcher.retry()
             self._pull(self._news.pop())
@@ -336,7 +339,8 @@ class SharedFolder(Closing):
             fetcher.want(keeper.plan())
         keeper.save()
         is_relay = not keeper.is_waiting and keeper.replica.last != self._told
-        if keeper.has_news or is_relay:  # some peers may reach only this node, so tell them of others' changes, too
+        # Some peers may reach only this node, so tell them of others' changes, too.
+        if (keeper.has_news or is_relay) and not self._members.is_too_large():
             keeper.has_news = False
             self._told = keeper.replica.last
             self._members.tell()

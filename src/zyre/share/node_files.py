@@ -32,6 +32,6 @@ class NodeFiles(Files):
                 for change in photos.changes():
                     print(change.kind, change.path, "by", change.name)
 
-        The arguments are those of SharedFolder. Raises InvalidConfig.
+        The arguments are those of SharedFolder. Raises InvalidConfig, UsageError.
         """
         return SharedFolder(self._node, folder, name, direction=direction, keep_deleted=keep_deleted)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.calls import requests
 from zyre.errors import CallError, ZyreError
 from zyre.events import Join
+from zyre.services.group_limit import GroupLimit
 from zyre.share.wire import SERVICE, Question, encode_question
 
 if TYPE_CHECKING:
@@ -34,6 +35,17 @@ class Members:
         self.name = name
         self.group = GROUP + name
         self._on_join, self._on_end = on_join, on_end
+        self._limit = GroupLimit(node, "node.files.share")
+        self._limit.require_now(self.group)
+        self._was_too_large = False
+
+    def is_too_large(self) -> bool:
+        """Whether the group has too many members for an exchange. Logs a warning when that begins."""
+        count = self._limit.count(self.group) if self._limit.is_large_cluster() else 0
+        was_too_large, self._was_too_large = self._was_too_large, count > self._limit.most
+        if self._was_too_large and not was_too_large:
+            self._limit.warn(self.group, count)
+        return self._was_too_large
 
     def open(self) -> None:
         """Join the group of the folder. Raises InvalidName."""

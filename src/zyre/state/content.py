@@ -15,6 +15,7 @@ from zyre.core.host import Host, why_not
 from zyre.errors import DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
+from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.runner import Runner
 from zyre.state import counters
@@ -100,8 +101,10 @@ class Content:
         sync: GroupSync,
         clock: Callable[[], float],
         remove: Callable[[Content], object],
+        limit: GroupLimit,
     ) -> None:
         self.group = sync.group
+        self._limit = limit
         self._host, self._runner, self._clock, self._remove = host, runner, clock, remove
         self._open_sync: GroupSync | None = sync
         """None after the program has closed the state."""
@@ -221,6 +224,7 @@ class Content:
             raise why_not(self._host.life, "state")
         with self._runner.use():
             replica = self._sync.replica
+            self._limit.require(self.group)
             self._check_room(replica, values)
             everything = dict(values)
             for counter, amount in amounts.items():
@@ -230,8 +234,9 @@ class Content:
 
     def write_stored(self, values: dict[Slot, bytes | None], is_urgent: bool) -> None:
         """Write several keys, but first to the file, if there is one. Raises StoreError if the file does not accept
-        them: then nothing has changed. Urgent writes are sent at once. The caller must hold the lock of the state
-        machine."""
+        them, and UsageError if the group is too large: then nothing has changed. Urgent writes are sent at once. The
+        caller must hold the lock of the state machine."""
+        self._limit.require(self.group)
         self.tell()
         replica, file = self._sync.replica, self._file
         time = max(round(self._clock() * SECOND), replica.latest + 1)
@@ -320,6 +325,7 @@ class Content:
         is the number of the other members."""
         feed: Feed[int] = Feed(self._host)
         with self._runner.use():
+            self._limit.require(self.group)
             self._sync.request_reports(self._host.unadjusted_time())
             self._waits.add(feed)
         if self._runner.over:

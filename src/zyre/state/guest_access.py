@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-from zyre.errors import StoreError
+from zyre.errors import StoreError, UsageError
 from zyre.state import counters
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
@@ -121,7 +121,7 @@ class GuestAccess:
             if items:
                 try:
                     self._content.write_stored(self._sweep(replica) | items, batch.has_condition)
-                except StoreError as error:
+                except (StoreError, UsageError) as error:
                     return [Outcome("disk", f"Not saved: {error}.")] * len(outcomes), 0
                 self._awaited = replica.latest
                 self._copied = self._copied_by(sync)

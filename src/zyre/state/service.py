@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Life
 from zyre.errors import NodeNotStarted, NodeStopped
+from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
@@ -39,18 +40,23 @@ class States:
         self._guard = ShieldedLock()
         """Held while a state is opened or closed, so that no thread leaves a group while another one opens its
         state."""
-        self._runner = Runner(host, StateMachine(node.uuid, node.name, life, clock), self._tell)
+        machine = StateMachine(node.uuid, node.name, life, clock)
+        self._limit = machine.limit = GroupLimit(node, "node.state")
+        self._runner = Runner(host, machine, self._tell)
         node._last_messages.add(self._runner.send_rest)
 
     def open(self, group: str, store: str | os.PathLike[str] | None = None) -> Content:
-        """Join a group, return its state, and keep it in the file ``store``. Raises StoreError, NodeStopped."""
+        """Join a group, return its state, and keep it in the file ``store``. Raises StoreError, UsageError,
+        NodeStopped."""
         with self._guard:
+            if group not in self._contents:
+                self._limit.require_now(group)
             self._host.join(group, _USER)
             with self._runner.use() as machine:
                 content = self._contents.get(group)
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())
-                    content = Content(self._host, self._runner, sync, self._clock, self._remove)
+                    content = Content(self._host, self._runner, sync, self._clock, self._remove, self._limit)
                     self._contents[group] = content
         if store is not None:
             content.keep(store)

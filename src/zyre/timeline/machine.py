@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.timeline.plan import Cue, Plan, Rank
 from zyre.timeline.wire import CODEC, Digest, NamedPlan
@@ -52,8 +53,12 @@ class TimelineMachine(ServiceMachine):
         time: Callable[[], float],
         is_settled: Callable[[], bool] = lambda: True,
         timescale: Callable[[], str] = str,
+        limit: GroupLimit | None = None,
     ) -> None:
         super().__init__()
+        self._limit = limit
+        self._waiting: dict[PeerId, None] = {}
+        """Peers that have entered while the cluster was too large. They are greeted when it is small enough again."""
         self.plans: dict[str, Plan] = {}
         self._early: tuple[_Early, ...] = ()
         self._me = me
@@ -141,11 +146,21 @@ class TimelineMachine(ServiceMachine):
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         self._follow_time(now)
+        if self._limit is not None and self._limit.is_large_cluster():
+            if not self._waiting:
+                self._limit.warn(CLUSTER, self._limit.count(CLUSTER))
+            self._waiting[peer] = None
+            return
         self._peers[peer] = None
         self._compare(peer, True)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._peers.pop(peer, None)
+        self._waiting.pop(peer, None)
+        if self._waiting and self._limit is not None and not self._limit.is_large_cluster():
+            waiting, self._waiting = self._waiting, {}
+            for other in waiting:
+                self.peer_entered(other, "", (), now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         self._follow_time(now)

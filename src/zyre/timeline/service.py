@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from zyre.clock import Clock
 from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, RecvTimeout, UsageError
+from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.runner import Runner
 from zyre.timeline.machine import TimelineMachine
 from zyre.timeline.plan import MOST_CUES, Cue, Plan
@@ -33,11 +34,13 @@ class Timelines:
     """All timelines of one node."""
 
     def __init__(self, node: BaseNode) -> None:
+        self._limit = GroupLimit(node, "node.timeline")
+        self._limit.require_now(CLUSTER)
         self.clock: Clock = node._open_clock()
         host = self._host = node._host
         self._local = host.unadjusted_time
         self._machine = TimelineMachine(
-            node.uuid, self.clock.now, lambda: self.clock.settled, lambda: self.clock.timescale
+            node.uuid, self.clock.now, lambda: self.clock.settled, lambda: self.clock.timescale, self._limit
         )
         self._runner = Runner(host, self._machine)
         node._last_messages.add(self._send_rest)
@@ -58,6 +61,7 @@ class Timelines:
         """Add a command to a timeline, for all nodes."""
         if self._runner.over:
             raise why_not(self._host.life, "timeline")
+        self._limit.require_now(CLUSTER)
         for value in cue:
             if not (isinstance(value, (int, float)) and math.isfinite(value)):
                 raise InvalidConfig(f"{value!r} is not a number of seconds or a speed")
@@ -74,7 +78,7 @@ class Timeline:
 
     Positions are seconds of the film, times are those of ``node.clock``. With ``at``, a command takes effect at that
     time, and replaces all commands for later times. Raises UsageError if 16 commands for earlier times are still
-    needed.
+    needed, or if the cluster has more than ``Limits.mesh`` other nodes.
     """
 
     def __init__(self, timelines: Timelines, name: str) -> None:
