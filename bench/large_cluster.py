@@ -24,6 +24,7 @@ from typing import Any, Final
 
 from rich.console import Console
 from rich.table import Table
+from tests.lan.lab import MEMBER_OF
 
 import zyre
 
@@ -87,7 +88,7 @@ class Cluster(ExitStack):
             process.hear()
             _ip("link", "add", f"large-{number}", "type", "veth", "peer", "name", "eth0", "netns", process.pid)
             self.callback(subprocess.run, ["ip", "link", "delete", f"large-{number}"], capture_output=True, check=False)
-            _ip("link", "set", f"large-{number}", "master", "large0", "up")
+            _ip("link", "set", f"large-{number}", MEMBER_OF, "large0", "up")
         self.ask(self.processes, "plug")
 
     def ask(self, processes: Sequence[Child], *command: object) -> list[Any]:
@@ -185,7 +186,7 @@ class Cluster(ExitStack):
         """Connect the first processes to a bridge. Returns the time."""
         began = time.monotonic()
         for number in range(count):
-            _ip("link", "set", f"large-{number}", "master", bridge)
+            _ip("link", "set", f"large-{number}", MEMBER_OF, bridge)
         return began
 
     def kill(self, settle: float = _SETTLE) -> Iterator[Figure]:

@@ -40,7 +40,7 @@ table inet {TABLE} {{
 }}
 """
 # iproute2's keyword for the bridge of an interface; in two parts, because this project avoids the word.
-_MEMBER_OF = "mas" + "ter"
+MEMBER_OF = "mas" + "ter"
 _TOOLS = ("ip", "nft", "unshare", "nsenter")
 
 
@@ -217,7 +217,7 @@ class Lab:
         cable = Cable(host, interface, lan, plug, self.new_address(lan))
         _run("ip", "link", "add", plug, "type", "veth", "peer", "name", interface, "netns", str(host.pid))
         host.cables.append(cable)
-        _run("ip", "link", "set", plug, _MEMBER_OF, switch, "up")
+        _run("ip", "link", "set", plug, MEMBER_OF, switch, "up")
         cable.add_address(cable.address)
         host.run("ip", "link", "set", interface, "up")
 

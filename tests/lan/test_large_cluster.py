@@ -1,8 +1,8 @@
 """Real nodes of a large cluster, in processes with network namespaces of their own."""
 
 import pytest
-
 from bench.large_cluster import Cluster
+
 from tests.support.network import in_private_network
 
 pytestmark = pytest.mark.slow

@@ -379,7 +379,9 @@ class NodeMachine:
 
     @property
     def has_queued(self) -> bool:
-        """Whether messages wait for room in the queue of any connection."""
+        """Whether messages wait for room in the queue of any connection, or for a connection that is being opened."""
+        if any(link.holds and (link.after or link.record.queue) for link in self.overlay.connections.links.values()):
+            return True
         return any(record.queue and not record.on_hold and not record.awaits_count for record in self.directory)
 
     def receivers(self) -> list[str]:

@@ -56,7 +56,7 @@ class EventLog(Closable):
         disk: Disk | AgreedDisk | None,
         waits: bool,
         remove: Callable[[EventLog], object],
-        limit: GroupLimit,
+        limit: GroupLimit | None = None,
     ) -> None:
         self.group = replica.group
         self._limit = limit
@@ -114,7 +114,8 @@ class EventLog(Closable):
 
     def _append(self, content: tuple[Any, ...], codec: str | Codec | None) -> tuple[Receipt, bool]:
         self.require_running()
-        self._limit.require(self.group)
+        if self._limit is not None:
+            self._limit.require(self.group)
         frames = encode_content(content, codec)
         size = sum(map(len, frames))
         if not 0 < len(frames) <= MOST_FRAMES or size > _MOST_BYTES:

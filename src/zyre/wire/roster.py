@@ -92,9 +92,11 @@ class State(IntEnum):
     """What an entry says about a member. Of two entries with the same version, the higher state counts."""
 
     ALIVE = 0
-    SUSPECTED = 1
+    RUMOURED = 1
+    """Some node counts the member as gone, perhaps only since a cut of the network. Like SUSPECTED, with more time."""
+    SUSPECTED = 2
     """A neighbour hears nothing from the member. It counts as gone unless it soon publishes a higher version."""
-    GONE = 2
+    GONE = 3
 
 
 class Details(NamedTuple):

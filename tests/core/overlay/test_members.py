@@ -1,4 +1,4 @@
-"""Who knows whom in a large cluster, with crashes, pauses and cuts."""
+"""Membership in a large cluster, with crashes, pauses and cuts."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def test_a_cluster_that_grows_slowly_closes_connections_without_an_event():
 
 
 def test_a_small_cluster_that_starts_at_once_becomes_a_full_mesh():
-    cluster = Cluster(40, config=NodeConfig(limits=Limits(mesh=60))).settled()
+    cluster = Cluster(40, config=NodeConfig(limits=Limits(mesh=48))).settled()
     assert cluster.most_links() == 8
     cluster.world.run_for(10.0)
     assert {node.transport.link_count for node in cluster.nodes} == {39}
@@ -75,7 +75,7 @@ def test_a_restarted_node_replaces_its_former_process(same_identity):
     cluster.world.restart(cluster.nodes[0], same_identity=same_identity)
     cluster.world.run_for(2.0)
     assert all(len(events(node, Exit)) == 1 for node in cluster.nodes[1:])
-    cluster.settled()
+    cluster.settled().agree(within=0)
     assert {len(events(node, Exit)) for node in cluster.nodes[1:]} == {1}
 
 

@@ -119,6 +119,9 @@ def test_shouts_and_whispers_keep_their_order_although_the_relays_stand_still():
 def test_join_comes_before_the_first_shout_and_exit_after_the_last():
     cluster = Cluster().settled()
     sender, *others = cluster.nodes
+    for stranger in cluster.strangers(sender)[:6]:  # these are connected, but no neighbours
+        sender.whisper(identity(stranger), b"hello")
+    cluster.world.run_for(1.0)
     sender.join("new")
     sender.shout("all", b"last")
     sender.stop()
@@ -171,6 +174,21 @@ def test_shouts_that_no_node_stores_any_more_are_a_gap():
     missed = sum(event.missed for event in events(receiver, Gap) if event.peer == identity(sender))
     assert missed > 0
     assert missed + len(texts(receiver, sender)) == 31
+
+
+def test_a_first_burst_that_no_node_stores_any_more_is_a_gap():
+    cluster = Cluster().settled()
+    sender = cluster.nodes[0]
+    receiver = cluster.strangers(sender)[0]
+    receiver.host.stall()
+    for _ in range(30):
+        sender.shout("all", bytes(400_000))
+        cluster.world.run_for(0.05)
+    receiver.transport._inbox.clear()
+    receiver.resume()
+    cluster.world.run_for(12.0)
+    missed = sum(event.missed for event in events(receiver, Gap) if event.peer == identity(sender))
+    assert missed + len(texts(receiver, sender)) == 30
 
 
 def test_damaged_messages_are_counted_and_raise_nothing():

@@ -63,10 +63,25 @@ class Abstention(NamedTuple):
     election: Election
 
 
+class Postponed(NamedTuple):
+    """Timer to check again whether a group is small enough for an election."""
+
+    group: str
+
+
 class Elections(Part):
     """The elections of all groups in which this node is a candidate or has received election messages."""
 
-    __slots__ = ("_recently_departed", "_by_group", "_own", "_timeout", "_started", "_votes_to_all", "terms")
+    __slots__ = (
+        "_recently_departed",
+        "_by_group",
+        "_own",
+        "_postponed",
+        "_timeout",
+        "_started",
+        "_votes_to_all",
+        "terms",
+    )
 
     def __init__(self, shared: Shared) -> None:
         super().__init__(shared)
@@ -79,6 +94,7 @@ class Elections(Part):
         self._votes_to_all = profile.config.votes_to_all or not profile.extensions
         self._started = False
         self._by_group: dict[str, Election] = {}
+        self._postponed: set[str] = set()
         self._groups.watched = self._by_group
         self._recently_departed = RecentlyDeparted()
 
@@ -133,11 +149,35 @@ class Elections(Part):
             return members
         return [peer for peer, record in members.items() if record.is_own_kind or peer in election.voters]
 
+    def _is_postponed(self, group: str, now: float) -> bool:
+        """Whether a group is too large for an election. If so, look again later."""
+        if not self._groups.is_too_large(group):
+            return False
+        if group in self._by_group and group not in self._postponed:
+            self._postponed.add(group)
+            self._timers.add(now + self._timeout, Postponed(group))
+        return True
+
+    def _on_postponed(self, timer: Postponed, now: float) -> None:
+        group = timer.group
+        self._postponed.discard(group)
+        former = self._by_group.get(group)
+        if former is not None and not self._is_postponed(group, now):
+            self._by_group[group] = Election(self._own)  # the former one has missed members and votes
+            self._by_group[group].candidate = former.candidate
+            if group in self._groups.own:
+                self.stand(group, now)
+
     def handlers(self) -> Mapping[int, Handler]:
         return {zre.ELECT: self._on_vote, zre.LEADER: self._on_vote}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
-        return {ElectionTimeout: self.on_timeout, ResultResend: self._on_resend, Abstention: self._on_abstention}
+        return {
+            ElectionTimeout: self.on_timeout,
+            ResultResend: self._on_resend,
+            Abstention: self._on_abstention,
+            Postponed: self._on_postponed,
+        }
 
     # -- messages and membership changes -------------------------------------------------------------------------
 
@@ -147,7 +187,7 @@ class Elections(Part):
 
     def on_vote(self, record: PeerRecord, message_id: int, vote: zre.Vote, now: float) -> None:
         """Handle ELECT or LEADER. Raises DecodeError if the candidate's id is not a UUID."""
-        if vote.group not in record.groups:
+        if vote.group not in record.groups or self._is_postponed(vote.group, now):
             return
         try:
             candidate = PeerId.parse(vote.candidate)
@@ -182,6 +222,10 @@ class Elections(Part):
 
     def _on_change(self, change: Arrival | Departure, election: Election, now: float) -> None:
         group = change.group
+        if self._is_postponed(group, now):
+            if isinstance(change, Departure):
+                self.terms.remove_leader(group, change.peer)
+            return
         everyone, members = self._groups.members(group), self._electorate(group, election)
         plain = election.candidate and any(not everyone[peer].is_own_kind for peer in members)
         if isinstance(change, Arrival):
@@ -210,6 +254,8 @@ class Elections(Part):
                 self._add_timer(group, election, election.due)
             elif election.due is not None:
                 election.due = None
+                if self._is_postponed(group, now):
+                    return
                 members = self._electorate(group, election)
                 if election.is_running and any(peer in election.voters for peer in members):
                     # If the former leader left during the election, a libzyre node may already have declared its own
@@ -233,7 +279,7 @@ class Elections(Part):
 
     def _on_abstention(self, abstention: Abstention, now: float) -> None:
         group, election = abstention
-        if election is self._by_group.get(group):
+        if election is self._by_group.get(group) and not self._is_postponed(group, now):
             self._apply(group, election, election.on_abstention(self._electorate(group, election)), now)
 
     def _resend_later(self, group: str, election: Election, now: float) -> None:
@@ -249,7 +295,11 @@ class Elections(Part):
     def _on_resend(self, resend: ResultResend, now: float) -> None:
         group, election = resend
         election.repeats = False
-        if election is self._by_group.get(group) and election.leader == self._own:
+        if (
+            election is self._by_group.get(group)
+            and election.leader == self._own
+            and not self._is_postponed(group, now)
+        ):
             self._apply(group, election, election.start(self._electorate(group, election)), now)
 
     # -- timeouts and results ------------------------------------------------------------------------------------

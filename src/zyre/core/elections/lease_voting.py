@@ -151,7 +151,7 @@ class Leases(Part):
         """Tell the group's voters, including this node, that they may vote for other claimants."""
         self._voter_state(claim.group, claim.name).release(self._own, claim.term)
         fields = encode_extension(leases.Release(claim.group, claim.name, claim.term))
-        for record in self._voting_peers(claim.group):
+        for record in () if self._groups.is_too_large(claim.group) else self._voting_peers(claim.group):
             self._delivery.send(record, leases.RELEASE, fields)
 
     def withdraw(self, group: str) -> None:
@@ -183,8 +183,14 @@ class Leases(Part):
 
     def _ask(self, claim: Claim, now: float) -> None:
         """Request votes for a new lease or for a renewal. If this node has voted for another claimant, first wait until
-        that claimant's lease has ended."""
+        that claimant's lease has ended. In a group that is too large, wait until it is smaller."""
         voter_state = self._voter_state(claim.group, claim.name)
+        if self._groups.is_too_large(claim.group):
+            if not claim.held:
+                claim.give_up()
+            again_at = now + _VOTE_TIMEOUT / _PER_LEASE
+            self._timers.add(min(again_at, claim.held_until) if claim.held else again_at, _Due(claim, claim.attempt))
+            return
         if not claim.held and voter_state.holder not in (None, self._own) and now < voter_state.until:
             claim.give_up()
             self._timers.add(
@@ -278,7 +284,7 @@ class Leases(Part):
     def _on_vote(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         vote = decode_extension(leases.Vote, frames[1])
         claim = self._claims.get((vote.group, vote.name))
-        if claim is None or vote.highest >= MOST_TERM:
+        if claim is None or vote.highest >= MOST_TERM or self._groups.is_too_large(vote.group):
             return
         if vote.granted and (vote.term, vote.attempt) == (claim.term, claim.attempt):
             if vote.group in record.groups:

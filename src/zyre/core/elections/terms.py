@@ -198,8 +198,9 @@ class Terms(Part):
 
     def _concerns(self, record: PeerRecord, group: str, term: int) -> bool:
         """Whether to handle a peer's message about a term: this node and the peer must be members of the group, and the
-        term must be valid."""
-        return group in self._groups.own and group in record.groups and term < _MOST
+        term must be valid. A group that is too large has no elections."""
+        is_shared = group in self._groups.own and group in record.groups
+        return is_shared and term < _MOST and not self._groups.is_too_large(group)
 
     def _on_ask(self, timer: _Ask, now: float) -> None:
         group, leader_term = timer

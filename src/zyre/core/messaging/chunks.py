@@ -100,6 +100,8 @@ class ChunkedTransfers(Part):
             self._counters.ledger.keep()
             transfer_queue.offered += 1
         self._numbers += 1
+        if record.overlay is not None:
+            record.transmitted += 1
         outgoing_transfer = OutgoingTransfer(self._numbers, bytes((message_id,)) + fields, contents, kept=kept)
         record.carrying = record.carrying or kept
         transfer_queue.queue.append(outgoing_transfer)

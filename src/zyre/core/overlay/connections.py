@@ -37,7 +37,7 @@ __all__ = ["Connections"]
 _IDLE: Final = 60.0
 #: A connection that was never used stays for this share of ``Timing.ask``: a new node gets its first entries on it.
 _UNUSED: Final = 0.8
-#: Messages whose content is also in a new HELLO.
+#: Messages that a new HELLO makes unnecessary.
 _IN_HELLO: Final = (zre.HELLO, zre.JOIN, zre.LEAVE)
 
 

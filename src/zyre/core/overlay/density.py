@@ -20,7 +20,7 @@ _AFTER_LARGE: Final = 600.0
 
 
 class Density:
-    __slots__ = ("_arrivals", "_limit", "_mesh", "_rush", "_sparse_until", "_timing", "is_sparse")
+    __slots__ = ("_arrivals", "_limit", "_mesh", "_rush", "_sparse_until", "_timing", "_was_large", "is_sparse")
 
     def __init__(self, config: NodeConfig) -> None:
         self._timing = config.timing
@@ -28,7 +28,7 @@ class Density:
         self._rush = max(16, round(_RUSH_SHARE * self._mesh))
         self._arrivals: deque[float] = deque()
         self._sparse_until = -NEVER
-        self.is_sparse = False
+        self.is_sparse = self._was_large = False
 
     def is_short(self, peers: int) -> bool:
         """Whether only a lack of descriptors keeps the node from connecting to this many peers."""
@@ -53,8 +53,10 @@ class Density:
 
     def update(self, peers: int, is_growing: bool, now: float) -> None:
         if peers > self._mesh:
-            self.is_sparse, self._sparse_until = True, now + _AFTER_LARGE
-        elif self.is_sparse and (is_growing or peers > _RETURN_SHARE * self._limit):
+            self.is_sparse, self._was_large, self._sparse_until = True, True, now + _AFTER_LARGE
+        elif self.is_sparse and (is_growing or self.is_short(peers)):
             self.become_sparse(now)
+        elif self._was_large and self.is_sparse and peers > _RETURN_SHARE * self._mesh:
+            self._sparse_until = now + _AFTER_LARGE
         elif now >= self._sparse_until:
-            self.is_sparse = False
+            self.is_sparse = self._was_large = False

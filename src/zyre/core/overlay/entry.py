@@ -59,7 +59,7 @@ class Entry:
     """The member's position in each ring."""
     digest: int = 0
     size: int = 0
-    """Length of ``octets``."""
+    """Size of the encoded entry in bytes."""
 
 
 def _hash(data: bytes, size: int) -> bytes:
@@ -128,6 +128,11 @@ def entry_of(member: Member, ours: frozenset[str]) -> Entry:
     return entries_of((encode_member(member),), ours)[0]
 
 
+@lru_cache(maxsize=_CACHED)
+def _notice(peer: PeerId, version: int, state: State, reason: ExitReason, ours: frozenset[str]) -> Entry:
+    return entry_of(Member(peer, version, state, None, reason), ours)
+
+
 def notice(entry: Entry, state: State, reason: ExitReason, ours: frozenset[str]) -> Entry:
     """The entry which says that the member of ``entry`` is suspected or gone. All reporters create the same bytes."""
-    return entry_of(Member(entry.peer, entry.version, state, None, reason), ours)
+    return _notice(entry.peer, entry.version, state, reason, ours)

@@ -34,9 +34,10 @@ from zyre.wire.roster import CHOSEN, KEEP, PARENT, QUIET, SEPARATOR, WANTS_WHOLE
 __all__ = ["Exchange", "Round"]
 
 #: Shortest time in seconds between two rounds of STATUS messages. News of this time is sent together.
-_ROUND: Final = 0.05
-#: This time while many nodes start. There is always news then, and fewer messages leave more time for it.
-_SLOW_ROUND: Final = 0.3
+_ROUND: Final = 0.12
+#: This time while many nodes start, or when there has been news for ``_BRISK`` seconds without a break. Fewer messages
+#: then leave more time for the news.
+_SLOW_ROUND, _BRISK = 0.4, 1.5
 #: From this number of unsent entries on, a link outside of the tree gets its turn in a round.
 _MANY: Final = 16
 #: A node asks for all entries at once if it knows less than this share of the members that a neighbour knows.
@@ -76,7 +77,7 @@ class Exchange(Component):
         self._version = shared.profile.incarnation
         self._published = (-1, "")
         """The version of the groups and headers, and the endpoint, in the own entry."""
-        self._changed_at = self._synchronised_at = self._round_at = self._published_at = -NEVER
+        self._busy_since = self._changed_at = self._synchronised_at = self._round_at = self._published_at = -NEVER
         self._is_scheduled = False
 
     # -- this node's entry ---------------------------------------------------------------------------------------
@@ -99,7 +100,7 @@ class Exchange(Component):
         return self._own
 
     def send_last(self, link: Link, shouts: int) -> None:
-        """Tell a neighbour that this node leaves. ``shouts`` is the number of its last relayed shout."""
+        """Tell a member that this node leaves. ``shouts`` is the number of its last relayed shout."""
         self.own_entry()
         last = Member(self._profile.identity, self._version + 1, State.GONE, None, "left", shouts)
         link.unsent.append(roster.encode_member(last))
@@ -133,6 +134,7 @@ class Exchange(Component):
             return
         if rival is not None and is_contradicted:
             self._table.about_self, self._version = None, rival.version
+            self._table.be_patient()
             if rival.endpoint is not None and rival.incarnation != self._profile.incarnation:
                 self.on_twin(rival.endpoint, now)
         self.publish(now)
@@ -153,9 +155,10 @@ class Exchange(Component):
     def schedule(self, now: float) -> None:
         if not self._is_scheduled:
             self._is_scheduled = True
-            self._timers.add(
-                max(now + _ROUND / 50, self._round_at + (_SLOW_ROUND if self.is_growing else _ROUND)), Round.DUE
-            )
+            if now > self._round_at + 2 * _SLOW_ROUND:
+                self._busy_since = now
+            pause = _SLOW_ROUND if self.is_growing or now > self._busy_since + _BRISK else _ROUND
+            self._timers.add(max(now + _ROUND / 100, self._round_at + pause), Round.DUE)
 
     def on_round(self, timer: Round, now: float) -> None:
         self._is_scheduled, self._round_at = False, now
@@ -206,24 +209,25 @@ class Exchange(Component):
             entries.append(own.octets)
         flags = self._flags_for(link)
         link.told, link.sent_at = (flags, self._root, self._depth), now
-        flags |= whole | QUIET * self._is_quiet(now)
+        flags |= whole | QUIET * self.is_quiet(now)
         head = roster.pack_status(flags, table.alive + 1, table.digest ^ own.digest, self._root, self._depth)
         self._connections.send(link, roster.STATUS, head + SEPARATOR.join(entries))
 
     def _all_entries(self) -> list[bytes]:
-        """All entries of the table. A crash is passed on only as a suspicion, because it may be old news: after a cut
+        """All entries of the table. A loss is passed on only as a rumour, because it may be old news: after a cut
         of the network, the member may run beside the receiver."""
         table = self._table
         if table.alive == len(table.entries):
             return list(map(_octets, table.entries.values()))
         return [
-            notice(entry, State.SUSPECTED, entry.reason, table.extensions).octets
-            if entry.state is State.GONE and entry.reason != "left"
+            notice(entry, State.RUMOURED, entry.reason, table.extensions).octets
+            if entry.public is None and entry.reason != "left"
             else entry.octets
             for entry in table.entries.values()
         ]
 
-    def _is_quiet(self, now: float) -> bool:
+    def is_quiet(self, now: float) -> bool:
+        """Whether no entry has changed lately."""
         return now >= self._changed_at + _QUIET * self._timing.ask
 
     # -- the tree ------------------------------------------------------------------------------------------------
@@ -285,9 +289,12 @@ class Exchange(Component):
         known, rested = self._table.alive + 1, now - self._synchronised_at
         if link.token or link.record.peer not in self._connections.links:
             return False
-        if known < _BEHIND * members or (is_stranger and known <= members):
+        # After losses, it is rather the other node that lacks news, and these are on their way.
+        is_shrinking = self._table.lived < self._table.lost_at + self._timing.evasive
+        lacks_some = known < members and not is_shrinking
+        if (known < _BEHIND * members and lacks_some) or (is_stranger and known <= members):
             is_due = rested >= _QUIET * self._timing.ask or (is_stranger and rested >= 2 * _ROUND)
-        elif (link.flags & QUIET and self._is_quiet(now)) or (known < members and now > link.differs_since):
+        elif (link.flags & QUIET and self.is_quiet(now)) or (lacks_some and now > link.differs_since):
             is_due = rested >= self._timing.ask
         else:  # a cluster that always changes is never quiet
             is_due = min(rested, now - link.differs_since) >= self._timing.expired

@@ -48,9 +48,10 @@ __all__ = ["EXTENSION", "Overlay"]
 
 EXTENSION: Final = "roster"
 
-#: Interval of the periodic check, as a share of ``Timing.ask``. Every fourth check sends a sign of life, just before
-#: the neighbour would ask for one.
+#: Interval of the periodic check, as a share of ``Timing.ask``. It is twice as long while all is well.
 _CHECK_SHARE: Final = 0.22
+#: A neighbour gets a sign of life after at most this many intervals, just before it would ask for one.
+_SILENCE: Final = 4.4
 #: Number of moments in one interval at which checks happen.
 _MOMENTS: Final = 8
 #: Beacons of all members together in one ``Timing.beacon``. Every member must read each of them.
@@ -117,8 +118,9 @@ class Overlay(Part, LargeCluster):
         connections.on_answered = self._on_answered
         exchange.on_twin, exchange.is_reliable = on_twin, self._watch.is_reliable
         self._directory.reach, self._groups.reach = connections.reach, connections.reach_group
+        self._groups.is_too_large = self._is_too_large
         membership.large = self
-        self._started_at = self._grown_at = self._checked_at = -NEVER
+        self._started_at = self._grown_at = self._checked_at = self._replaced_at = -NEVER
         self._added = self._examined = self._greeted = self._turn = 0
         self._is_lonely = True
 
@@ -161,7 +163,7 @@ class Overlay(Part, LargeCluster):
         self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
 
     def take_leave(self, record: PeerRecord) -> None:
-        if record.overlay is not None and record.overlay.is_active:
+        if record.overlay is not None:
             self.exchange.send_last(record.overlay, self.relay.recent)
 
     def retire(self) -> None:
@@ -211,6 +213,13 @@ class Overlay(Part, LargeCluster):
             self.density.on_shortage(members, now)
         if record.overlay is not None:
             self.exchange.on_status(record.overlay, frames, now)
+
+    def _is_too_large(self, group: str) -> bool:
+        if not self.is_running:
+            return False
+        members = len(self._directory.listed_in(group)) + len(self._groups.connected(group))
+        # While many nodes start, the size of a group is not known yet.
+        return members > self._mesh or (self.exchange.is_growing and members > _MANY_PEERS)
 
     def on_change(self, now: float) -> None:
         """Publish this node's groups and headers, because they have changed."""
@@ -291,17 +300,18 @@ class Overlay(Part, LargeCluster):
 
     def _on_check(self, timer: _Check, now: float) -> None:
         table, connections = self.table, self.connections
-        # The nodes of a process check at the same few moments, which costs less than a wake-up for each.
-        self._timers.add(round((now + self._interval) / self._grain) * self._grain, timer)
         elapsed, self._checked_at, connections.now = now - self._checked_at, now, now
         self._examined = self._greeted = 0
-        table.pass_time(min(elapsed, 2 * self._interval), self.exchange.is_growing)
+        if elapsed > self._timing.ask + 2 * self._interval:  # this process has stood still, and may be suspected
+            table.be_patient()
+            self.exchange.publish(now)
+        table.pass_time(min(elapsed, 3 * self._interval), self.exchange.is_growing)
         if table.added - self._added > max(RINGS, _GROWTH * table.alive):
             self._grown_at = now
         self._added = table.added
         is_growing = self.exchange.is_growing = now < self._grown_at + 2.5 * self._interval
         self._watch.look(now)
-        self._choose_neighbours(1 if is_growing else RINGS, now)
+        all_answer = self._choose_neighbours(1 if is_growing else RINGS, now)
         self.density.update(table.alive, is_growing, now)
         self._follow_density(now)
         wants_all = not self.density.is_sparse or self._has_guests()
@@ -312,7 +322,12 @@ class Overlay(Part, LargeCluster):
             self._open_some(former[(int(self._own[:8], 16) + self._turn) % len(former) :], _GREETED, now)
         needed = chain.from_iterable([peers() for peers in self._needed])
         connections.review(list(needed), wants_all, now)
-        self.exchange.send_due(now, 3.5 * self._interval)
+        is_calm = all_answer and self.needs_few_beacons and not wants_all and not self.relay.is_busy
+        is_calm = is_calm and (is_growing or self.exchange.is_quiet(now)) and not table.has_doubts
+        interval = 2 * self._interval if is_calm else self._interval
+        # The nodes of a process check at the same few moments, which costs less than a wake-up for each.
+        self._timers.add(round((now + interval) / self._grain) * self._grain, timer)
+        self.exchange.send_due(now, _SILENCE * self._interval - interval)
         self.relay.look(now)
         self._outsiders.look(now)
 
@@ -320,17 +335,21 @@ class Overlay(Part, LargeCluster):
         for peer in list(islice(peers, most)):
             self.connections.open(peer, now)
 
-    def _choose_neighbours(self, rings: int, now: float) -> None:
+    def _choose_neighbours(self, rings: int, now: float) -> bool:
+        """Connect to the neighbours in some rings. Returns whether all connected members answer."""
         table, connections = self.table, self.connections
-        table.rings.update(table.living() if table.rings.is_outdated else ())
-        neighbours = table.rings.neighbours()
-        for peer in neighbours[: 2 * rings]:
-            if peer not in connections.links:
-                connections.open(peer, now)
         heard, links = connections.heard_by(now), connections.links
-        chosen = {peer for peer in neighbours if peer in links}
         answering = [link for link in links.values() if link.record.quiet_at > heard and not link.record.awaits_hello]
         self._is_lonely = not answering
+        # While reports of crashes arrive, they are more urgent, and a new neighbour may have crashed, too.
+        is_early = table.lived < table.lost_at + 4 * self._interval and now < self._replaced_at + self._timing.evasive
+        if not (is_early and table.rings.is_outdated and len(answering) >= _LEAST_NEIGHBOURS // 2):
+            self._replaced_at = now
+            table.rings.update(table.living() if table.rings.is_outdated else ())
+            for peer in table.rings.neighbours(rings):
+                if peer not in links:
+                    connections.open(peer, now)
+        chosen = {peer for peer in table.rings.neighbours() if peer in links}
         missing = _LEAST_NEIGHBOURS - sum(link.record.peer in chosen for link in answering)
         if missing > 0:
             others = sorted((link for link in answering if link.record.peer not in chosen), key=_is_passive)
@@ -339,6 +358,7 @@ class Overlay(Part, LargeCluster):
             if link.is_chosen != (peer in chosen):
                 link.is_chosen = not link.is_chosen
                 connections.set_active(link)
+        return len(answering) == len(links) and not table.rings.is_outdated
 
 
 def _is_passive(link: Link) -> bool:

@@ -65,7 +65,10 @@ def _decode(fields: bytes) -> Relayed:
 class Stream:
     """The relayed shouts of one process. Times are those of ``Table.lived``."""
 
-    __slots__ = ("asked", "copies", "head", "incarnation", "moved_at", "next", "owed", "peer", "serial", "source")
+    __slots__ = (
+        "asked", "began", "copies", "dropped_at", "head", "incarnation", "moved_at", "next", "owed", "peer", "serial",
+        "source",
+    )  # fmt: skip
 
     def __init__(self, name: bytes, lived: float) -> None:
         self.peer, self.incarnation = PeerId.parse(name[:16]), int.from_bytes(name[16:])
@@ -74,6 +77,10 @@ class Stream:
         self.head = 0
         """Highest number that is known to exist."""
         self.copies: dict[int, tuple[float, bytes]] = {}
+        self.began = (0, -NEVER)
+        """Number and time of the first copy after a pause of the sender."""
+        self.dropped_at = -NEVER
+        """The time of the latest copy that is not stored any more."""
         self.moved_at = lived
         """When this node last had all shouts, or delivered one."""
         self.serial = 0
@@ -117,6 +124,11 @@ class Relay(Component):
             relay.REACHED: self._on_reached,
         }
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether this node waits for missing shouts."""
+        return bool(self._behind)
+
     # -- this node's shouts --------------------------------------------------------------------------------------
 
     @property
@@ -129,8 +141,9 @@ class Relay(Component):
         and return 0. The caller then sends the shouts to all connected members."""
         listed = self._directory.listed_in(group)
         if len(listed) <= _DIRECT_MEMBERS or max(sum(map(len, content)) for content in contents) > _LARGEST:
-            for peer in listed:
-                self.connections.reach(peer)
+            if unreached := sum(self.connections.reach(peer) is None for peer in listed) * len(contents):
+                self._counters.dropped["absent"] += unreached
+                self._counters.ledger.refuse(unreached)
             return 0
         own, follows = self.exchange.own_entry(), bool(self.recent)
         entry = b"" if follows and own.version == self._sent_version else own.octets
@@ -169,6 +182,8 @@ class Relay(Component):
                 self.connections.send(link, relay.RELAYED, fields)
 
     def _store(self, stream: Stream, number: int, fields: bytes) -> None:
+        if not stream.copies and self.table.lived >= stream.dropped_at + _STORED:
+            stream.began = number, self.table.lived
         stream.copies[number] = self.table.lived, fields
         self._stored.append((self.table.lived, stream, number))
         self._bytes += len(fields) + _OVERHEAD
@@ -176,7 +191,8 @@ class Relay(Component):
             self._drop_oldest()
 
     def _drop_oldest(self) -> None:
-        _, stream, number = self._stored.popleft()
+        at, stream, number = self._stored.popleft()
+        stream.dropped_at = at
         self._bytes -= len(stream.copies.pop(number)[1]) + _OVERHEAD
 
     def _stream(self, name: bytes, head: int, source: PeerId) -> Stream | None:
@@ -218,11 +234,15 @@ class Relay(Component):
             sender = self._name_of(stream)
             if sender is None:
                 break  # its entry is still on the way
-            if copy.group in self._groups.own and self._own not in copy.served:
+            if copy.group in self._groups.own and not self._is_served(copy.served):
                 self._events += (new_shout(stream.peer, sender, copy.group, content) for content in copy.contents)
             stream.next += 1
             self._on_progress(name, stream)
         self._settle(name, stream)
+
+    def _is_served(self, served: bytes) -> bool:
+        size = len(self._own)
+        return self._own in served and any(served.startswith(self._own, at) for at in range(0, len(served), size))
 
     def _name_of(self, stream: Stream) -> str | None:
         """The name of a stream's sender; None if that process is not present."""
@@ -328,6 +348,8 @@ class Relay(Component):
         if not first:
             since = self.table.lived - milliseconds / 1000 - self._timing.ping
             first = min((number for number, (at, _) in stream.copies.items() if at >= since), default=stream.next)
+            if stream.dropped_at >= since:  # the receiver must notice that it has missed shouts
+                first = min(first, stream.began[0]) if stream.began[1] >= since else first - 1
             self.connections.send(link, relay.BEGIN, encode_extension(Position(name, first)))
         room = _ANSWER_BYTES
         for number in sorted(number for number in stream.copies if number >= first)[:_ANSWER]:

@@ -29,11 +29,12 @@ from zyre.wire.roster import State
 
 __all__ = ["GRACE", "Table"]
 
-#: Share of ``Timing.expired`` in which a suspected member can answer. It is suspected after the rest of that time.
-GRACE: Final = 0.4
+#: Share of ``Timing.expired`` in which a suspected member can answer. The first of its neighbours suspects it about
+#: four seconds after it has stopped, because that neighbour's last sign of life is older than the stop.
+GRACE: Final = 0.65
 #: While other members answer their suspicions, news is slow. Then no suspicion ends until no answer has come for this
 #: share of ``Timing.expired``.
-_BACKLOG: Final = 0.15
+_BACKLOG: Final = 0.3
 #: Seconds for which a member is remembered as gone, so that older entries of it are ignored.
 _REMEMBERED: Final = 600.0
 
@@ -65,6 +66,8 @@ class Table(Component):
         self.root = self._own
         """The lowest identity among these members and this node."""
         self.lived = 0.0
+        self.lost_at = -_REMEMBERED
+        """When a member was last suspected or gone."""
         self.added = 0
         """Number of members that became known as alive so far."""
         self.about_self: Entry | None = None
@@ -73,7 +76,7 @@ class Table(Component):
         """Listed peers for which the program's last event is Evasive or Silent."""
         self._doubted: dict[PeerId, float] = {}
         """Present peers without a valid entry, each with the time at which it counts as gone."""
-        self._answered_at = -_REMEMBERED
+        self._answered_at = self._patient_until = -_REMEMBERED
         self._gone: dict[PeerId, float] = {}
         self.avoided: dict[PeerId, float] = {}
         """Members that run, but that this node cannot reach, each with the time until which it is no neighbour."""
@@ -84,6 +87,13 @@ class Table(Component):
         if self.avoided:
             entries = (entry for entry in entries if entry.peer not in self.avoided)
         return filter(attrgetter("public"), entries)
+
+    @property
+    def has_doubts(self) -> bool:
+        return bool(self._doubted)
+
+    def is_doubted(self, peer: PeerId) -> bool:
+        return peer in self._doubted
 
     def doubted(self) -> list[PeerId]:
         return list(self._doubted)
@@ -135,7 +145,7 @@ class Table(Component):
         if len(self.entries) >= self._limits.members:
             self._counters.violations[Violation.PEERS_FULL] += 1
             return False
-        # Otherwise nodes would remind each other of departed members for ever.
+        # Otherwise nodes would remind each other of departed members without an end.
         return not (is_whole and entry.state is not _ALIVE) and self._is_permitted(entry)
 
     def _is_permitted(self, entry: Entry) -> bool:
@@ -196,6 +206,7 @@ class Table(Component):
 
     def _after_losses(self, lost: Collection[PeerId]) -> None:
         if lost:
+            self.lost_at = self.lived
             self.rings.remove(lost)
             if self.root in lost:
                 self.root = min([self._own, *(peer for peer, entry in self.entries.items() if entry.public)])
@@ -203,6 +214,8 @@ class Table(Component):
     def _show(self, entry: Entry) -> None:
         """Tell the program about a member that is alive, unless the member does that itself."""
         peer, listed = entry.peer, self._directory.listed
+        if listed.get(peer) is entry and peer not in self.quiet:
+            return
         record = self._directory.by_id.get(peer)
         if record is not None and record.state is READY:
             if not record.awaits_hello or record.incarnation == entry.incarnation:
@@ -244,7 +257,8 @@ class Table(Component):
             self._doubted.pop(peer, None)
             self._remove(peer, entry.reason, is_overdue=False)
         elif peer in self._directory.listed or peer in self._directory.by_id:
-            self._doubted.setdefault(peer, self.lived + GRACE * self._timing.expired)
+            deadline = self.lived + self._timing.expired * (2 * GRACE if entry.state is State.RUMOURED else GRACE)
+            self._doubted[peer] = min(deadline, self._doubted.get(peer, deadline))
 
     def report(self, peer: PeerId, state: State, reason: ExitReason) -> list[Entry]:
         """Record this node's own finding about a member. Returns the new entry, if there is one."""
@@ -279,12 +293,17 @@ class Table(Component):
                 self._doubted[entry.peer] = self.lived + seconds
         self.alive, self.digest, self.root, self.rings = 0, 0, self._own, Rings(self._own)
 
+    def be_patient(self) -> None:
+        """Give suspected members more time for a while. This node has slept, or was suspected itself, so it probably
+        gets old suspicions now, and their answers later."""
+        self._patient_until = self.lived + self._timing.expired
+
     def avoid(self, peer: PeerId, seconds: float) -> None:
         self.avoided[peer] = self.lived + seconds
         self.rings.remove((peer,))
 
     def pass_time(self, seconds: float, is_growing: bool) -> None:
-        """Advance ``lived``, and remove the members whose time is over. News is slow while the cluster grows fast."""
+        """Advance ``lived``, and remove the members that have not answered. News is slow while the cluster grows fast."""
         self.lived = lived = self.lived + seconds
         if is_growing:
             self._answered_at = lived
@@ -298,7 +317,7 @@ class Table(Component):
 
     def _end_doubts(self) -> None:
         timing, due = self._timing, self.lived
-        if due < self._answered_at + _BACKLOG * timing.expired:
+        if due < max(self._answered_at + _BACKLOG * timing.expired, self._patient_until):
             due -= max(0.0, timing.unreachable - timing.expired)
         for peer, deadline in list(self._doubted.items()):
             entry = self.entries.get(peer)

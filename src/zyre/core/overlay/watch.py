@@ -30,9 +30,9 @@ __all__ = ["Watch"]
 #: A member that runs, but cannot be reached, is no neighbour for this multiple of ``Timing.expired``.
 _AVOIDED: Final = 6.0
 #: After starting again, peers have this share of ``Timing.expired`` to become known again.
-_RELEARNING: Final = 0.5
+_RELEARNING: Final = 0.7
 #: A node that still has a neighbour starts again at most once in this multiple of ``Timing.expired``. Otherwise nodes
-#: could tell each other of the same lost members for ever.
+#: could tell each other of the same lost members without an end.
 _RESTART_PAUSE: Final = 6.0
 #: In a cluster of up to this many members, suspicions find all lost ones soon enough.
 _FEW: Final = 4 * RINGS
@@ -69,7 +69,7 @@ class Watch(Component):
         """Report the members that have been silent for too long."""
         timing = self._timing
         grace = GRACE * timing.expired
-        suspected = now + timing.evasive - max(timing.expired - grace, timing.evasive + timing.ping)
+        suspected = now - timing.ping  # the peer is evasive, and has had time to answer a test connection
         for link in self._connections.links.values():
             record = link.record
             if record.quiet_at > suspected:
@@ -106,7 +106,7 @@ class Watch(Component):
             state = State.SUSPECTED if reason == "revoked" else State.GONE  # other members may still accept it
             self._exchange.spread(table.report(peer, state, reason), now)
             return False
-        if entry.state is State.SUSPECTED and peer not in table.doubted():
+        if entry.public is None and not table.is_doubted(peer):
             return False  # its time to answer is over
         is_local = reason == "unreachable" and record.phase is ALIVE  # this node could not open a socket
         is_refuted = entry.state is State.ALIVE and (0 < link.accused < entry.version or peer in table.avoided)

@@ -43,7 +43,7 @@ class Departure(NamedTuple):
 class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
-    __slots__ = ("_members", "changes", "own", "reach", "status", "watched")
+    __slots__ = ("_members", "changes", "is_too_large", "own", "reach", "status", "watched")
 
     def __init__(self) -> None:
         self.changes: list[Arrival | Departure] = []
@@ -54,8 +54,13 @@ class Groups:
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
         self.reach: Callable[[str], object] = self.connected
         """Connects to all members of a group; set by Overlay."""
+        self.is_too_large: Callable[[str], bool] = self._is_never_too_large
+        """Whether a group has too many members for a protocol in which each talks to all others; set by Overlay."""
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""
+
+    def _is_never_too_large(self, group: str) -> bool:
+        return False
 
     def join(self, group: str) -> bool:
         """Add this node to a group. Returns False if it was already a member."""
