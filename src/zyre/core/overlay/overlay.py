@@ -302,9 +302,8 @@ class Overlay(Part, LargeCluster):
         table, connections = self.table, self.connections
         elapsed, self._checked_at, connections.now = now - self._checked_at, now, now
         self._examined = self._greeted = 0
-        if elapsed > self._timing.ask + 2 * self._interval:  # this process has stood still, and may be suspected
+        if elapsed > self._timing.ask + 2 * self._interval:  # this process has stood still
             table.be_patient()
-            self.exchange.publish(now)
         table.pass_time(min(elapsed, 3 * self._interval), self.exchange.is_growing)
         if table.added - self._added > max(RINGS, _GROWTH * table.alive):
             self._grown_at = now

@@ -113,7 +113,7 @@ class Table(Component):
         news: list[Entry] = []
         entered: list[Entry] = []
         lost: set[PeerId] = set()
-        digest = self.digest
+        digest = 0
         listed, connected, own = self._directory.listed, self._directory.by_id, self._own
         fits = 0 if self._is_scoped or len(known) + len(fresh) > self._limits.members else self._always_fits
         for entry in fresh:
@@ -130,7 +130,7 @@ class Table(Component):
             digest ^= entry.digest
             entered.append(entry)
         self._enter(entered)
-        self.digest = digest
+        self.digest ^= digest
         self._after_losses(lost)
         return news + entered
 

@@ -99,7 +99,7 @@ class _RareAttributes:
     awaits_hello = False
     """Whether the peer is present because other members have listed it, and has not answered this connection yet."""
     transmitted = 0
-    """Number of reliable, durable and large messages sent to the peer, in a large cluster. It shows that a link is in use."""
+    """Number of reliable, durable and large messages sent to the peer in a large cluster, where unused links close."""
 
 
 class _SignsOfLife:
