@@ -239,7 +239,7 @@ class Overlay(Part, LargeCluster):
                 return datagrams
             self.density.become_sparse(now)
             self._begin(now)
-        room = max(0, _EXAMINED + _BEACONS * len(self._outsiders) - self._examined)
+        room = len(datagrams) if self._outsiders else max(0, _EXAMINED - self._examined)  # one may say goodbye
         if len(datagrams) > room:
             first = int(self._own[:8], 16) % (len(datagrams) - room + 1)  # otherwise all nodes would greet the same few
             datagrams = datagrams[first : first + room]
