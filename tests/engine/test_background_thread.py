@@ -208,13 +208,13 @@ class TestAlarms:
             for _ in range(300):
                 alarm = EngineAlarm(lambda: None)
                 engine.acquire(alarm)
-                assert alarm in engine._alarms
+                assert id(alarm) in engine._by_id
                 engine.release(alarm)
-                assert alarm not in engine._alarms
+                assert id(alarm) not in engine._by_id
 
-        own = engine._alarms
+        own = dict(engine._by_id)
         in_threads(*repeat(8, user))
-        assert engine._alarms == own
+        assert engine._by_id == own
 
 
 class TestFailures:

@@ -564,7 +564,7 @@ class TestStopping:
 
         def held():
             gc.collect()
-            return len(shared_engine()._alarms), len(os.listdir("/proc/self/fd"))
+            return len(shared_engine()._by_id), len(os.listdir("/proc/self/fd"))
 
         before = held()
         for _ in range(100):
