@@ -303,7 +303,7 @@ class Table(Component):
         self.rings.remove((peer,))
 
     def pass_time(self, seconds: float, is_growing: bool) -> None:
-        """Advance ``lived``, and remove the members that have not answered. News is slow while the cluster grows fast."""
+        """Advance ``lived``, and remove members that have not answered. News is slow while the cluster grows fast."""
         self.lived = lived = self.lived + seconds
         if is_growing:
             self._answered_at = lived
