@@ -19,7 +19,7 @@ from zyre.core.discovery.gossip import GossipDiscovery
 from zyre.core.discovery.introductions import Introductions
 from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.dispatch import Dispatch
-from zyre.core.effects import Effect, LinkRefused, Report
+from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.guests.relay import new_guest_relay
@@ -531,6 +531,8 @@ class NodeMachine:
         """Handle a report of the I/O layer: the result of a requested action, or a change outside of this node."""
         if type(report) is LinkRefused:
             self.overlay.connections.now = now  # a crash may have to be reported
+        elif type(report) is PeerRefused and report.code == "no descriptors":
+            self.overlay.on_shortage(now)
         self._report_handlers[type(report)](report, now)
         if self._group_changes:
             self._elections.follow(now)

@@ -3,6 +3,7 @@
 import pytest
 
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from zyre.core.effects import LinkFailed, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
 
@@ -39,6 +40,16 @@ def test_a_small_cluster_that_starts_at_once_becomes_a_full_mesh():
     cluster.world.run_for(10.0)
     assert {node.transport.link_count for node in cluster.nodes} == {39}
     assert not gone(cluster.nodes)
+
+
+@pytest.mark.parametrize("is_short", [True, False])
+def test_only_a_lack_of_descriptors_makes_a_small_cluster_keep_to_neighbours(is_short):
+    cluster = Cluster(40, config=NodeConfig()).settled()
+    node = cluster.nodes[0]
+    link = next(iter(node.machine.directory)).link
+    node.host.on_report(PeerRefused("no descriptors", "10.0.0.1") if is_short else LinkFailed(link))
+    cluster.world.run_for(30.0)
+    assert cluster.most_links() == (8 if is_short else 39)
 
 
 def test_nodes_without_beacons_meet_through_one_address():

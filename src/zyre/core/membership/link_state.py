@@ -73,5 +73,4 @@ class Links(Part):
             return
         self._counters.failures["link"] += 1
         if record.identity is not None:
-            self._membership.large.on_shortage(now)
             self._membership.remove(record, "unreachable")

@@ -88,9 +88,6 @@ class LargeCluster:
         """Called before a connected peer is removed. Returns True if only its connection was closed instead."""
         return False
 
-    def on_shortage(self, now: float) -> None:
-        """Called when this node had no descriptors for a connection."""
-
     def on_moved(self, now: float) -> None:
         """Called when this node's addresses or keys have changed."""
 

@@ -291,6 +291,7 @@ class Overlay(Part, LargeCluster):
         return self.is_running and self._watch.on_departure(record, reason, self.connections.now)
 
     def on_shortage(self, now: float) -> None:
+        """Keep to the neighbours from now on, because this node had no descriptors for a connection."""
         peers = len(self._directory.by_id) + len(self._directory.listed)
         if self._is_able and peers >= _MANY_PEERS:
             self.density.on_shortage(peers, now)
