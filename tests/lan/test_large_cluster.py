@@ -8,10 +8,14 @@ from tests.support.network import in_private_network
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("secret", [None, "a long secret for all nodes of this test"], ids=["open", "secret"])
-def test_nodes_meet_hear_a_shout_and_notice_a_crash_with_few_descriptors(secret):
+def test_nodes_meet_hear_a_shout_and_notice_a_crash_with_few_descriptors():
     if not in_private_network():
         pytest.skip("this needs a network namespace of its own")
+    for secret in (None, "a long secret for all nodes of this test"):  # in turn, because each uses all processors
+        play(secret)
+
+
+def play(secret):
     with Cluster(210, 6, secret, patience=300.0) as cluster:
         cluster.ask(cluster.processes, "start")
         cluster.agree(cluster.processes)
