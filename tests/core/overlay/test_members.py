@@ -1,11 +1,14 @@
 """Membership in a large cluster, with crashes, pauses and cuts."""
 
+import random
+
 import pytest
 
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.effects import LinkFailed, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
+from zyre.wire.beacon import Beacon, encode_beacon
 
 from .cluster import Cluster, events, gone, identity, names
 
@@ -39,6 +42,32 @@ def test_a_small_cluster_that_starts_at_once_becomes_a_full_mesh():
     assert cluster.most_links() == 8
     cluster.world.run_for(10.0)
     assert {node.transport.link_count for node in cluster.nodes} == {39}
+    assert not gone(cluster.nodes)
+
+
+def test_invalid_datagrams_do_not_make_a_cluster_large():
+    node = Cluster(3, config=NodeConfig()).settled().nodes[0]
+    node.host.on_datagrams([(b"junk", ("10.0.0.200", 40000))] * 256)
+    assert not node.machine.overlay.is_running
+
+
+def test_beacons_of_nodes_that_do_not_exist_hide_neither_invalid_datagrams_nor_a_new_node():
+    cluster, chance = Cluster(3, config=NodeConfig()).settled(), random.Random(1)
+    source = ("10.0.0.200", 40000)
+    for _ in range(20):
+        for node in cluster.nodes:
+            ghosts = [
+                (encode_beacon(Beacon(chance.randbytes(16), chance.randrange(1, 60000))), source) for _ in range(40)
+            ]
+            node.host.on_datagrams([*ghosts, *[(b"junk", source)] * 100])
+        cluster.world.run_for(0.25)
+    for node in cluster.nodes:
+        assert node.machine.counters.violations["beacon_malformed"] == 2000
+        assert not node.machine.overlay.samples_beacons()
+    cluster.add("new")
+    assert cluster.agree() < 1.5
+    cluster.world.run_for(30.0)
+    assert {node.transport.link_count for node in cluster.world.alive} == {3}
     assert not gone(cluster.nodes)
 
 

@@ -56,6 +56,8 @@ _SILENCE: Final = 4.4
 _MOMENTS: Final = 8
 #: Beacons of all members together in one ``Timing.beacon``. Every member must read each of them.
 _BEACONS: Final = 4
+#: With fewer members than this share of ``Limits.mesh``, a node sends and reads beacons as in a small cluster.
+_CROWD_SHARE: Final = 0.25
 #: Largest number of beacons that a sparse node examines between two checks. More come only while many nodes start,
 #: and these find each other themselves.
 _EXAMINED: Final = 32
@@ -157,7 +159,9 @@ class Overlay(Part, LargeCluster):
     def _follow_density(self, now: float) -> None:
         is_sparse, members = self.density.is_sparse, self.table.alive + 1
         self.exchange.flags = roster.SPARSE * is_sparse | roster.SHORT * (is_sparse and self.density.is_short(members))
-        is_rare = self.needs_few_beacons = is_sparse and not self._is_lonely and not self._watch.is_searching(now)
+        # Beacons alone can make a node sparse, even those of nodes that do not exist. Members have answered.
+        is_large = is_sparse and members > _CROWD_SHARE * self._mesh
+        is_rare = self.needs_few_beacons = is_large and not self._is_lonely and not self._watch.is_searching(now)
         if is_sparse:
             self._greetings.waiting.clear()
         self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
@@ -234,18 +238,29 @@ class Overlay(Part, LargeCluster):
 
     def choose_beacons(self, datagrams: Sequence[tuple[bytes, Source]], now: float) -> Sequence[tuple[bytes, Source]]:
         """The beacons to examine, of those that have arrived together."""
+        sender_of, connected = self._announcer.discovery.sender_of, self._directory.by_id
         if not self.density.is_sparse:
-            if not self._is_able or len(datagrams) - len(self._directory.by_id) * _BEACONS <= self._mesh:
+            if not self._is_able or len(datagrams) - len(connected) * _BEACONS <= self._mesh:
+                return datagrams
+            if sum(sender_of(data) is not None for data, _ in datagrams) - len(connected) * _BEACONS <= self._mesh:
                 return datagrams
             self.density.become_sparse(now)
             self._begin(now)
+        if self.needs_few_beacons:
+            return [one for one in self._sample(datagrams) if not self._is_for_others(*one)]
+        chosen: list[tuple[bytes, Source]] = []
+        strangers: list[tuple[bytes, Source]] = []
+        for one in datagrams:  # invalid ones must be counted, and those of peers are signs of life
+            peer = sender_of(one[0])
+            (chosen if peer is None or peer in connected else strangers).append(one)
+        return [*chosen, *self._sample(strangers)]
+
+    def _sample(self, datagrams: Sequence[tuple[bytes, Source]]) -> Sequence[tuple[bytes, Source]]:
         room = len(datagrams) if self._outsiders else max(0, _EXAMINED - self._examined)  # one may say goodbye
         if len(datagrams) > room:
             first = int(self._own[:8], 16) % (len(datagrams) - room + 1)  # otherwise all nodes would greet the same few
             datagrams = datagrams[first : first + room]
         self._examined += len(datagrams)
-        if self.needs_few_beacons:
-            return [one for one in datagrams if not self._is_for_others(*one)]
         return datagrams
 
     def _is_for_others(self, data: bytes, source: Source) -> bool:
