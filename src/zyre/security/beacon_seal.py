@@ -11,6 +11,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 import ipaddress
+from functools import lru_cache
 from typing import Final, Protocol
 
 from zyre.refusals import RefusalCode
@@ -139,6 +140,7 @@ class BeaconSeal:
             del self._floors[next(iter(self._floors))]
 
 
+@lru_cache(maxsize=1024)
 def _packed(address: str) -> bytes:
     try:
         return ipaddress.ip_address(address.partition("%")[0]).packed

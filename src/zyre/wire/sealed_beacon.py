@@ -15,6 +15,7 @@ from __future__ import annotations
 import ipaddress
 import struct
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
@@ -73,6 +74,7 @@ def encode_unsealed(body: bytes, milliseconds: int, addresses: Iterable[str]) ->
     return SEALED_START + body + _ABOUT.pack(milliseconds, len(packed)) + listed
 
 
+@lru_cache(maxsize=256)  # all nodes of a process get the same datagrams
 def decode_sealed(data: bytes) -> Sealed:
     """Decode a datagram without verifying the proof in it. Raises DecodeError."""
     if len(data) < _FIXED + PROOF_SIZE or not data.startswith(SEALED_START):

@@ -17,6 +17,7 @@ import secrets
 import socket
 import time
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from typing import TypeAlias
 
 from zyre.config import NodeConfig
@@ -201,8 +202,10 @@ class SecretProtection(Protection):
         """Whether to process a valid beacon with this key. For a while after a change of secrets, a beacon is ignored
         if its key differs from the peer's present key.
         """
+        if clock.now() > self._changed_at + _TRANSITION:
+            return True
         known = self._roster().get(peer)
-        return known is None or self.key_of(known) == key or clock.now() > self._changed_at + _TRANSITION
+        return known is None or self.key_of(known) == key
 
     def beacon_sockets(self, port: int, interfaces: Iterable[Interface]) -> BeaconSockets:
         """Open the sockets for encrypted beacons."""
@@ -295,9 +298,14 @@ class SealedBeacons(BeaconSockets):
             if not self._excuses(beacon, sealed_time(inner)):
                 self._on_refused(beacon, source)
             return None
-        if len(beacon) > _KEY.start and not self._expects(PeerId.parse(beacon[_UUID]), encode_key(beacon[_KEY])):
+        if len(beacon) > _KEY.start and not self._expects(PeerId.parse(beacon[_UUID]), _public_key_text(beacon[_KEY])):
             return None
         return envelope + beacon
+
+
+@lru_cache(maxsize=1024)
+def _public_key_text(key: bytes) -> str:
+    return encode_key(key)
 
 
 def _source_toward(target: str, port: int) -> str:
