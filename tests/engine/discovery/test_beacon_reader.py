@@ -37,6 +37,9 @@ class Station:
                     taken.append(receiver.recv(100))
         return taken
 
+    def keep_few(self, few):
+        assert not few
+
     def on_datagrams(self, datagrams):
         self.heard += datagrams
 

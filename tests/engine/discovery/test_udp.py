@@ -9,6 +9,7 @@ import pytest
 import zyre
 from tests.support.nodes import until
 from zyre.core.own_addresses import Interface
+from zyre.engine.discovery.beacon_sockets import BeaconSockets
 from zyre.engine.discovery.udp import UdpSockets
 
 pytestmark = pytest.mark.lan
@@ -35,6 +36,17 @@ def udp(port):
     """Opens sockets at a common port, for the given interfaces."""
     with ExitStack() as stack:
         yield lambda *interfaces: stack.enter_context(closing(UdpSockets(port, interfaces)))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems measure their buffers in another way")
+def test_the_kernel_can_keep_only_a_few_beacons(port, udp):
+    sender = udp(LO)
+    with closing(BeaconSockets(port, [LO])) as sockets:
+        for few, expected in ((True, range(4, 25)), (False, [100])):
+            sockets.keep_few(few)
+            for _ in range(100):
+                sender.broadcast(beacon(b"x"))
+            assert len(sockets.receive(256)) in expected
 
 
 def test_all_sockets_on_a_port_receive_broadcasts_from_the_interface_address(udp):

@@ -27,10 +27,9 @@ _BUSY: Final = 40
 _SECOND: Final = 1.0
 #: Seconds between reading two batches of beacons. Discovery is delayed by this time at most.
 _PAUSE: Final = 0.2
-#: Largest number of datagrams that a node of a large cluster reads from a socket between two pauses. While a thousand
-#: nodes start, reading all beacons would take longer than meeting all nodes.
-_SAMPLE: Final = 12
-#: Seconds of these pauses. A new node does not wait for them, because it greets the first node that it hears.
+#: Seconds of the pauses in a large cluster, during which the kernel keeps only a few beacons. While a thousand nodes
+#: start, reading all would take longer than meeting all nodes. A new node does not wait for the end of a pause, because
+#: it greets the first node that it hears.
 _LONG_PAUSE: Final = 1.0
 
 
@@ -100,6 +99,7 @@ class BeaconReception:
 
     def _watch(self) -> None:
         if self._engine is not None and self._beacons is not None:
+            self._beacons.keep_few(False)
             self._watched = self._beacons.descriptors
             for descriptor in self._watched:
                 self._engine.watch(descriptor, self._on_readable)
@@ -129,7 +129,8 @@ class BeaconReception:
     def _receive(self) -> int:
         if self._beacons is None:
             return 0
-        datagrams = self._beacons.receive(_SAMPLE if self._samples() else self._batch)
+        self._beacons.keep_few(self._samples())
+        datagrams = self._beacons.receive(self._batch)
         if datagrams:
             with self._lock:
                 self._before(datagrams)

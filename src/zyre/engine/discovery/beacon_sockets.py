@@ -9,6 +9,7 @@ from __future__ import annotations
 import socket
 from collections import deque
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import ClassVar, Final, TypeAlias
 
@@ -35,6 +36,8 @@ _LONGEST_RETRY_DELAY: Final = 60.0
 #: of seconds. So a node cannot send a flood after a long pause.
 _LONGEST_CREDIT: Final = 2.0
 _MOST_PASSED_ON: Final = 256
+#: Size of a receive buffer in bytes that holds about a dozen beacons on Linux.
+_SMALL_BUFFER: Final = 4608
 
 Datagram: TypeAlias = tuple[bytes, Source]
 #: Sends the beacon to one destination. Returns False if that failed.
@@ -77,6 +80,22 @@ class BeaconSockets:
         self._broadcast = UdpSockets(self.port, self.interfaces, self.longest)
         self._multicast = Multicast(self.port, self._broadcast.receiver, self.longest)
         self._multicast.use(self.interfaces)
+        self._usual_buffers: dict[socket.socket, int] = {}
+
+    def keep_few(self, few: bool) -> None:
+        """Set whether the kernel keeps only a few unread beacons. A node that reads rarely then gets no old ones."""
+        if not few and not self._usual_buffers:
+            return
+        option = socket.SOL_SOCKET, socket.SO_RCVBUF
+        for receiver in filter(None, (self._broadcast.receiver, self._multicast.receiver)):
+            with suppress(OSError):  # the system has closed the socket
+                if few and receiver not in self._usual_buffers:
+                    self._usual_buffers[receiver] = receiver.getsockopt(*option)
+                    receiver.setsockopt(*option, _SMALL_BUFFER)
+                elif not few and receiver in self._usual_buffers:
+                    receiver.setsockopt(*option, self._usual_buffers[receiver])
+        if not few:
+            self._usual_buffers.clear()
 
     @property
     def is_dead(self) -> bool:
