@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from rich.console import Console
 from rich.table import Table
@@ -40,6 +40,15 @@ _SHOUTS: Final = 5
 STEPS: Final = ("idle", "shout", "pause", "cut", "kill")
 
 
+class Setup(NamedTuple):
+    """How each process starts its nodes."""
+
+    secret: str | None = None
+    mesh: int = zyre.Limits().mesh
+    pace: float = 0.0
+    descriptors: int | None = None
+
+
 def main() -> None:
     """Print a table; or be one of the processes."""
     parser = argparse.ArgumentParser(prog="python -m bench.large_cluster", description="A thousand real nodes.")
@@ -47,15 +56,18 @@ def main() -> None:
     parser.add_argument("--processes", type=int, default=10)
     parser.add_argument("--steps", nargs="*", choices=STEPS, default=STEPS)
     parser.add_argument("--secret", help="encrypt with this secret")
+    parser.add_argument("--pace", type=float, default=0.0, help="seconds between two new nodes of a process")
+    parser.add_argument("--descriptors", type=int, help="limit of each process; by default the highest possible one")
     parser.add_argument("--json", type=Path)
     parser.add_argument("--process", type=int, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.process is not None:
-        _Process(options.process, options.nodes // options.processes, options.secret).serve()
+        _Process(options.process, options.nodes // options.processes).serve()
         return
     enter_or_exit()
     table, figures = Table("", f"{options.nodes} nodes in {options.processes} processes"), {}
-    with Cluster(options.nodes, options.processes, options.secret) as cluster:
+    setup = Setup(options.secret, pace=options.pace, descriptors=options.descriptors)
+    with Cluster(options.nodes, options.processes, setup) as cluster:
         for what, value, unit in cluster.play(options.steps):
             figures[what] = value
             table.add_row(what, f"{value:.3g} {unit}" if isinstance(value, float) else f"{value} {unit}")
@@ -75,21 +87,21 @@ Figure = tuple[str, float, str]
 class Cluster(ExitStack):
     """The processes, and their network. The calling process must be in a private network."""
 
-    def __init__(self, nodes: int, processes: int, secret: str | None = None, patience: float = _PATIENCE) -> None:
+    def __init__(self, nodes: int, processes: int, setup: Setup, patience: float = _PATIENCE) -> None:
         super().__init__()
         self._size, self._patience = nodes // processes, patience
         for bridge in ("large0", "large1"):
             _ip("link", "add", bridge, "up", "type", "bridge", "mcast_snooping", 0)
             self.callback(_ip, "link", "delete", bridge)
         command = ["unshare", "--net", sys.executable, "-m", "bench.large_cluster", "--nodes", nodes]
-        command += ["--processes", processes, *(("--secret", secret) if secret else ())]
+        command += ["--processes", processes]
         self.processes = [self.enter_context(Child(*command, "--process", number)) for number in range(processes)]
         for number, process in enumerate(self.processes):
             process.hear()
             _ip("link", "add", f"large-{number}", "type", "veth", "peer", "name", "eth0", "netns", process.pid)
             self.callback(subprocess.run, ["ip", "link", "delete", f"large-{number}"], capture_output=True, check=False)
             _ip("link", "set", f"large-{number}", MEMBER_OF, "large0", "up")
-        self.ask(self.processes, "plug")
+        self.ask(self.processes, "plug", *setup)
 
     def ask(self, processes: Sequence[Child], *command: object) -> list[Any]:
         """Let the processes run a method of ``_Process``, and return their answers."""
@@ -204,8 +216,8 @@ class Cluster(ExitStack):
 class _Process:
     """One process with its nodes. The name of a node begins with the number of its process."""
 
-    def __init__(self, number: int, size: int, secret: str | None) -> None:
-        self._number, self._size, self._secret = number, size, secret
+    def __init__(self, number: int, size: int) -> None:
+        self._number, self._size, self._setup = number, size, Setup()
         self._nodes: list[zyre.Node] = []
         self._present = [0] * size
         self._changed_at = 0.0
@@ -214,19 +226,20 @@ class _Process:
         self._before = (0, 0)
 
     def serve(self) -> None:
-        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         print(flush=True)
         for line in sys.stdin:
             method, *arguments = json.loads(line)
             print(json.dumps(getattr(self, method)(*arguments)), flush=True)
         os._exit(0)
 
-    def plug(self) -> None:
+    def plug(self, *setup: Any) -> None:
+        self._setup = Setup(*setup)
+        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (self._setup.descriptors or most, most))
         _ip("link", "set", "lo", "up")
         _ip("address", "add", f"10.78.{self._number // 250}.{self._number % 250 + 1}/16", "brd", "+", "dev", "eth0")
         _ip("link", "set", "eth0", "up")
-        with zyre.Node(port=5672, interface="lo", secret=self._secret):  # loads the code that all nodes share
+        with zyre.Node(port=5672, interface="lo", secret=self._setup.secret):  # loads the code that all nodes share
             pass
         self._before = self._used()
 
@@ -236,8 +249,12 @@ class _Process:
         return len(os.listdir("/proc/self/fd")), pages * os.sysconf("SC_PAGE_SIZE")
 
     def start(self) -> None:
+        setup = self._setup
+        config = zyre.NodeConfig(limits=zyre.Limits(mesh=setup.mesh))
         for number in range(self._size):
-            node = zyre.Node(f"{self._number}-{number}", groups=[_GROUP], interface="eth0", secret=self._secret)
+            time.sleep(setup.pace)
+            name = f"{self._number}-{number}"
+            node = zyre.Node(name, groups=[_GROUP], interface="eth0", secret=setup.secret, config=config)
             node.start()
             self._nodes.append(node)
             threading.Thread(target=self._read, args=(number, node), daemon=True).start()

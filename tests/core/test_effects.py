@@ -27,6 +27,7 @@ def test_the_first_field_of_link_messages_is_the_link():
         "Broadcast",
         "DeliverEvents",
         "Discard",
+        "FewDescriptors",
         "HelloFrom",
         "Keep",
         "KeysChanged",

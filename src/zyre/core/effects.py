@@ -31,6 +31,7 @@ __all__ = [
     "Effect",
     "ExpectDirect",
     "Hasten",
+    "FewDescriptors",
     "HelloFrom",
     "Keep",
     "StoredMessage",
@@ -361,6 +362,10 @@ class HelloFrom(NamedTuple):
     """Whether the sender uses a new encryption key that may replace its former one."""
 
 
+class FewDescriptors(NamedTuple):
+    """A connection was opened, but the process will soon have no file descriptors for further ones."""
+
+
 class KeysComing(NamedTuple):
     """The I/O layer has new keys and must reopen its listening socket, which closes all connections to it. So the state
     machine first asks the peers to stop sending, and then requests Rebind."""
@@ -481,6 +486,7 @@ Report: TypeAlias = (
     | ListProven
     | KeysChanged
     | KeysComing
+    | FewDescriptors
     | LocalityChanged
     | HelloFrom
     | NameResolved

@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from zyre.core.driver import Driver
-from zyre.core.effects import LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
+from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
 from zyre.core.host import Host, Interceptor, Life, Place, stop_times, why_not
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
@@ -190,6 +190,7 @@ class NodeHost(Host):
             on_route=self._report_soon,
             on_absent=self._find,
             on_refused=lambda code, address: self._report_soon(PeerRefused(code, address)),
+            on_scarce=lambda: self._report_soon(FewDescriptors()),
             is_told=lambda: self._changes is not None and self._changes.running,
         )
 

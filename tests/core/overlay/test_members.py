@@ -5,9 +5,10 @@ import random
 import pytest
 
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
-from zyre.core.effects import LinkFailed, PeerRefused
+from zyre.core.effects import FewDescriptors, LinkFailed, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
+from zyre.sim import Conditions, Fixed
 from zyre.wire.beacon import Beacon, encode_beacon
 
 from .cluster import Cluster, events, gone, identity, names
@@ -71,14 +72,24 @@ def test_beacons_of_nodes_that_do_not_exist_hide_neither_invalid_datagrams_nor_a
     assert not gone(cluster.nodes)
 
 
-@pytest.mark.parametrize("is_short", [True, False])
-def test_only_a_lack_of_descriptors_makes_a_small_cluster_keep_to_neighbours(is_short):
+def test_a_new_node_greets_few_others_while_their_answers_are_late():
+    cluster = Cluster(50, config=NodeConfig()).settled()
+    cluster.world.change_weather(Conditions(Fixed(1.5)), 6.0)
+    new = cluster.add("new")
+    cluster.world.run_for(2.9)
+    assert 2 <= new.transport.link_count <= 8
+    cluster.agree()
+    assert not gone(cluster.nodes)
+
+
+@pytest.mark.parametrize("report", [PeerRefused("no descriptors", "10.0.0.1"), FewDescriptors(), None])
+def test_only_a_lack_of_descriptors_makes_a_small_cluster_keep_to_neighbours(report):
     cluster = Cluster(40, config=NodeConfig()).settled()
     node = cluster.nodes[0]
     link = next(iter(node.machine.directory)).link
-    node.host.on_report(PeerRefused("no descriptors", "10.0.0.1") if is_short else LinkFailed(link))
+    node.host.on_report(LinkFailed(link) if report is None else report)
     cluster.world.run_for(30.0)
-    assert cluster.most_links() == (8 if is_short else 39)
+    assert cluster.most_links() == (39 if report is None else 8)
 
 
 def test_nodes_without_beacons_meet_through_one_address():

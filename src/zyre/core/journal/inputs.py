@@ -18,6 +18,7 @@ from zyre.core.effects import (
     DirectLost,
     DirectReady,
     DirectWritten,
+    FewDescriptors,
     HelloFrom,
     KeysChanged,
     KeysComing,
@@ -213,8 +214,8 @@ def _pack_report(report: Report) -> bytes:
         return _json(["LocalityChanged", _pack_locality(report.locality)])
     if isinstance(report, HelloFrom):
         return _json(["HelloFrom", [report.identity.hex(), *report[1:]]])
-    if isinstance(report, KeysComing):
-        return _json(["KeysComing", []])
+    if isinstance(report, (KeysComing, FewDescriptors)):
+        return _json([type(report).__name__, []])
     if isinstance(report, KeysChanged):
         return _json(["KeysChanged", list(report)])
     if isinstance(report, ListProven):
@@ -284,6 +285,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "LocalityChanged": lambda value: LocalityChanged(_unpack_locality(value)),
     "HelloFrom": lambda value: _unpack_hello_from(*value),
     "KeysComing": lambda value: KeysComing(),
+    "FewDescriptors": lambda value: FewDescriptors(),
     "KeysChanged": lambda value: KeysChanged(*value),
     "ListProven": lambda value: ListProven(value[0], bytes.fromhex(value[1])),
     "NameResolved": lambda value: NameResolved(value[0], tuple(value[1])),

@@ -13,7 +13,7 @@ __all__ = ["Density"]
 #: A sparse node returns to a full mesh only below this share of its limit, so that it does not change back and forth.
 _RETURN_SHARE: Final = 0.75
 #: If this share of ``Limits.mesh`` appears within ``Timing.handshake``, a large cluster is probably starting. Building
-#: a full mesh first would take longer than the whole start.
+#: a full mesh first would take longer than the whole start. In a cluster of this size, half as many are enough.
 _RUSH_SHARE: Final = 1 / 3
 #: Seconds for which a cluster that was really large must stay small. Most such cases are cuts, which heal.
 _AFTER_LARGE: Final = 600.0
@@ -39,22 +39,22 @@ class Density:
         self._sparse_until = max(self._sparse_until, now + self._timing.expired)
 
     def on_shortage(self, peers: int, now: float) -> None:
-        """A node had no descriptor for a connection in a cluster of this size."""
+        """A node had too few descriptors in a cluster of this size."""
         self._limit = min(self._limit, peers)
         self.become_sparse(now)
 
-    def is_rush(self, now: float) -> bool:
-        """Count a node that has just appeared. Returns whether many have."""
+    def is_rush(self, added: int, peers: int, now: float) -> bool:
+        """Count nodes that have just appeared. Returns whether many have."""
         arrivals = self._arrivals
-        arrivals.append(now)
-        while arrivals[0] < now - self._timing.handshake:
+        arrivals.extend([now] * min(added, self._rush + 1))
+        while arrivals and arrivals[0] < now - self._timing.handshake:
             arrivals.popleft()
-        return len(arrivals) > self._rush
+        return len(arrivals) > (self._rush // 2 if peers > self._rush else self._rush)
 
-    def update(self, peers: int, is_growing: bool, now: float) -> None:
+    def update(self, peers: int, is_changing: bool, now: float) -> None:
         if peers > self._mesh:
             self.is_sparse, self._was_large, self._sparse_until = True, True, now + _AFTER_LARGE
-        elif self.is_sparse and (is_growing or self.is_short(peers)):
+        elif self.is_sparse and (is_changing or self.is_short(peers)):
             self.become_sparse(now)
         elif self._was_large and self.is_sparse and peers > _RETURN_SHARE * self._mesh:
             self._sparse_until = now + _AFTER_LARGE

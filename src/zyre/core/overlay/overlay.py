@@ -23,6 +23,7 @@ from typing import Final
 from zyre.core.admission.hello import HelloFields
 from zyre.core.beacon import FoundPeer, Source
 from zyre.core.discovery.announcer import Announcer
+from zyre.core.effects import FewDescriptors
 from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import LargeCluster, Membership
 from zyre.core.overlay.connections import Connections
@@ -136,6 +137,9 @@ class Overlay(Part, LargeCluster):
         own = {roster.STATUS: self._on_status, roster.OTHERS: self._outsiders.on_others}
         return {**own, **self.connections.handlers(), **self.relay.handlers()}
 
+    def report_handlers(self) -> Mapping[type, ReportHandler]:
+        return {FewDescriptors: self._on_few_descriptors}
+
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Check: self._on_check, Round: self.exchange.on_round, Turn: self._greetings.on_turn}
 
@@ -182,7 +186,7 @@ class Overlay(Part, LargeCluster):
     # -- peers that come and go ----------------------------------------------------------------------------------
 
     def entered(self, record: PeerRecord, now: float) -> None:
-        self._greetings.on_answer(record.peer, now)
+        self._greetings.on_answer(record, now)
         if self.is_running and record.overlay is None and (link := self._add(record, now)) is not None:
             self._on_answered(link, now)
 
@@ -283,19 +287,21 @@ class Overlay(Part, LargeCluster):
         if self._greeted >= _GREETED or not (is_searching or self.table.rings.would_adjoin(found.peer)):
             return False
         self._greeted += 1
-        return True
+        return self._greetings.admits_stranger(now)
 
     def on_stranger(self, now: float, *, is_new: bool = False) -> None:
         if not self._is_able or self.density.is_sparse:
             return
         # A node that has just started meets all peers of a small cluster at once, mostly by their HELLO.
-        is_rush = (is_new or now > self._started_at + self._timing.handshake) and self.density.is_rush(now)
+        counts = is_new or now > self._started_at + self._timing.handshake
+        is_rush = counts and self.density.is_rush(1, len(self._directory), now)
         if is_rush or len(self._directory.by_id) + len(self._greetings.waiting) >= self._mesh:
             self.density.become_sparse(now)
             self._greeted = _GREETED
             self._begin(now)
 
     def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
+        self._greetings.on_answer(record, now)
         return self.connections.on_hello(record, hello_fields, now)
 
     def on_resumed(self, record: PeerRecord, now: float) -> None:
@@ -305,8 +311,11 @@ class Overlay(Part, LargeCluster):
     def keeps(self, record: PeerRecord, reason: ExitReason) -> bool:
         return self.is_running and self._watch.on_departure(record, reason, self.connections.now)
 
+    def _on_few_descriptors(self, report: FewDescriptors, now: float) -> None:
+        self.on_shortage(now)
+
     def on_shortage(self, now: float) -> None:
-        """Keep to the neighbours from now on, because this node had no descriptors for a connection."""
+        """Keep to the neighbours from now on, because this process has few descriptors left."""
         peers = len(self._directory.by_id) + len(self._directory.listed)
         if self._is_able and peers >= _MANY_PEERS:
             self.density.on_shortage(peers, now)
@@ -318,16 +327,21 @@ class Overlay(Part, LargeCluster):
         table, connections = self.table, self.connections
         elapsed, self._checked_at, connections.now = now - self._checked_at, now, now
         self._examined = self._greeted = 0
-        if elapsed > self._timing.ask + 2 * self._interval:  # this process has stood still
+        has_stood_still = elapsed > self._timing.ask + 2 * self._interval
+        if has_stood_still or self._greetings.is_overloaded(now):
             table.be_patient()
         table.pass_time(min(elapsed, 3 * self._interval), self.exchange.is_growing)
-        if table.added - self._added > max(RINGS, _GROWTH * table.alive):
+        added, self._added = table.added - self._added, table.added
+        if added > max(RINGS, _GROWTH * table.alive):
             self._grown_at = now
-        self._added = table.added
         is_growing = self.exchange.is_growing = now < self._grown_at + 2.5 * self._interval
         self._watch.look(now)
         all_answer = self._choose_neighbours(1 if is_growing else RINGS, now)
-        self.density.update(table.alive, is_growing, now)
+        peers = max(table.alive, len(self._directory.listed) + len(connections.links))  # also suspected ones
+        if self.density.is_rush(added, peers, now):
+            self.density.become_sparse(now)
+        is_waiting = self._is_lonely and bool(self._directory.by_id)  # for answers, which overload can delay
+        self.density.update(peers, is_growing or is_waiting or table.has_doubts, now)
         self._follow_density(now)
         wants_all = not self.density.is_sparse or self._has_guests()
         if wants_all and self._directory.listed:
@@ -361,9 +375,8 @@ class Overlay(Part, LargeCluster):
         if not (is_early and table.rings.is_outdated and len(answering) >= _LEAST_NEIGHBOURS // 2):
             self._replaced_at = now
             table.rings.update(table.living() if table.rings.is_outdated else ())
-            for peer in table.rings.neighbours(rings):
-                if peer not in links:
-                    connections.open(peer, now)
+            if absent := dict.fromkeys(peer for peer in table.rings.neighbours(rings) if peer not in links):
+                self._open_some(absent, self._greetings.room(now), now)
         chosen = {peer for peer in table.rings.neighbours() if peer in links}
         missing = _LEAST_NEIGHBOURS - sum(link.record.peer in chosen for link in answering)
         if missing > 0:

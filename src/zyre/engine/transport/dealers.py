@@ -80,6 +80,7 @@ class Dealers:
         on_closed: Callable[[int], None],
         on_less: Callable[[int], None],
         on_refused: Callable[[RefusalCode, str], None],
+        on_scarce: Callable[[], None],
         on_absent: Callable[[int, Endpoint], None],
         may_connect: Callable[[Endpoint], bool],
     ) -> None:
@@ -93,6 +94,7 @@ class Dealers:
         self._on_closed = on_closed
         self._on_less = on_less
         self._on_refused = on_refused
+        self._on_scarce = on_scarce
         self._on_absent = on_absent
         self._links: dict[int, BareSocket] = {}
         self._unresolved: dict[int, Endpoint] = {}
@@ -127,6 +129,8 @@ class Dealers:
         if dealer is None:
             self._on_refused("no descriptors", target.host)
             return False
+        if budget.are_scarce:
+            self._on_scarce()
         guarded = self._protection is None or self._protection.guard_link(dealer, target)
         self.endpoints[link] = target.text
         self._set_options(dealer)

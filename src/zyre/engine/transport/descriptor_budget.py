@@ -41,6 +41,8 @@ NODE = 24
 #: Number of file descriptors that always stay free: for connections that libzmq accepts without asking, and for the
 #: program.
 _RESERVE = 32
+#: Descriptors count as scarce if less than this share of the limit is free. Nodes need a second to react to that.
+_SCARCE_SHARE = 1 / 8
 #: Seconds after which the open file descriptors are counted again. They are not counted each time, because this takes
 #: 90 us for 200 descriptors before Linux 6.2.
 _FRESH = 1.0
@@ -80,6 +82,8 @@ class DescriptorBudget:
         self._taken = 0
         self._left = 0
         self._until = 0.0
+        self.are_scarce = False
+        """Whether few descriptors were free at the latest count."""
 
     def take(self, count: int) -> bool:
         """Reserve ``count`` file descriptors. Returns False if too few are left."""
@@ -127,7 +131,9 @@ class DescriptorBudget:
             counts.popleft()
         begin = counts[0]
         coming = self._taken - begin.taken - max(0, used - begin.open)
-        return limit - used - max(0, coming) - _RESERVE
+        free = limit - used - max(0, coming)
+        self.are_scarce = free < _SCARCE_SHARE * limit
+        return free - _RESERVE
 
 
 def open_limit() -> int:

@@ -83,6 +83,7 @@ class ZmqTransport:
         on_probe: called with a link and an endpoint, to check whether the peer's process still runs.
         on_route: called with the address of this computer that the peer of a new link can reach.
         on_refused: called with a reason and an address when a link was not opened.
+        on_scarce: called when a link was opened although few file descriptors are left.
         on_absent: called with a link and its endpoint if the peer must be found first: look up the host name, or wait
             until something listens at the inproc endpoint. Then call ``connect_link``.
         is_told: returns whether the system reports network changes. If so, ``look_around`` is called after each change.
@@ -102,6 +103,7 @@ class ZmqTransport:
         on_probe: Callable[[int, str], None],
         on_route: Callable[[RouteFound], None] = lambda route: None,
         on_refused: Callable[[RefusalCode, str], None] = lambda code, address: None,
+        on_scarce: Callable[[], None] = lambda: None,
         on_less: Callable[[int], None] = lambda link: None,
         on_absent: Callable[[int, Endpoint], None] = lambda link, endpoint: None,
         is_told: Callable[[], bool] = lambda: False,
@@ -138,6 +140,7 @@ class ZmqTransport:
             on_closed=on_closed,
             on_less=on_less,
             on_refused=on_refused,
+            on_scarce=on_scarce,
             on_absent=on_absent,
             may_connect=self._may_connect,
         )
