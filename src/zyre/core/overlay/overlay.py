@@ -221,6 +221,8 @@ class Overlay(Part, LargeCluster):
             self.density.on_shortage(members, now)
         if record.overlay is not None:
             self.exchange.on_status(record.overlay, frames, now)
+            if flags & roster.WHOLE:  # a new node then stops its beacons at once
+                self._follow_density(now)
 
     def _is_too_large(self, group: str) -> bool:
         if not self.is_running:

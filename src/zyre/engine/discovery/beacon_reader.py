@@ -30,7 +30,7 @@ _PAUSE: Final = 0.2
 #: Seconds of the pauses in a large cluster, during which the kernel keeps only a few beacons. While a thousand nodes
 #: start, reading all would take longer than meeting all nodes. A new node does not wait for the end of a pause, because
 #: it greets the first node that it hears.
-_LONG_PAUSE: Final = 1.0
+_LONG_PAUSE: Final = 2.0
 
 
 class BeaconReception:
