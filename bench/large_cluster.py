@@ -172,7 +172,7 @@ class Cluster(ExitStack):
         time.sleep(7.0)
         paused.send_signal(signal.SIGCONT)
         time.sleep(_SETTLE)
-        yield "", self.exits(self.processes), ""
+        yield "pause of 7 s: Exit events", self.exits(self.processes), ""
         began = time.monotonic()
         paused.send_signal(signal.SIGSTOP)
         yield "pause: all others know after", self.agree(others) - began, "s"
@@ -180,7 +180,8 @@ class Cluster(ExitStack):
         paused.send_signal(signal.SIGCONT)
         yield "pause: all know all again after", self.agree(self.processes) - began, "s"
         time.sleep(_SETTLE)
-        yield "", self.exits(others, [paused]) + self.exits([paused]), ""
+        yield "pause: Exit events in the paused nodes", self.exits([paused]), ""
+        yield "", self.exits(others, [paused]), ""
 
     def cut(self) -> Iterator[Figure]:
         for count in (1, len(self.processes) // 2):
