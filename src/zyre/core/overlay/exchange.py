@@ -38,6 +38,8 @@ _ROUND: Final = 0.12
 #: This time while many nodes start, or when there has been news for ``_BRISK`` seconds without a break. Fewer messages
 #: then leave more time for the news.
 _SLOW_ROUND, _BRISK = 0.4, 1.5
+#: While many nodes start, a received message starts a round that is this many seconds late.
+_OVERDUE: Final = 1.5
 #: From this number of unsent entries on, a link outside of the tree gets its turn in a round.
 _MANY: Final = 16
 #: A node asks for all entries at once if it knows less than this share of the members that a neighbour knows.
@@ -78,7 +80,7 @@ class Exchange(Component):
         self._published = (-1, "")
         """The version of the groups and headers, and the endpoint, in the own entry."""
         self._busy_since = self._changed_at = self._synchronised_at = self._round_at = self._published_at = -NEVER
-        self._is_scheduled = False
+        self._round_due = NEVER
 
     # -- this node's entry ---------------------------------------------------------------------------------------
 
@@ -153,16 +155,17 @@ class Exchange(Component):
         self.schedule(now)
 
     def schedule(self, now: float) -> None:
-        if not self._is_scheduled:
-            self._is_scheduled = True
+        if self._round_due == NEVER:
             if now > self._round_at + 2 * _SLOW_ROUND:
                 self._busy_since = now
             pause = _SLOW_ROUND if self.is_growing or now > self._busy_since + _BRISK else _ROUND
-            self._timers.add(max(now + _ROUND / 100, self._round_at + pause), Round.DUE)
+            self._round_due = max(now, self._round_at + pause)
+            self._timers.add(max(now + _ROUND / 100, self._round_due), Round.DUE)
 
     def on_round(self, timer: Round, now: float) -> None:
-        self._is_scheduled, self._round_at = False, now
-        self.send_due(now, NEVER)
+        if now >= self._round_due:  # otherwise a message has started this round already
+            self._round_due, self._round_at = NEVER, now
+            self.send_due(now, NEVER)
 
     def send_due(self, now: float, silence: float) -> None:
         """Send STATUS to the neighbours that need it now, or that got none for ``silence`` seconds."""
@@ -282,6 +285,9 @@ class Exchange(Component):
         elif self._must_compare(link, members, is_stranger, now):
             self._synchronised_at, link.differs_since = now, NEVER
             self.send(link, now, WHOLE | WANTS_WHOLE)
+        # In a busy process, timers can be seconds late: one thread runs them, and competes with all reading threads.
+        if table.about_self is not None or now >= self._round_due + (_OVERDUE if self.is_growing else _ROUND):
+            self.on_round(Round.DUE, now)
 
     def _must_compare(self, link: Link, members: int, is_stranger: bool, now: float) -> bool:
         """Whether to exchange all entries with a member that has another digest."""
