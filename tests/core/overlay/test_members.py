@@ -5,7 +5,7 @@ import random
 import pytest
 
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
-from zyre.core.effects import FewDescriptors, LinkFailed, PeerRefused
+from zyre.core.effects import FewDescriptors, LinkFailed, LinkLost, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
 from zyre.sim import Conditions, Fixed
@@ -109,6 +109,15 @@ def test_all_know_within_a_second_when_a_tenth_ends(end, reason):
     assert cluster.agree() < 1.0
     assert {event.reason for node in cluster.nodes[6:] for event in events(node, Exit)} == {reason}
     assert gone(cluster.nodes[6:]) == names(cluster.nodes[:6])
+
+
+def test_a_neighbour_that_has_missed_a_crash_tests_the_peer_when_it_is_reported():
+    cluster = Cluster().settled()
+    watcher = cluster.nodes[0]
+    victim = next(node for node in cluster.nodes[1:] if node not in cluster.strangers(watcher))
+    watcher.machine._report_handlers[LinkLost] = lambda lost, now: None
+    victim.kill()
+    assert cluster.agree() < 1.5
 
 
 def test_the_rest_agrees_after_most_have_crashed():

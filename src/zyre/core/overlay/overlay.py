@@ -67,7 +67,7 @@ _GREETED: Final = 2
 #: A node with fewer neighbours that answer also uses other connected members as neighbours.
 _LEAST_NEIGHBOURS: Final = 4
 #: While more than this share of the members is new, a node connects only to its neighbours in the first ring. The
-#: others would be replaced in a moment.
+#: others would be replaced in a moment. They also wait for the last news of such a time, which they would delay.
 _GROWTH: Final = 0.01
 #: Largest number of connections that a node opens in one check, if it wants a full mesh.
 _OPENED: Final = 64
@@ -189,6 +189,7 @@ class Overlay(Part, LargeCluster):
         self._greetings.on_answer(record, now)
         if self.is_running and record.overlay is None and (link := self._add(record, now)) is not None:
             self._on_answered(link, now)
+            self.table.test_if_crashed(record)
 
     def _add(self, record: PeerRecord, now: float) -> Link | None:
         if EXTENSION in record.extensions and record.endpoint.is_tcp and record.incarnation:
@@ -338,7 +339,8 @@ class Overlay(Part, LargeCluster):
             self._grown_at = now
         is_growing = self.exchange.is_growing = now < self._grown_at + 2.5 * self._interval
         self._watch.look(now)
-        all_answer = self._choose_neighbours(1 if is_growing else RINGS, now)
+        is_settling = now < self._grown_at + self._timing.evasive and not self.exchange.is_quiet(now)
+        all_answer = self._choose_neighbours(1 if is_growing or is_settling else RINGS, now)
         peers = max(table.alive, len(self._directory.listed) + len(connections.links))  # also suspected ones
         if self.density.is_rush(added, peers, now):
             self.density.become_sparse(now)

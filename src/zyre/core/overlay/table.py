@@ -16,12 +16,15 @@ from itertools import chain
 from operator import attrgetter
 from typing import Final
 
+from zyre.core.effects import Probe
 from zyre.core.membership.membership import Membership
 from zyre.core.overlay.entry import Entry, notice
 from zyre.core.overlay.rings import Rings
 from zyre.core.part import Component, Shared
 from zyre.core.peers.groups import Arrival, Departure
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY, Violation
+from zyre.core.timers import NEVER
 from zyre.events import Exit, ExitReason, Join, Leave, Returned, Updated
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
@@ -272,6 +275,18 @@ class Table(Component):
             self.unlist(peer, reason)
         elif record is not None and (record.awaits_hello or (is_overdue and record.phase is not ALIVE)):
             self._membership.discard(record, reason)
+        elif record is not None and reason == "crashed":
+            if record.doubted and record.verified_at != NEVER:  # the report replaces this node's second test
+                self._membership.discard(record, reason)
+            else:
+                self.test_if_crashed(record)
+
+    def test_if_crashed(self, record: PeerRecord) -> None:
+        """Test a connected peer if it is reported as crashed. This node may have missed the crash: a dying process can
+        still accept a connection, and its HELLO can be read after the report."""
+        entry = self.entries.get(record.peer)
+        if entry is not None and entry.state is State.GONE and entry.reason == "crashed":
+            self._delivery.effects.append(Probe(record.link, record.endpoint.text))
 
     def unlist(self, peer: PeerId, reason: ExitReason) -> None:
         """Remove a listed peer. The program gets an Exit event."""
