@@ -717,11 +717,14 @@ class NodeHost(Host):
         if messages:
             senders = self.transport.senders
             with self._lock:
+                has_hello = bool(senders)
                 while senders:
                     sender = senders.pop(0)
                     self._learn_route(sender.address)
                     self._driver.on_hello_from(sender)
                 self._pass_on(messages)
+                if has_hello:
+                    self._beacon_reception.adjust_buffers()
             self._backpressure.look(messages)
         return len(messages)
 

@@ -85,6 +85,12 @@ class BeaconReception:
         if self.alarm.deadline < NEVER and not self._samples():
             self._read()
 
+    def adjust_buffers(self) -> None:
+        """Let the kernel keep all beacons at once when a sample is not enough any more. Otherwise the goodbye of a new
+        plain peer could be dropped. Any thread may call this, with the node's lock."""
+        if (beacons := self._beacons) is not None:
+            beacons.keep_few(self._samples())
+
     def read_now(self) -> None:
         """Read the beacons that have arrived, even if the system has reported none. Called in the engine's thread."""
         if self._watched or self._samples():
@@ -99,7 +105,6 @@ class BeaconReception:
 
     def _watch(self) -> None:
         if self._engine is not None and self._beacons is not None:
-            self._beacons.keep_few(False)
             self._watched = self._beacons.descriptors
             for descriptor in self._watched:
                 self._engine.watch(descriptor, self._on_readable)
@@ -129,10 +134,10 @@ class BeaconReception:
     def _receive(self) -> int:
         if self._beacons is None:
             return 0
-        self._beacons.keep_few(self._samples())
         datagrams = self._beacons.receive(self._batch)
         if datagrams:
             with self._lock:
                 self._before(datagrams)
                 self._driver.on_datagrams(datagrams)
+                self.adjust_buffers()
         return len(datagrams)

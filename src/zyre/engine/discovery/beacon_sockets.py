@@ -92,10 +92,8 @@ class BeaconSockets:
                 if few and receiver not in self._usual_buffers:
                     self._usual_buffers[receiver] = receiver.getsockopt(*option)
                     receiver.setsockopt(*option, _SMALL_BUFFER)
-                elif not few and receiver in self._usual_buffers:
-                    receiver.setsockopt(*option, self._usual_buffers[receiver])
-        if not few:
-            self._usual_buffers.clear()
+                elif not few and (usual := self._usual_buffers.pop(receiver, 0)):
+                    receiver.setsockopt(*option, usual)
 
     @property
     def is_dead(self) -> bool:
