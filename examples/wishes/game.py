@@ -20,6 +20,7 @@ def main():
         first, second = demo.zyre("web", "game"), demo.zyre("web", "game")
         phones = {name: demo.open(first.url, name=name) for name in WAYS}
         second.printed("enter")
+        phones["Mia"].says("Ben")  # before that, the page may still be loading, and the button may move
         phones["Mia"].tap("Start for all")
         phones["Ben"].until(f"{PAINTED} > 0")
         first.kill()
