@@ -4,8 +4,9 @@ import random
 
 import pytest
 
-from zyre.services.checked_entries import Damage, packed, read_entries, set_aside
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_entries import Damage, packed, read_entries
+from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.damage import set_aside
 
 TITLE = b"title\n"
 CONTENTS = [b"one", b"\0" * 40, b"three" * 100, b"four"]
@@ -73,4 +74,4 @@ def test_a_changed_byte_in_a_small_file_is_noticed(tmp_path):
         with pytest.raises(ValueError, match=r"checksum|begin|text"):
             read_checked(path, "title 1")
     path.write_text("title 1\n[100, 200]\n")  # as earlier versions wrote it
-    assert read_checked(path, "title 1") == "[100, 200]"
+    assert read_checked(path, "title 2", unchecked_title="title 1") == "[100, 200]"

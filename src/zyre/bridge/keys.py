@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
-from zyre.services.own_certificate import self_signed, write_secret
+from zyre.services.own_certificate import self_signed
 from zyre.support.installation import how_to_install
+from zyre.support.syncing import write_file
 
 __all__ = ["BridgeKeys"]
 
@@ -135,7 +136,7 @@ def _defect_of(own: Path) -> str:
 
 
 def _write(path: Path, text: str) -> None:
-    write_secret(path, _FIRST_LINE + text)
+    write_file(path, _FIRST_LINE + text)
 
 
 def _create() -> str:

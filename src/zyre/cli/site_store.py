@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 import click
 
 from zyre.errors import StoreError
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
 from zyre.support.filelock import lock
 from zyre.support.textfiles import user_path
 from zyre.web.server import new_key

@@ -14,8 +14,8 @@ from typing import Final, NamedTuple
 from zyre.config import require_positive
 from zyre.errors import StoreError, ZyreError
 from zyre.eventlog.history import Keep
-from zyre.services.checked_entries import set_aside
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.damage import set_aside
 
 __all__ = ["Limits", "store_limits"]
 
@@ -54,7 +54,7 @@ def _stored_limits(folder: Path) -> Keep:
     a longer history would be deleted."""
     path = folder / "limits"
     try:
-        records, size, age = json.loads(read_checked(path, _TITLE))
+        records, size, age = json.loads(read_checked(path, _TITLE, unchecked_title=_TITLE))
         for limit in (records, size, age):
             require_positive("limit", limit)
         return Keep(records, size, age)

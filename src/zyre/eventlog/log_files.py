@@ -20,9 +20,9 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.eventlog.reader_positions import Places
-from zyre.services.checked_entries import set_aside
 from zyre.services.lived_time import SAVE_INTERVAL, LivedTime
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.support.damage import set_aside
 from zyre.support.syncing import sync, sync_folder
 
 __all__ = ["MOST_BYTES", "LogFile", "LogFiles"]

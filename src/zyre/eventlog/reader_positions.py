@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import quote
 
 from zyre.errors import StoreError
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
 
 __all__ = ["Places", "file_name"]
 
@@ -36,7 +36,7 @@ class Places:
             return self._readers[reader]()
         path = self._path(reader)
         try:
-            return read_checked(path, _TITLE)
+            return read_checked(path, _TITLE, unchecked_title=_TITLE)
         except FileNotFoundError:
             return None
         except (OSError, ValueError) as error:

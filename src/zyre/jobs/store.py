@@ -31,7 +31,7 @@ from weakref import WeakSet
 from zyre.errors import StoreError
 from zyre.identity import PeerId
 from zyre.jobs.wire import QUEUE_BYTES, Assignment, Row
-from zyre.services.checked_entries import set_aside
+from zyre.support.damage import set_aside
 
 __all__ = ["Book", "Kept", "State", "Syncing"]
 

@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import IO, Final
 
 from zyre.errors import IdentityInUse, InvalidConfig
-from zyre.services.own_certificate import self_signed, write_secret
+from zyre.services.own_certificate import self_signed
 from zyre.support.filelock import lock
 from zyre.support.installation import how_to_install
+from zyre.support.syncing import write_file
 from zyre.support.textfiles import make_folder_of
 
 __all__ = ["Identity", "fingerprint_of"]
@@ -65,7 +66,7 @@ class Identity:
 
     def _load(self, path: Path, created: str) -> None:
         if created:
-            write_secret(path, created)
+            write_file(path, created)
         try:
             text = path.read_text("ascii")
             self.fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(text[text.index(_MARK) :]))

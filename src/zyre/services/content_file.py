@@ -13,15 +13,15 @@ from __future__ import annotations
 
 import logging
 import os
-import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
-from zyre.services.checked_entries import Damage, packed, read_entries, unused_name
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.support.checked_entries import Damage, packed, read_entries
+from zyre.support.damage import keep_copy
 from zyre.support.syncing import sync, sync_folder
 from zyre.support.textfiles import user_path
 
@@ -91,21 +91,12 @@ class ContentFile(RecordFile):
         if is_cut:  # a power failure has cut off the last change
             _log.warning("the last change in the store %s was not written completely; it is left out", self.path)
         elif is_damaged:
-            kept = self._keep_damaged()
+            kept = keep_copy(Path(self.path), link=True).name
             count = len(entries) + len(self.rescued)
             _log.warning("the store %s is damaged: %d of its entries can be read. It is now %s", self.path, count, kept)
         elif entries:  # an undamaged file is continued, not replaced
             self._continue(len(data), len(data))
         return entries
-
-    def _keep_damaged(self) -> str:
-        """Keep the damaged file under another name, also after a new one has replaced it. Raises OSError."""
-        kept = unused_name(Path(self.path))
-        try:
-            os.link(self.path, kept)  # needs no room on the disk
-        except OSError:  # a drive without links
-            shutil.copyfile(self.path, kept)
-        return kept.name
 
     def _check_title(self, data: bytes) -> tuple[int, bool]:
         """Check the first two lines of the file. Returns the position after them, and whether they are damaged. Raises

@@ -16,8 +16,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from zyre.services.checked_entries import set_aside
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.damage import set_aside
 
 __all__ = ["LivedTime"]
 

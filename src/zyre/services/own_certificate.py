@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import os
-import tempfile
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from typing import Any, Final
 
-__all__ = ["self_signed", "write_secret"]
+__all__ = ["self_signed"]
 
 #: A certificate is valid from two days before its creation, because the clock of another computer may be slow.
 _BEFORE: Final = timedelta(days=2)
@@ -33,16 +30,3 @@ def self_signed(key: Any, name: str, lifetime: timedelta) -> str:
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
     return (secret + certificate.public_bytes(serialization.Encoding.PEM)).decode()
-
-
-def write_secret(path: Path, text: str) -> None:
-    """Write a secret text to a file that only its owner can read. An existing file is replaced in one step, so that it
-    is never incomplete."""
-    descriptor, name = tempfile.mkstemp(dir=path.parent)
-    try:
-        with open(descriptor, "w", encoding="ascii") as file:
-            file.write(text)
-        os.replace(name, path)
-    except BaseException:
-        os.unlink(name)
-        raise

@@ -1,7 +1,7 @@
 """Files to which a service appends its records, so that these survive a killed process.
 
     first line: the title with its version, such as "zyre state 1"; second line: the name of the content
-    then entries, see zyre.services.checked_entries
+    then entries, see zyre.support.checked_entries
 
 A record is written before the program continues, and a thread syncs the file to the disk within 0.1 s. So a power
 failure can remove the last entries, and cut off one of them.

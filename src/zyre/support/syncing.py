@@ -1,11 +1,17 @@
-"""Syncs files and folders to the disk, so that they survive a power failure."""
+"""Writes files so that they survive a power failure, and so that only their owner can read them."""
 
 from __future__ import annotations
 
 import os
+import stat
+from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
-__all__ = ["replace_text", "sync", "sync_folder"]
+__all__ = ["create_private", "make_private", "replace_text", "sync", "sync_folder", "write_file"]
+
+_CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
+_PRIVATE: Final = 0o600
 
 
 def sync(descriptor: int) -> None:
@@ -18,14 +24,74 @@ def sync(descriptor: int) -> None:
         os.fsync(descriptor)
 
 
+def create_private(path: str | os.PathLike[str], flags: int = 0) -> int:
+    """Create a file with the mode 600, and return its descriptor for writing. Raises OSError, also if the file exists:
+    it would keep its mode, and another user may have it open."""
+    descriptor = os.open(path, _CREATE | flags, _PRIVATE)
+    with suppress(OSError, AttributeError):  # a drive or a system without modes
+        os.fchmod(descriptor, _PRIVATE)  # a umask can take the owner's rights, too
+    return descriptor
+
+
+def make_private(path: str | os.PathLike[str]) -> None:
+    """Take all rights to a file from other users, if that is possible."""
+    with suppress(OSError):
+        mode = os.stat(path).st_mode
+        if stat.S_ISREG(mode) and mode & 0o077:
+            os.chmod(path, mode & 0o700)
+
+
+def write_file(
+    path: Path, content: str | bytes, *, private: bool = True, replace: bool = True, draft: Path | None = None
+) -> None:
+    """Write a whole file in one step: after a crash, it has either the old content or the new one. Raises OSError.
+
+    A file that is not ``private`` keeps its mode. Without ``replace``, an existing file gives FileExistsError. The only
+    writer of a file can name the temporary file as ``draft``, so that crashes leave at most one behind.
+    """
+    draft = draft or path.with_name(f".{path.name[:40]}.{os.urandom(4).hex()}")
+    try:
+        draft.unlink(missing_ok=True)
+        with open(create_private(draft) if private else os.open(draft, _CREATE, 0o666), "wb") as file:
+            _inherit(file.fileno(), path, with_mode=not private)
+            file.write(content.encode() if isinstance(content, str) else content)
+            file.flush()
+            sync(file.fileno())
+        if replace:
+            os.replace(draft, path)
+        else:
+            _publish(draft, path)
+    except OSError as error:  # name the file that the caller knows, not the temporary one
+        raise OSError(error.errno, error.strerror or str(error), os.fspath(path)) from None
+    finally:
+        with suppress(OSError):
+            draft.unlink()
+    with suppress(OSError):  # some network drives cannot sync folders
+        sync_folder(path.parent)
+
+
+def _inherit(descriptor: int, path: Path, *, with_mode: bool) -> None:
+    """Give a new file the owner of the file that it replaces. Otherwise, one run with sudo would lock the owner out."""
+    with suppress(OSError, AttributeError):  # no such file, no right to do it, or Windows
+        about = path.stat()
+        if with_mode:
+            os.fchmod(descriptor, stat.S_IMODE(about.st_mode))
+        if about.st_uid == path.parent.stat().st_uid:  # in a folder like /tmp, any user may have made the old file
+            os.fchown(descriptor, about.st_uid, about.st_gid)
+
+
+def _publish(draft: Path, path: Path) -> None:
+    """Give a complete file a name that is still free. Raises FileExistsError if another process was first."""
+    try:
+        os.link(draft, path)
+    except OSError:  # a drive without links, unless the next line fails as well
+        os.close(create_private(path))
+        os.replace(draft, path)
+
+
 def replace_text(path: Path, text: str) -> None:
-    """Write a small text file. After a crash, it has either the old text or the new one. Raises OSError."""
-    new = path.with_suffix(".new")
-    with new.open("w", encoding="utf-8") as file:
-        file.write(text)
-        file.flush()
-        sync(file.fileno())
-    new.replace(path)
+    """Write a small text file that has no secrets and no other writer; see ``write_file``."""
+    write_file(path, text, private=False, draft=path.with_suffix(".new"))
 
 
 def sync_folder(folder: str | os.PathLike[str]) -> None:

@@ -81,7 +81,7 @@ def test_a_file_is_on_the_disk_before_it_replaces_the_former_one(tmp_path, monke
     monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
     monkeypatch.setattr(os, "replace", watched)
     save_zpl(some(), tmp_path / "file")
-    assert synced == [(tmp_path / "file").stat().st_ino]
+    assert synced == [(tmp_path / "file").stat().st_ino, tmp_path.stat().st_ino]
 
 
 def test_a_save_that_fails_leaves_what_was_there(tmp_path):

@@ -5,11 +5,10 @@ incomplete file.
 from __future__ import annotations
 
 import os
-import secrets
-from contextlib import suppress
 from pathlib import Path
 
 from zyre.errors import InvalidConfig
+from zyre.support.syncing import write_file
 from zyre.support.textfiles import decode_text, read_bytes, user_path
 from zyre.wire.zpl import Setting, format_zpl, parse_zpl
 
@@ -37,19 +36,4 @@ def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = Fal
     Raises OSError, InvalidConfig.
     """
     data = format_zpl(root).encode("utf-8", "surrogateescape")
-    target = Path(user_path(path)).resolve()
-    temporary = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
-    try:
-        with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if private else 0o666), "wb") as file:
-            file.write(data)
-            file.flush()
-            os.fsync(file.fileno())  # before the replacement: a power failure could leave an empty file otherwise
-        if not private and target.exists():
-            temporary.chmod(target.stat().st_mode & 0o7777)
-        os.replace(temporary, target)
-    except BaseException as error:
-        with suppress(OSError):
-            temporary.unlink()
-        if isinstance(error, OSError):  # name the file that the caller knows, not the temporary one
-            raise OSError(error.errno, error.strerror, os.fspath(path)) from None
-        raise
+    write_file(Path(user_path(path)).resolve(), data, private=private)

@@ -1,7 +1,7 @@
 """The files of a member of a log with agreed order, in a folder beside the node's store.
 
     NUMBER.agreed      "zyre agreed log 1", a line feed, the group, a line feed, then entries as in
-                       zyre.services.checked_entries: records, see zyre.eventlog.agreed.journal, with the label *sync*
+                       zyre.support.checked_entries: records, see zyre.eventlog.agreed.journal, with the label *sync*
 
 The other files of the folder are described in zyre.eventlog.log_files.
 
@@ -29,8 +29,9 @@ from zyre.errors import DecodeError
 from zyre.eventlog.agreed.journal import Memory
 from zyre.eventlog.log_files import MOST_BYTES, LogFile, LogFiles
 from zyre.eventlog.reader_positions import file_name
-from zyre.services.checked_entries import Damage, packed, read_entries, set_aside
 from zyre.services.record_file import SYNC_INTERVAL
+from zyre.support.checked_entries import Damage, packed, read_entries
+from zyre.support.damage import set_aside
 from zyre.support.syncing import sync
 
 __all__ = ["AgreedDisk"]

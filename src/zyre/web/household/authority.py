@@ -24,7 +24,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from zyre.errors import InvalidConfig
-from zyre.services.own_certificate import write_secret
+from zyre.support.syncing import write_file
 from zyre.support.textfiles import read_bytes, read_text, user_path
 
 __all__ = ["Authority"]
@@ -125,7 +125,7 @@ def _private_name(host: str) -> x509.GeneralName | None:
 def _create(path: Path, text: str) -> None:
     """Write a secret file unless it exists. Of two programs that start at once, both use the file of the first."""
     if not path.exists():
-        write_secret(draft := path.with_name(f".{secrets.token_hex(8)}"), text)
+        write_file(draft := path.with_name(f".{secrets.token_hex(8)}"), text)
         try:
             with suppress(FileExistsError):
                 os.link(draft, path)

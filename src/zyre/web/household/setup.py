@@ -16,8 +16,8 @@ from starlette.requests import Request
 from starlette.responses import FileResponse, JSONResponse, Response
 from starlette.routing import Mount, Route
 
-from zyre.services.own_certificate import write_secret
 from zyre.support.closing import Closing
+from zyre.support.syncing import write_file
 from zyre.web.app import PAGES
 from zyre.web.household.authority import Authority
 from zyre.web.server_thread import ServerThread, listen
@@ -35,7 +35,7 @@ class Setup(Closing):
         self.fingerprint = self._authority.fingerprint
         with ExitStack() as stack:
             path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")), "site.pem")
-            write_secret(path, self._authority.issue(hosts))
+            write_file(path, self._authority.issue(hosts))
             self.tls = (str(path), str(path))
             """The files with the certificate of the site and with its key."""
             routes = [

@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 from starlette.responses import Response
 
 from zyre.errors import InvalidConfig
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
 from zyre.support.plain_text import safe
 from zyre.web.media.ffmpeg import MISSING, has_ffmpeg
 from zyre.web.page import Caller, Page, Refusal

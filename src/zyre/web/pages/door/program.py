@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from zyre.errors import StoreError
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
 from zyre.support.plain_text import counted, safe
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.results import save_results

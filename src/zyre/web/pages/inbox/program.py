@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import StoreError
-from zyre.services.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_checked, write_checked
 from zyre.support.plain_text import counted
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.inbox.dav import Dav

@@ -11,10 +11,9 @@ import re
 import struct
 import zlib
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Final, NamedTuple
 
-__all__ = ["Damage", "packed", "read_entries", "set_aside", "unused_name"]
+__all__ = ["Damage", "packed", "read_entries"]
 
 _HEAD: Final = struct.Struct(">II")
 #: Matches each position at which an entry can begin: its length is not 0, and below 16 MiB. Longer entries after a
@@ -86,18 +85,3 @@ def _search(data: bytes, damaged: int, label: int) -> int:
         if left < 0:
             break
     return len(data)
-
-
-def set_aside(path: Path) -> Path:
-    """Rename a damaged file, so that nothing replaces or deletes it, and return its new path. Raises OSError."""
-    return path.rename(unused_name(path))
-
-
-def unused_name(path: Path) -> Path:
-    """Return a path for a damaged file that no earlier damaged file has."""
-    new = path.with_name(f"{path.name}.damaged")
-    number = 1
-    while new.exists():
-        number += 1
-        new = path.with_name(f"{path.name}.damaged-{number}")
-    return new

@@ -1,0 +1,89 @@
+"""Keeps and reports damaged files, in the same way for every store.
+
+A store that can continue keeps the file with ``set_aside`` or ``keep_copy``, and calls ``report_damage``. A store that
+cannot continue leaves the file in its place, and raises ``damage_error``. Both messages have this form:
+
+    FILE is damaged (REASON): LOSS. REMEDY. The damaged file is kept as FILE.damaged
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+from zyre.errors import StoreError
+from zyre.support.syncing import create_private, make_private, sync
+
+__all__ = ["damage_error", "damage_text", "give_up", "keep_copy", "report_damage", "set_aside"]
+
+_log = logging.getLogger("zyre")
+
+
+def damage_text(path: str | os.PathLike[str], why: object, *, loss: str, remedy: str, kept: Path | None = None) -> str:
+    """Return the message for a damaged file. ``why`` and ``loss`` are clauses, and ``remedy`` is a sentence without its
+    full stop. None of them may quote the file, which can hold secrets."""
+    text = f"{os.fspath(path)} is damaged ({why}): {loss}. {remedy}"
+    return text if kept is None else f"{text}. The damaged file is kept as {kept.name}"
+
+
+def report_damage(
+    path: str | os.PathLike[str], why: object, *, loss: str, remedy: str, kept: Path | None = None
+) -> None:
+    """Log the warning for a damaged file; see ``damage_text``."""
+    _log.warning("%s", damage_text(path, why, loss=loss, remedy=remedy, kept=kept))
+
+
+def damage_error(
+    path: str | os.PathLike[str], why: object, *, loss: str, remedy: str, kept: Path | None = None
+) -> StoreError:
+    """Return the error for a damaged file; see ``damage_text``."""
+    return StoreError(damage_text(path, why, loss=loss, remedy=remedy, kept=kept))
+
+
+def give_up(path: Path, why: object, *, loss: str, remedy: str) -> None:
+    """Set a damaged file aside and report it. In a folder that cannot be written, the file stays in its place."""
+    kept = None
+    with suppress(OSError):
+        kept = set_aside(path)
+    report_damage(path, why, loss=loss, remedy=remedy, kept=kept)
+
+
+def set_aside(path: Path) -> Path:
+    """Rename a damaged file, so that nothing replaces or deletes it, and return its new path. Raises OSError."""
+    make_private(path)
+    return path.rename(_unused_name(path))
+
+
+def keep_copy(path: Path, *, link: bool = False) -> Path:
+    """Copy a damaged file that stays in use, and return the path of the copy. With ``link``, the copy needs no room on
+    most disks, but the caller may only replace the file, not write into it. Raises OSError."""
+    kept = _unused_name(path)
+    if link:
+        with suppress(OSError):  # a drive without links
+            os.link(path, kept)
+            make_private(kept)
+            return kept
+    with path.open("rb") as source:
+        descriptor = create_private(kept)
+        try:
+            with open(descriptor, "wb") as copy:
+                shutil.copyfileobj(source, copy)
+                copy.flush()
+                sync(descriptor)
+        except OSError:
+            kept.unlink()
+            raise
+    return kept
+
+
+def _unused_name(path: Path) -> Path:
+    """Return a path for a damaged file that no earlier damaged file has."""
+    new = path.with_name(f"{path.name}.damaged")
+    number = 1
+    while os.path.lexists(new):
+        number += 1
+        new = path.with_name(f"{path.name}.damaged-{number}")
+    return new
