@@ -1,20 +1,31 @@
-"""Small private files with three lines: a title, one line of text, and the CRC-32 of this line."""
+"""Small private text files with checksums (CRC-32).
+
+one text:      a title, one line of text, its checksum
+many records:  a title, their number, and for each record an empty line and: CHECKSUM [KEY, VALUE]
+"""
 
 from __future__ import annotations
 
+import json
+import re
 import zlib
+from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
+from typing import Any, Final
 
-from zyre.support.damage import give_up
+from zyre.support.damage import give_up, keep_copy, report_damage
 from zyre.support.syncing import make_private, write_file
 
-__all__ = ["read_checked", "read_or_give_up", "write_checked"]
+__all__ = ["checksum_of", "read_checked", "read_or_give_up", "read_records", "write_checked", "write_records"]
+
+_RECORD: Final = re.compile(rb"([0-9a-f]{8}) (\[[ -~]*\])")
 
 
 def write_checked(path: Path, title: str, text: str) -> None:
     """Write a file that has no other writer. After a crash, it has either the old text or the new one. Raises
     OSError."""
-    write_file(path, f"{title}\n{text}\n{_checksum(text)}", draft=path.with_suffix(".new"))
+    write_file(path, f"{title}\n{text}\n{checksum_of(text)}\n", draft=path.with_suffix(".new"))
 
 
 def read_checked(path: Path, title: str, *, unchecked_title: str | None = None) -> str:
@@ -33,7 +44,7 @@ def read_checked(path: Path, title: str, *, unchecked_title: str | None = None) 
     text, _, checksum = rest.partition("\n")
     if not checksum and found != unchecked_title:
         raise ValueError("its end is missing")
-    if checksum and checksum != _checksum(text):
+    if checksum and checksum != f"{checksum_of(text)}\n":
         raise ValueError("its checksum is wrong")
     return text
 
@@ -50,5 +61,36 @@ def read_or_give_up(path: Path, title: str, *, loss: str, remedy: str) -> str | 
         return None
 
 
-def _checksum(text: str) -> str:
-    return f"{zlib.crc32(text.encode()):08x}\n"
+def write_records(path: Path, title: str, records: Mapping[str, Any]) -> None:
+    """Write JSON values with a checksum each, to a file that has no other writer. Raises OSError."""
+    write_file(path, _format_records(title, records), draft=path.with_suffix(".new"))
+
+
+def read_records(path: Path, title: str, *, loss: str, remedy: str) -> dict[str, Any] | None:
+    """Return the undamaged records of a file, or None if it is missing. A damaged file is kept, reported, and replaced
+    by one with these records. Raises OSError."""
+    try:
+        return dict(json.loads(read_checked(path, title)))  # earlier versions wrote all records as one text
+    except FileNotFoundError:
+        return None
+    except ValueError:
+        data = path.read_bytes()
+    found = _RECORD.findall(data)
+    records = dict(json.loads(line) for checksum, line in found if checksum.decode() == checksum_of(line))
+    if data != _format_records(title, records).encode():
+        kept = None
+        with suppress(OSError):  # such as a full disk: the next start tries again
+            kept = keep_copy(path, link=True)
+            write_records(path, title, records)
+        report_damage(path, f"{len(records)} of its records can be read", loss=loss, remedy=remedy, kept=kept)
+    return records
+
+
+def _format_records(title: str, records: Mapping[str, Any]) -> str:
+    lines = (json.dumps(record) for record in records.items())
+    return f"{title}\n{len(records)} records\n" + "".join(f"\n{checksum_of(line)} {line}\n" for line in lines)
+
+
+def checksum_of(text: str | bytes) -> str:
+    """Return the CRC-32 as eight hexadecimal digits."""
+    return f"{zlib.crc32(text.encode() if isinstance(text, str) else text):08x}"

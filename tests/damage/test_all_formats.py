@@ -1,0 +1,33 @@
+"""Every stored format notices damage, and loses only the damaged records. Files with secrets are private."""
+
+import importlib
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.damage.frame import KINDS, faults_of
+
+HERE = Path(__file__).parent
+MODULES = sorted(path.stem for path in HERE.glob("*_formats.py") if not path.stem.startswith("test_"))
+FORMATS = [stored for name in MODULES for stored in importlib.import_module(f"tests.damage.{name}").FORMATS]
+MANY = pytest.param(500, marks=[pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)])
+
+
+@pytest.mark.parametrize("count", [len(KINDS), MANY])
+@pytest.mark.parametrize("stored", FORMATS, ids=str)
+def test_damage_is_reported_and_changes_nothing(stored, count, tmp_path, caplog):
+    faults = faults_of(stored, count, tmp_path, caplog)
+    assert not faults, f"{len(faults)} of {count}:\n" + "\n".join(faults[:12])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stored", [stored for stored in FORMATS if stored.is_secret], ids=str)
+def test_secrets_are_private_in_any_folder(stored, tmp_path):
+    tmp_path.chmod(0o777)
+    umask = os.umask(0)
+    try:
+        stored.write(tmp_path)
+    finally:
+        os.umask(umask)
+    assert {path.stat().st_mode & 0o777 for path in stored.paths(tmp_path)} == {0o600}
