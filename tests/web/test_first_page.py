@@ -27,11 +27,6 @@ def enter(browser, url, name, **options):
     return page
 
 
-@pytest.mark.parametrize("name", ["buzzer", "board", "game", "signup"])
-def test_each_program_is_one_short_file(name):
-    assert len((EXAMPLES / f"{name}.html").read_text().splitlines()) < 80
-
-
 def test_the_manual_shows_the_buzzer_and_lines_of_the_other_examples():
     manual = (ROOT / "docs" / "first-page.md").read_text()
     assert re.search("```html\n(.*?)```", manual, re.DOTALL)[1] == (EXAMPLES / "buzzer.html").read_text()

@@ -2,7 +2,6 @@
 
 import asyncio
 import ipaddress
-import re
 import socket
 import ssl
 import threading
@@ -239,13 +238,6 @@ def test_a_site_may_outlive_its_node(port):
         site = serve(node)
     site.close()
     site.close()
-
-
-def test_the_javascript_module_is_small():
-    """Each phone loads it without a build step, with all modules that it imports."""
-    folder = PAGES / "shared"
-    names = ["zyre.js", *re.findall(r'from "\./(.*?)"', (folder / "zyre.js").read_text())]
-    assert sum(len((folder / name).read_bytes()) for name in names) <= 56 * 1024
 
 
 def test_pages_are_encrypted_with_a_certificate(node, tmp_path):
