@@ -14,8 +14,12 @@ from tests.support.nodes import PATIENCE, SOON, expect
 
 import zyre
 
-#: The interface of commit eb1b977c. It contains that of b47053c: ``losses`` found no difference between them.
-THEN = json.loads((Path(__file__).parent / "interface-eb1b977c.json").read_text())
+#: The interfaces of the released commits. That of eb1b977c contains that of b47053c.
+RELEASED = {
+    commit: json.loads((Path(__file__).parent / f"interface-{commit}.json").read_text())
+    for commit in ("eb1b977c", "0dfd30be")
+}
+THEN = RELEASED["eb1b977c"]
 
 #: The public names of nodes at commit b47053c.
 FIRST_NAMES = """
@@ -26,8 +30,9 @@ FIRST_NAMES = """
 """
 
 
-def test_nothing_of_the_public_interface_is_missing_or_changed():
-    assert losses(THEN, describe(THEN["imported"])) == []
+@pytest.mark.parametrize("commit", RELEASED)
+def test_nothing_of_the_public_interface_is_missing_or_changed(commit):
+    assert losses(RELEASED[commit], describe(RELEASED[commit]["imported"])) == []
 
 
 @pytest.mark.parametrize("kind", [zyre.Node, zyre.AsyncNode])

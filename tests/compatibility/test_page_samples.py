@@ -1,0 +1,78 @@
+"""Everything that pages stored with commit 0dfd30be opens, whole. See samples/README.md."""
+
+import json
+import shutil
+from hashlib import blake2b
+from pathlib import Path
+
+import pytest
+from tests.compatibility.make_page_samples import GUESTS, HOME_PAGE, key_of
+from tests.support.nodes import expect
+from tests.web.phones import PAGE, open_phone, shows
+
+import zyre
+
+pytestmark = pytest.mark.slow
+
+SAMPLES = Path(__file__).parent / "samples" / "0dfd30be"
+EXPECTED = json.loads((SAMPLES / "expected.json").read_text())
+
+
+def copy_sample(name, home):
+    """Copy a sample into the home folder, and return the values that it must give."""
+    shutil.copytree(SAMPLES / name, home, dirs_exist_ok=True)
+    for secret in home.glob(".zyre-pages/household/*"):  # git keeps no modes
+        secret.chmod(0o600)
+    return EXPECTED[name]
+
+
+def test_a_site_has_its_link_and_data_and_a_browser_its_unsent_writes(home, web, browser):
+    expected = copy_sample("site", home)
+    storage = json.dumps(expected["localStorage"])
+    kept = f"<script>if (location.search.endsWith('Mia')) Object.assign(localStorage, {storage})</script>"
+    (home / "class.html").write_text(PAGE + kept)
+    host = web(home / "class.html", "--store", home / "store")
+    assert key_of(host.url) == expected["key"]
+    mia = open_phone(browser, host.url)
+    assert mia.run("room.uuid") == expected["uuid"]
+    tom = open_phone(browser, host.url, "Tom")
+    shows(tom, "game", {"title": "Größe ✓", "unsent": True})
+    shows(tom, "game.counter('likes')", 5)
+    assert tom.run("room.log().then((log) => log.data.map(({ value }) => value))") == ["first"]
+    assert "damaged" not in host.stop()
+
+
+def test_a_home_page_has_its_links_guests_accounts_and_notes(home, web, guest):
+    expected = copy_sample("home", home)
+    notes = home / "Zyre" / "Notes.md"
+    notes.unlink()  # the stored document alone must have the text
+    for path in list(home.glob(".zyre-pages/*/zyre-data/notes.page/*")):  # named after the place of the notes
+        path.rename(path.with_stem(blake2b(ascii(notes.resolve()).encode(), digest_size=6).hexdigest()))
+    for _ in range(2):  # the second start reads the migrated files
+        host = web(*HOME_PAGE)
+        assert [key_of(host.url), key_of(host.host_url)] == expected["keys"]
+        assert guest(host.url, "door", secret=GUESTS["door"]).call("about")["own"] == expected["entry"]
+        assert guest(host.url, "inbox", secret=GUESTS["inbox"]).call("account") == expected["account"]
+        assert guest(host.url, "notes").call("sync", base="", text="")["edits"] == [[0, 0, expected["notes"]]]
+        assert "damaged" not in host.stop()
+
+
+def test_a_review_brings_its_originals_back(home, web, guest):
+    expected = copy_sample("home", home)
+    mia = guest(web(*HOME_PAGE).url, "review")
+    mia.call("revert", name="turned.jpg")
+    mia.call("restore", ticket=expected["ticket"])
+    for name in ("turned.jpg", "day 2/deleted.jpg"):
+        assert (home / "Zyre" / "Review" / name).read_bytes() == (home / "before" / name).read_bytes()
+
+
+def test_a_camera_has_its_secret(home, web):
+    expected = copy_sample("camera", home)
+    assert key_of(web("camera").url) == expected["key"]
+
+
+def test_a_household_has_its_authority_and_its_secret(home, web, port):
+    expected = copy_sample("household", home)
+    assert web("chat", "--encrypt", "--name", "kitchen").serving["fingerprint"] == expected["fingerprint"]
+    with zyre.Node("family", interface="lo", port=port, secret=expected["secret"]) as node:
+        expect(node, zyre.Enter, name="kitchen")
