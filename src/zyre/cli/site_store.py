@@ -1,6 +1,7 @@
 """The folder in which ``zyre web`` keeps the data of a site, so that a restart loses nothing.
 
 FOLDER/zyre-links.secret     the keys of the links for guests and for the host
+FOLDER/zyre-history.secret   the links of earlier starts
 FOLDER/zyre-data/            the store of the node with its event logs, and one file for each shared state; and
                              NAME.page/ for the program of each page
 """
@@ -19,7 +20,7 @@ from typing import Final, NamedTuple
 import click
 
 from zyre.errors import StoreError
-from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_or_give_up, write_checked
 from zyre.support.filelock import lock
 from zyre.support.textfiles import user_path
 from zyre.web.server import new_key
@@ -36,6 +37,13 @@ class SiteStore(NamedTuple):
     data: Path | None
     guest_key: str
     host_key: str
+    replaced: tuple[str, ...] = ()
+    """The keys that this start has replaced."""
+
+    @property
+    def history(self) -> Path | None:
+        """The file for ``links_in_use``."""
+        return self.data and self.data.with_name("zyre-history.secret")
 
 
 @contextmanager
@@ -46,7 +54,7 @@ def open_site_store(
     ``is_fresh``, delete the data in it, but not the keys. Raises StoreError."""
     with ExitStack() as stack:
         try:
-            folder = _lock_default(name, content, stack) if given is None else _lock(Path(given), stack)
+            folder = _lock_default(name, content, stack, has_new_keys) if given is None else _lock(Path(given), stack)
             data = folder / "zyre-data"
             if is_fresh and data.exists():
                 shutil.rmtree(data)
@@ -61,12 +69,14 @@ def open_site_store(
         yield store
 
 
-def _lock_default(name: str, content: str, stack: ExitStack) -> Path:
+def _lock_default(name: str, content: str, stack: ExitStack, has_new_keys: bool) -> Path:
     """Lock the first free folder for a site. A second server of the same site on this computer needs one of its own."""
     name = f"{name[:30]}-{blake2b(os.fsencode(content), digest_size=4).hexdigest()}"
     for number in count(1):
         with suppress(BlockingIOError):
             return _lock(Path(user_path(_HOME), name if number == 1 else f"{name}-{number}"), stack)
+        if has_new_keys and number == 1:
+            click.echo("zyre: this site runs here already, and its link stays valid. End it first.", err=True)
     raise AssertionError("the numbers have no end")
 
 
@@ -76,13 +86,12 @@ def _lock(folder: Path, stack: ExitStack) -> Path:
     return folder
 
 
-def _keys(path: Path, are_new: bool) -> tuple[str, str]:
-    """Return the keys of the last run, or new ones. Raises OSError."""
-    if are_new:
-        path.unlink(missing_ok=True)
-    try:
-        guest, host = read_checked(path, _TITLE).split()
-    except (FileNotFoundError, ValueError):
-        guest, host = new_key(), new_key()
-        write_checked(path, _TITLE, f"{guest} {host}")
-    return guest, host
+def _keys(path: Path, are_new: bool) -> tuple[str, str, tuple[str, ...]]:
+    """Return the keys of the last run or new ones, and the keys that these replace. Raises OSError."""
+    loss = "the site has new links, and printed codes are no longer valid"
+    stored = (read_or_give_up(path, _TITLE, loss=loss, remedy="Give the new code to your guests") or "").split()
+    if stored and not are_new:
+        return stored[0], stored[1], ()
+    guest, host = new_key(), new_key()
+    write_checked(path, _TITLE, f"{guest} {host}")
+    return guest, host, tuple(stored)

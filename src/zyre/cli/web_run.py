@@ -114,7 +114,12 @@ def run_folder(
     path, develop = Path(folder).resolve(), not options.pop("no_reload")
     with (
         Screen(settings.as_json, settings.events) as screen,
-        open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False) as (data, guest_key, host_key),
+        open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False) as (
+            data,
+            guest_key,
+            host_key,
+            _,
+        ),
         settings.network() as wifi,
         settings.node("web", groups, None if data is None else str(data / "node.db")) as node,
     ):
@@ -149,7 +154,7 @@ def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], ow
     places += [value for value in given if isinstance(value, str) and value and not is_direct]
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
-        data, guest_key, host_key = stack.enter_context(
+        data, guest_key, host_key, _ = stack.enter_context(
             open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False)
         )
         data = data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))

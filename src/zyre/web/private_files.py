@@ -18,15 +18,17 @@ _NAMES: Final = re.compile(
     | .*\.(kdbx?|p12|pfx|ppk|jks|keystore)          # key stores
     | id_(rsa|dsa|ecdsa|ed25519)                    # keys of SSH
     | .*\.(identity|eventlogs|jobs)                 # files of a node beside its store
-    | .*\.\w+-(wal|shm|journal)                     # files of SQLite beside a database
+    | .*\.\w+-(wal|shm|journal|commits|repair.*)    # files of SQLite beside a database
+    | .*\.damaged(-\w+)*                            # a damaged store or secret that zyre has kept
     | __pycache__ | thumbs\.db | desktop\.ini
     """,
     re.VERBOSE | re.IGNORECASE | re.DOTALL,
 )
-#: Keys in PEM, secret certificates of CZMQ, keys of bridges, stored states and documents. The last alternative is an
+#: Keys in PEM, secret certificates of CZMQ, keys of bridges, files of states, documents and pages. The last is an
 #: SQLite file that a program writes, such as the store of a node. Browsers cannot read such a file.
 _CONTENT: Final = re.compile(
-    rb'-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|\s+secret-key = "|\A# zyre bridge \d|\Azyre (state|document) \d'
+    rb'-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|\s+secret-key = "|\A# zyre bridge \d'
+    rb"|\Azyre (state|document|notes|door|inbox|camera|links|link history) \d"
     rb"|\ASQLite format 3\0..\x02\x02",
     re.DOTALL,
 )

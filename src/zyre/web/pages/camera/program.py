@@ -14,7 +14,6 @@ import logging
 import os
 import time
 from collections import deque
-from contextlib import suppress
 from itertools import count
 from typing import Final
 
@@ -22,7 +21,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 from starlette.responses import Response
 
 from zyre.errors import InvalidConfig
-from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_or_give_up, write_checked
 from zyre.support.plain_text import safe
 from zyre.web.media.ffmpeg import MISSING, has_ffmpeg
 from zyre.web.page import Caller, Page, Refusal
@@ -73,10 +72,10 @@ def start(page: Page, source: str = "", format: str = "") -> None:
 def _secret(page: Page) -> str:
     """Return the secret that belongs to the key of the link. Raises OSError."""
     path, key = page.data / "camera.secret", ascii(page.surroundings.key)
-    with suppress(FileNotFoundError, ValueError):
-        secret, _, former = read_checked(path, _TITLE).partition(" ")
-        if former == key:
-            return secret
+    loss = "the camera has a new link, and the old one shows no picture"
+    secret, _, former = (read_or_give_up(path, _TITLE, loss=loss, remedy="Scan the new code") or "").partition(" ")
+    if former == key:
+        return secret
     write_checked(path, _TITLE, f"{(secret := new_key(_SECRET))} {key}")
     return secret
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 import signal
@@ -15,8 +14,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import IO, Any, Final
 
-from zyre.errors import StoreError
-from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_records, write_records
 from zyre.support.plain_text import counted, safe
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.results import save_results
@@ -35,7 +33,7 @@ _log = logging.getLogger("zyre")
 
 def start(page: Page, command: str = "", places: int | None = None, out: Path | None = None) -> None:
     """Run ``command`` once for each guest, for at most ``places`` guests. Without a command, the door only keeps the
-    list of its guests. A new link begins a new list. Raises StoreError."""
+    list of its guests. A new link begins a new list. Raises OSError."""
     page.keep_private()
     door = _Door(page, command, places)
     page.call(door.about)
@@ -66,13 +64,9 @@ class _Door:
         self._path = page.data / f"{blake2b(ascii(page.surroundings.key).encode(), digest_size=6).hexdigest()}.door"
         self._guard = threading.Lock()
         """One command runs at a time: a lock opens for one guest, and rules of a firewall are changed one by one."""
-        self.guests: dict[str, dict[str, str]] = {}
-        try:
-            self.guests = json.loads(read_checked(self._path, _TITLE))
-        except FileNotFoundError:
-            pass
-        except ValueError:
-            raise StoreError(f"the list of guests in {self._path} is damaged; --new-link begins a new one") from None
+        loss = "guests that are missing in the list can open the door once more"
+        remedy = "To prevent that, start again with --new-link"
+        self.guests: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
 
     def about(self, guest: Caller) -> dict[str, Any]:
         """Return the entry of a guest, if it has one, and for the host all entries."""
@@ -91,7 +85,7 @@ class _Door:
             time = datetime.now().astimezone().isoformat(timespec="seconds")
             entry = self.guests[guest.uuid] = {"time": time, "name": guest.name, "address": guest.address, "said": said}
             try:
-                write_checked(self._path, _TITLE, json.dumps(self.guests))
+                write_records(self._path, _TITLE, self.guests)
             except OSError as error:  # the door is open all the same
                 _log.warning("the list of guests cannot be stored in %s: %s", self._path, error.strerror)
         self._page.state["count"] = len(self.guests)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hmac
-import json
 import re
 import threading
 from collections import Counter
@@ -11,8 +10,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.errors import StoreError
-from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.inbox.dav import Dav
@@ -30,7 +28,7 @@ _MOST_ACCOUNTS: Final = 1000
 
 
 def start(page: Page, folder: Path | None = None) -> None:
-    """Receive files in ``folder``. Raises OSError, StoreError."""
+    """Receive files in ``folder``. Raises OSError."""
     page.keep_private()
     folder = (folder or home_folder("Inbox")).resolve()
     folder.mkdir(parents=True, exist_ok=True)
@@ -49,17 +47,15 @@ class _Inbox:
         self._page, self._folder, self._path = page, folder, page.data / "accounts.secret"
         self._guard = threading.Lock()
         self._arrived: Counter[Path] = Counter()
-        self._accounts: dict[str, dict[str, str]] = {}
-        try:
-            self._accounts = json.loads(read_checked(self._path, _TITLE))
-        except FileNotFoundError:
+        loss = "the passwords of the other accounts are no longer valid, but their files stay"
+        remedy = "Their phones get new accounts on the page of the inbox"
+        self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
+        if HOST not in self._accounts:
             self._add(HOST, HOST, "")
-        except ValueError:
-            raise StoreError(f"the accounts in {self._path} are damaged; move the file away to begin again") from None
 
     def _add(self, uuid: str, user: str, folder: str) -> None:
         accounts = self._accounts | {uuid: {"user": user, "password": new_key(_PASSWORD), "folder": folder}}
-        write_checked(self._path, _TITLE, json.dumps(accounts))
+        write_records(self._path, _TITLE, accounts)
         self._accounts = accounts
 
     def account(self, guest: Caller) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from zyre.errors import InvalidConfig
 from zyre.support.plain_text import counted, safe
 from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes
 from zyre.web.page import Caller, Page, Refusal
+from zyre.web.pages.notes.base_copy import Base, read_base, write_base
 from zyre.web.pages.notes.merging import edits_between, merged_edits
 from zyre.web.results import home_folder, replace_file
 
@@ -58,10 +59,15 @@ class _Notes:
         self._seen = self._read_at = file_state(path)
         text = self._read()
         stem = blake2b(ascii(path.resolve()).encode(), digest_size=6).hexdigest()
-        self._copy = page.data / f"{stem}.txt"
+        self._copy = page.data / f"{stem}.base"
+        base = read_base(self._copy)
+        initial, store = "" if base and base.document else text, page.data / f"{stem}.document"
+        is_base_lost = base is None and store.exists() and bool(self._read_at)
+        self._document = page.keep(page.node.document(page.group, initial=initial, store=store))
+        if base and base.document:
+            self._document.apply_update(base.document)
+        self._saved = base.text if base else self._text() if is_base_lost else text
         """The text of the file when it was last equal to the document."""
-        self._saved = self._copy.read_bytes().decode("utf-8", "replace") if self._copy.exists() else text
-        self._document = page.keep(page.node.document(page.group, initial=text, store=page.data / f"{stem}.document"))
         self._has_written = False
         self._version = ""
         if self._read_at:
@@ -99,8 +105,11 @@ class _Notes:
         """Merge the text of the file into the document."""
         if text != self._saved or not self._copy.exists():
             self._merge(self._saved, text, is_repeated=True)
-            self._saved = text
-            replace_file(self._copy, text.encode())
+            self._keep_base(text)
+
+    def _keep_base(self, text: str) -> None:
+        self._saved = text
+        write_base(self._copy, Base(text, self._document.get_update()))
 
     def _announce(self, text: str) -> str:
         version = blake2b(text.encode(), digest_size=8).hexdigest()
@@ -134,8 +143,8 @@ class _Notes:
             self._announce(text := self._text())
             if text != self._saved:
                 replace_file(self._path, text.replace("\n", self._line_end).encode(self._encoding))
-                replace_file(self._copy, text.encode())
-                self._saved, self._has_written = text, True
+                self._keep_base(text)
+                self._has_written = True
                 self._seen = file_state(self._path)  # it is read once more: an editor may just have saved it
 
     def status(self) -> str:

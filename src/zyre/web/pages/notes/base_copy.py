@@ -1,0 +1,43 @@
+"""The base copy of the notes: their text when the file and the document were last equal."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64decode, b64encode
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from zyre.support.checked_text import read_or_give_up, write_checked
+
+__all__ = ["Base", "read_base", "write_base"]
+
+_TITLE: Final = "zyre notes 1"
+
+
+class Base(NamedTuple):
+    """The content of a base copy."""
+
+    text: str
+    document: bytes = b""
+    """The document with this text. It repairs a damaged store, which would write an older text to the file."""
+    link: str = ""
+    """The key of the link with which the ``ties`` were made."""
+    ties: tuple[str, ...] = ()
+    """The digests of the texts that other computers had, too. With them, these computers meet again."""
+
+
+def read_base(path: Path) -> Base | None:
+    """Return the base copy, or None if it is missing or damaged. Raises OSError."""
+    loss = "changes that had not reached the file of the notes are lost"
+    stored = read_or_give_up(path, _TITLE, loss=loss, remedy="The notes continue with the text of their file")
+    if stored is not None:
+        text, document, link, ties = json.loads(stored)
+        return Base(text, b64decode(document), link, tuple(ties))
+    plain = path.with_suffix(".txt")  # of earlier versions
+    return Base(plain.read_bytes().decode("utf-8", "replace")) if plain.exists() else None
+
+
+def write_base(path: Path, base: Base) -> None:
+    """Replace the base copy. Raises OSError."""
+    write_checked(path, _TITLE, json.dumps([base.text, b64encode(base.document).decode(), base.link, base.ties]))
+    path.with_suffix(".txt").unlink(missing_ok=True)
