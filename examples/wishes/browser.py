@@ -33,6 +33,9 @@ _OPTIONS = (
     "--disable-dev-shm-usage",
     "--disable-background-networking",
     "--disable-component-update",
+    "--disable-extensions",
+    # Each window would load its address bar as web pages, which takes two thirds of the processor time of a short test.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
     "--no-first-run",
     "--remote-debugging-port=0",
 )

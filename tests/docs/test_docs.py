@@ -91,11 +91,10 @@ def test_blocks_can_be_pasted_into_the_interpreter(name: str) -> None:
 
 
 def test_the_page_of_settings_has_every_field():
-    assert settings_tables.PAGE.read_text() == settings_tables.current_page(), "python -m tests.docs.settings_tables"
+    page = settings_tables.current_page()
+    assert settings_tables.PAGE.read_text() == page, "python -m tests.docs.settings_tables"
     kinds = (zyre.Timing, zyre.Limits, zyre.NodeConfig, zyre.GossipConfig)
-    assert [
-        name for kind in kinds for name in kind.__slots__ if f"`{name}`" not in settings_tables.current_page()
-    ] == []
+    assert [name for kind in kinds for name in kind.__slots__ if f"`{name}`" not in page] == []
 
 
 def test_the_page_of_exceptions_has_each_under_its_base():
