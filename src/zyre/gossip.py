@@ -24,9 +24,10 @@ from zyre.core.host import Closed, Empty, Life
 from zyre.endpoint import Endpoint
 from zyre.engine.gossip.access import HubSecurity
 from zyre.engine.gossip.host import FLUSH_PAUSE, GossipHost
+from zyre.engine.gossip.settings_file import is_typed, load_settings
 from zyre.engine.security.certificate_files import load_certificate
 from zyre.engine.security.curve_protection import CertificateProtection
-from zyre.engine.storage.zplfile import load_zpl, save_zpl
+from zyre.engine.storage.zplfile import save_zpl
 from zyre.errors import (
     GossipClosed,
     InternalError,
@@ -228,7 +229,7 @@ class BaseGossip:
         Raises OSError, InvalidConfig, and the exceptions of ``bind`` and ``connect``.
         """
         self._file = os.path.abspath(user_path(path))  # the program may change its working directory later
-        self._apply(load_zpl(path))
+        self._apply(load_settings(path))
         steps = list(read_steps(self._settings))
         self._host.settings_file.begin(self._file, self._reload)
         self._done = steps
@@ -238,7 +239,7 @@ class BaseGossip:
     def _reload(self) -> None:
         """Load the settings file again after it has changed. This runs in a thread of its own."""
         try:
-            self._apply(load_zpl(self._file))
+            self._apply(load_settings(self._file))
             steps = list(read_steps(self._settings))
         except (OSError, ZyreError) as error:
             _log.warning("%s has changed, but cannot be read: %s", self._file, error)
@@ -281,7 +282,7 @@ class BaseGossip:
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write the settings from ``load`` and ``set`` to a file in ZPL. Raises OSError."""
-        save_zpl(self._settings, path)
+        save_zpl(self._settings, path, checked=not is_typed(self._file))
 
     def _apply(self, settings: Setting) -> None:
         """Use new settings. If they are invalid, the present ones stay. Raises InvalidConfig."""

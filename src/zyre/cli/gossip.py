@@ -18,8 +18,8 @@ from zyre.cli.waiting import deadline_after
 from zyre.core.gossip.settings import Bind, Connect, read_steps
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import Reach, reach
+from zyre.engine.gossip.settings_file import load_settings
 from zyre.engine.security.arguments_and_environment import MEMBERSHIP_VARIABLE, SECRET_FILE_VARIABLE, SECRET_VARIABLE
-from zyre.engine.storage.zplfile import load_zpl
 from zyre.support.environment import from_environment
 
 __all__ = ["gossip"]
@@ -131,7 +131,7 @@ def gossip(
 def _require_place(config: str, told: tuple[str, ...]) -> None:
     """Check that the settings or options name an address. If a file has none, its settings are usually in the wrong
     section."""
-    steps = read_steps(load_zpl(config))
+    steps = read_steps(load_settings(config))
     if not told and not any(isinstance(step, (Bind, Connect)) for step in steps):
         raise SystemFailure(
             f"{config} has no section 'zgossip' with an endpoint to bind or connect to: add one, or use --bind or "

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import base64
 import os
-import secrets
 import stat
+import sys
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,16 +16,14 @@ from zyre.cli.authority import authority, renew, revoke, sign
 from zyre.cli.exit_codes import SystemFailure
 from zyre.cli.options import json_option, setting_of, split_pairs
 from zyre.cli.output import make_output, safe
+from zyre.engine.security.secret_text import new_secret
 from zyre.engine.security.signing import signing_key_of
 from zyre.security.certificate import SECRET_SUFFIX, Certificate
 from zyre.security.credential import EXPIRES, ISSUED, SIGNING_KEY
 from zyre.security.keys import encode_key
+from zyre.support.syncing import write_file
 
 __all__ = ["keys"]
-
-#: Size of a secret in bytes. 160 bits are too many to guess, and few enough to read out over a telephone.
-_SECRET_OCTETS = 20
-_GROUP = 4
 
 
 @click.group()
@@ -97,19 +94,13 @@ def show(paths: tuple[str, ...], as_json: bool) -> None:
 @json_option
 def secret(path: str | None, as_json: bool) -> None:
     """Create a secret for a cluster, and write it to the file PATH, readable only by you, or to the screen."""
-    text = base64.b32encode(secrets.token_bytes(_SECRET_OCTETS)).decode().lower()
-    made = "-".join(text[at : at + _GROUP] for at in range(0, len(text), _GROUP))
+    made = new_secret()
     if path is None:
+        _protect_output()
         make_output(as_json).result("secret", made, secret=made)
         return
     try:
-        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        try:
-            with open(descriptor, "w") as file:
-                file.write(made + "\n")
-        except OSError:
-            os.unlink(path)  # a full disk must not leave an empty file
-            raise
+        write_file(Path(path), made + "\n", replace=False)
     except FileExistsError:
         raise click.UsageError(f"{path} already exists: choose another name, or remove it first") from None
     except OSError as error:
@@ -118,6 +109,14 @@ def secret(path: str | None, as_json: bool) -> None:
         make_output(as_json).result("secret", "", path=path)
     else:
         click.echo(f"to secure the nodes on this machine: {setting_of('ZYRE_SECRET_FILE', path)}", err=True)
+
+
+def _protect_output() -> None:
+    """Make the file private that the shell has created for ``zyre keys secret > FILE``."""
+    with suppress(OSError, AttributeError):  # no descriptor, or Windows
+        about = os.fstat(sys.stdout.fileno())
+        if stat.S_ISREG(about.st_mode) and not about.st_size:
+            os.fchmod(sys.stdout.fileno(), 0o600)
 
 
 def _ready_to_be_signed(certificate: Certificate) -> Certificate:

@@ -10,11 +10,10 @@ import json
 import re
 import zlib
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.support.damage import give_up, keep_copy, report_damage
+from zyre.support.damage import give_up, salvage
 from zyre.support.syncing import make_private, write_file
 
 __all__ = ["checksum_of", "read_checked", "read_or_give_up", "read_records", "write_checked", "write_records"]
@@ -77,12 +76,9 @@ def read_records(path: Path, title: str, *, loss: str, remedy: str) -> dict[str,
         data = path.read_bytes()
     found = _RECORD.findall(data)
     records = dict(json.loads(line) for checksum, line in found if checksum.decode() == checksum_of(line))
-    if data != _format_records(title, records).encode():
-        kept = None
-        with suppress(OSError):  # such as a full disk: the next start tries again
-            kept = keep_copy(path, link=True)
-            write_records(path, title, records)
-        report_damage(path, f"{len(records)} of its records can be read", loss=loss, remedy=remedy, kept=kept)
+    whole = _format_records(title, records)
+    if data != whole.encode():
+        salvage(path, f"{len(records)} of its records can be read", whole, loss=loss, remedy=remedy)
     return records
 
 
@@ -93,4 +89,5 @@ def _format_records(title: str, records: Mapping[str, Any]) -> str:
 
 def checksum_of(text: str | bytes) -> str:
     """Return the CRC-32 as eight hexadecimal digits."""
-    return f"{zlib.crc32(text.encode() if isinstance(text, str) else text):08x}"
+    data = text.encode("utf-8", "surrogateescape") if isinstance(text, str) else text
+    return f"{zlib.crc32(data):08x}"

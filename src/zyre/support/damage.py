@@ -13,13 +13,45 @@ import os
 import shutil
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
-from zyre.errors import StoreError
-from zyre.support.syncing import create_private, make_private, sync
+from zyre.errors import InvalidConfig, InvalidKey, StoreError
+from zyre.support.syncing import create_private, make_private, sync, write_file
 
-__all__ = ["damage_error", "damage_text", "give_up", "keep_copy", "report_damage", "set_aside"]
+__all__ = [
+    "DamagedSettings",
+    "damage_error",
+    "damage_text",
+    "give_up",
+    "keep_copy",
+    "report_damage",
+    "resembles",
+    "salvage",
+    "set_aside",
+]
+
+#: Largest number of wrong bytes in a damaged title. A file with more differences is a file of another kind.
+_MOST_WRONG: Final = 2
 
 _log = logging.getLogger("zyre")
+
+
+class DamagedSettings(InvalidKey, InvalidConfig, StoreError):
+    """A file with keys or settings is damaged. Programs also catch this as they catch a wrongly typed file."""
+
+    def __init__(self, path: str | os.PathLike[str], why: object, loss: str, remedy: str) -> None:
+        super().__init__(os.fspath(path), str(why))
+        self.loss, self.remedy = loss, remedy
+        self.args = (self.what, self.why, loss, remedy)
+
+    def __str__(self) -> str:
+        return damage_text(self.what, self.why, loss=self.loss, remedy=self.remedy)
+
+
+def resembles(data: bytes, title: bytes) -> bool:
+    """Whether a file begins with the remains of ``title``: cut off, zeroed, or with a few wrong bytes."""
+    wrong = sum(found not in (0, right) for found, right in zip(data, title, strict=False))
+    return wrong <= (_MOST_WRONG if len(data) >= len(title) else 0)
 
 
 def damage_text(path: str | os.PathLike[str], why: object, *, loss: str, remedy: str, kept: Path | None = None) -> str:
@@ -48,6 +80,15 @@ def give_up(path: Path, why: object, *, loss: str, remedy: str) -> None:
     kept = None
     with suppress(OSError):
         kept = set_aside(path)
+    report_damage(path, why, loss=loss, remedy=remedy, kept=kept)
+
+
+def salvage(path: Path, why: object, content: str, *, loss: str, remedy: str) -> None:
+    """Keep and report a damaged file, and replace it by a private one with its undamaged ``content``."""
+    kept = None
+    with suppress(OSError):  # such as a full disk: the next start tries again
+        kept = keep_copy(path, link=True)
+        write_file(path, content)
     report_damage(path, why, loss=loss, remedy=remedy, kept=kept)
 
 

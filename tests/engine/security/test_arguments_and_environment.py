@@ -82,7 +82,7 @@ def test_a_file_is_read_again_until_it_can_be_read(tmp_path, monkeypatch):
     file = SecretFile(str(path))
     path.write_text("beta\n")
     with monkeypatch.context() as patch:
-        patch.setattr("zyre.engine.security.arguments_and_environment.read_text", forbidden)
+        patch.setattr("zyre.engine.security.arguments_and_environment.read_bytes", forbidden)
         with pytest.raises(zyre.InvalidConfig, match="Permission denied"):
             file.changed()
     assert file.changed() == ("beta",)

@@ -101,7 +101,7 @@ def test_a_hand_written_file_works(path, tmp_path):
 def test_invalid_files_are_refused_and_not_changed(path, tmp_path, text):
     path.write_text(text)
     for _ in range(2):
-        with pytest.raises(InvalidConfig, match="32 hexadecimal digits"):
+        with pytest.raises(InvalidConfig, match=r"32 hexadecimal digits|it is empty"):
             KeptIdentity(path)
     assert path.read_text() == text
 

@@ -1,6 +1,9 @@
 """Stores the addresses of peers in a file. So a node finds them again after a restart, even without broadcasts.
 
-    {"zyre": 1, "peers": [["0123...", "tcp://10.0.0.7:5670", 1790000000], ...]}          UUID, endpoint, last seen
+    {"zyre": 2, "peers": [["0123...", "tcp://10.0.0.7:5670", 1790000000], "89abcdef", ...]}
+
+An entry has the UUID, the endpoint, and the time at which the peer was last seen. Its checksum follows it. Version 1
+has no checksums, and its readers skip them.
 
 When the node starts, and after each change of the network, it tests each address with a plain TCP connection, and then
 greets the peers that answer. These peers introduce the node to all others. An outdated address costs one refused
@@ -14,11 +17,10 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
-import os
+import re
 import threading
 import time
 from collections.abc import Callable, Iterable
-from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
@@ -29,6 +31,9 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.errors import InvalidEndpoint, InvalidPeer, NodeStopped
 from zyre.identity import PeerId
+from zyre.support.checked_text import checksum_of
+from zyre.support.damage import salvage
+from zyre.support.syncing import write_file
 
 __all__ = ["Places", "KnownPeers", "read_places", "write_places"]
 
@@ -43,6 +48,7 @@ _SAVE_INTERVAL: Final = 5.0
 _ROUTES_TIME: Final = 1.0
 #: Largest size in bytes of the file with the peers' addresses. A longer file was not written by this package.
 _MOST_BYTES: Final = 1 << 17
+_ENTRY: Final = re.compile(rb'(\["\w+", "[^"]*", -?\d+\]), "([0-9a-f]{8})"')
 
 #: For each UUID, the peer's endpoint and the Unix time at which the peer was last seen.
 Places: TypeAlias = dict[str, tuple[str, float]]
@@ -108,7 +114,8 @@ class KnownPeers:
         # imported only here, because most nodes do not store the addresses of peers
         from zyre.engine.doctor.doctor import Reach, reach
 
-        places = read_places(self._path, time.time())
+        with self._guard:
+            places = read_places(self._path, time.time())
         answers = reach((place.partition("|")[0] for place, _ in places.values()), _TIMEOUT)
         reachable = [
             [uuid, place]
@@ -146,11 +153,30 @@ def read_places(path: Path, now: float) -> Places:
     """
     try:
         with path.open("rb") as file:
-            entries = json.loads(file.read(_MOST_BYTES))["peers"]
-        read = [place for entry in entries if (place := _read_place(entry, now)) is not None]
-    except (OSError, ValueError, KeyError, TypeError, RecursionError):
+            data = file.read(_MOST_BYTES)
+    except (OSError, ValueError):
         return {}
+    read = [place for entry in _entries_in(data, path) if (place := _read_place(entry, now)) is not None]
     return dict(sorted(read, key=lambda place: -place[1][1])[:_MOST_PLACES])
+
+
+def _entries_in(data: bytes, path: Path) -> list[Any]:
+    """Return the undamaged entries. A damaged file is kept, and replaced by one with these."""
+    entries = [json.loads(entry) for entry, checksum in _ENTRY.findall(data) if checksum.decode() == checksum_of(entry)]
+    whole = _format(entries)
+    with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        content = json.loads(data)
+        if content.get("zyre", 1) == 1:
+            return list(content["peers"])
+    if data.strip() != whole.encode() and path.is_file():
+        remedy = "If this node does not find them by itself, give it the address of one peer"
+        salvage(path, f"{len(entries)} addresses can be read", whole, loss="other peers are forgotten", remedy=remedy)
+    return entries
+
+
+def _format(entries: list[Any]) -> str:
+    checked = [item for entry in entries for item in (entry, checksum_of(json.dumps(entry)))]
+    return json.dumps({"zyre": 2, "peers": checked})
 
 
 def _read_place(entry: Any, now: float) -> tuple[str, tuple[str, float]] | None:
@@ -170,12 +196,5 @@ def write_places(path: Path, places: Places) -> None:
     Raises OSError.
     """
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    temporary = path.with_name(f"{path.name}.{os.getpid()}.{threading.get_ident()}")
     entries = [[uuid, place, round(seen)] for uuid, (place, seen) in list(places.items())[:_MOST_PLACES]]
-    try:
-        with open(temporary, "w", opener=partial(os.open, mode=0o600)) as file:
-            json.dump({"zyre": 1, "peers": entries}, file)
-        temporary.replace(path)
-    except OSError:
-        temporary.unlink(missing_ok=True)
-        raise
+    write_file(path, _format(entries))

@@ -5,6 +5,7 @@ Nodes without security import only this small module, and not the other security
 
 from __future__ import annotations
 
+import io
 import logging
 import os
 import re
@@ -15,7 +16,7 @@ from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey
 from zyre.security.keys import decode_key
 from zyre.support.environment import from_environment, misspelt_variables
-from zyre.support.textfiles import file_state, not_utf8, read_text, user_path
+from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes, user_path
 
 if TYPE_CHECKING:
     from zyre.core.profile import NodeProfile
@@ -67,12 +68,13 @@ def protect_if_asked(
 
 class SecretFile:
     """A file with one secret in each line. The node uses the first secret to send, and accepts all of them. Raises
-    InvalidConfig if the file cannot be read.
+    InvalidConfig if the file cannot be read, or is damaged.
     """
 
     def __init__(self, path: str) -> None:
         self._path = os.path.abspath(user_path(path))
         self._state = file_state(self._path)
+        self.secrets: tuple[str, ...] = ()
         self.secrets = self._read()
 
     def __repr__(self) -> str:
@@ -90,16 +92,41 @@ class SecretFile:
         self._state = state
         return self.secrets if self.secrets != before else ()
 
+    def damaged(self, why: str) -> InvalidConfig:
+        """Return the error for damage to this file."""
+        from zyre.support.damage import DamagedSettings
+
+        remedy = "Copy it from another computer of the cluster, or give all a new one: 'zyre keys secret' makes one"
+        return DamagedSettings(self._path, why, "its secrets are not used", remedy)
+
     def _read(self) -> tuple[str, ...]:
+        named = f"{SECRET_FILE_VARIABLE} names {self._path!r}"
         try:
-            text = read_text(self._path) if os.path.isfile(self._path) else _read_pipe(self._path)
-            return self._secrets_in(text.split("\n"))
+            data = read_bytes(self._path) if os.path.isfile(self._path) else _read_pipe(self._path)
         except OSError as error:
-            why = f"which cannot be read: {error}"
+            raise InvalidConfig(f"{named}, which cannot be read: {error}") from None
+        self._check(decode_text(data, lenient=True))
+        try:
+            return self._secrets_in(list(io.StringIO(decode_text(data), newline=None)))
         except UnicodeDecodeError as error:
             number, what = not_utf8(error)
-            why = f"but its line {number} {what}"
-        raise InvalidConfig(f"{SECRET_FILE_VARIABLE} names {self._path!r}, {why}")
+        raise InvalidConfig(f"{named}, but its line {number} {what}")
+
+    def _check(self, text: str) -> None:
+        """Raise InvalidConfig if the text is damaged. A running node also notices that a typed secret was cut off."""
+        from zyre.engine.security.secret_text import damage_in, may_be_cut
+
+        if why := damage_in(text):
+            raise self.damaged(why)
+        last = text.rpartition("\n")[2].strip()
+        if last and last not in self.secrets and any(secret.startswith(last) for secret in self.secrets):
+            raise self.damaged("its last secret is cut off")
+        if may_be_cut(text):
+            _log.warning(
+                "the last secret in %s may be cut off: compare it with that of another computer. If it is right, end "
+                "its line with a line break",
+                self._path,
+            )
 
     def _secrets_in(self, lines: list[str]) -> tuple[str, ...]:
         """Find the secrets in the lines of a file. Lines that begin with ``#`` are comments.
@@ -126,9 +153,9 @@ class SecretFile:
 
 
 @cache
-def _read_pipe(path: str) -> str:
+def _read_pipe(path: str) -> bytes:
     """Read a pipe, such as that of ``ZYRE_SECRET_FILE=<(pass show zyre)``. Its content can be read only once."""
-    return read_text(path)
+    return read_bytes(path)
 
 
 @cache

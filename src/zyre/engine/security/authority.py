@@ -24,12 +24,12 @@ from pathlib import Path
 from typing import Final
 
 from zyre.engine.clock import EARLIEST
-from zyre.engine.security.certificate_files import load_certificate, new_pair, save_certificate
+from zyre.engine.security.certificate_files import load_one_file, new_pair, save_certificate
 from zyre.engine.security.signing import SigningKey, VerifyingKey, signing_key_of
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.access_rules import GROUPS
-from zyre.security.certificate import SECRET_SUFFIX, Certificate, read_certificate
+from zyre.security.certificate import SECRET_SUFFIX, Certificate
 from zyre.security.credential import (
     EXPIRES,
     ISSUED,
@@ -43,6 +43,7 @@ from zyre.security.credential import (
 )
 from zyre.security.keys import decode_key, encode_key
 from zyre.security.revocation import MOST_REVOKED, NONE_REVOKED, Revocations, read_revocations
+from zyre.support.damage import DamagedSettings, give_up, report_damage
 from zyre.support.filelock import lock
 from zyre.wire.zpl import Setting
 
@@ -79,6 +80,8 @@ _DAY: Final = 86400
 #: The form of a member's name. It is restricted because it is also used as a file name.
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _RESERVED: Final = frozenset((NAME, SIGNING_KEY, ISSUED, EXPIRES, SALT, SIGNATURE))
+_FROM_A_MEMBER: Final = "Replace it by this file of another member"
+_FROM_ITS_OWNER: Final = f"Replace it by the file {NODE} of its member"
 
 Pathname = str | os.PathLike[str]
 
@@ -114,7 +117,8 @@ def load_member(directory: Pathname) -> Member:
             raise InvalidConfig(f"{folder} has no {name}: {remedy!r} makes this machine a member")
     # Take the metadata from the public file, because the authority has signed them. The secret file may have older
     # ones.
-    public, secret = read_certificate(load_zpl(path)), load_certificate(path)
+    public = load_one_file(path, f"Run {remedy!r}")
+    secret = load_one_file(f"{path}{SECRET_SUFFIX}", f"Run {remedy!r}")
     if public.public_key != secret.public_key:
         raise InvalidKey(str(path), f"belongs to another secret key than the one beside it; {remedy!r} replaces both")
     certificate = Certificate(public.public_key, secret.secret_key, public.metadata)
@@ -140,7 +144,7 @@ def read_authority(folder: Path) -> tuple[str, VerifyingKey]:
             f"{folder} is not the directory of a cluster: 'zyre keys authority' founds one, and 'zyre enroll' makes "
             "this machine a member of one"
         )
-    settings = load_zpl(path)
+    settings = load_zpl(path, loss="this computer cannot check other members", remedy=_FROM_A_MEMBER)
     return settings.get("cluster/name"), VerifyingKey(decode_key(settings.get("cluster/authority"), "authority's key"))
 
 
@@ -155,7 +159,8 @@ def read_revoked(folder: Path, authority: VerifyingKey) -> Revocations:
     except FileNotFoundError:
         return NONE_REVOKED
     except (InvalidConfig, InvalidKey) as error:
-        raise InvalidKey(str(path), f"is damaged: {error}; {remedy}") from None
+        why = error.why if isinstance(error, DamagedSettings) else error
+        raise DamagedSettings(path, why, "revoked members could not be kept out", _FROM_A_MEMBER) from None
     if not authority.verifies(revocations.signature, revocations.signed):
         raise InvalidKey(str(path), f"is not signed by the authority of this cluster; {remedy}")
     return revocations
@@ -181,6 +186,10 @@ def join_cluster(directory: Pathname, cluster: str, authority: VerifyingKey, cer
     _write_authority(folder, cluster, authority.octets)  # first, so that programs of the former cluster stop writing
     try:
         read_revoked(folder, authority)
+    except DamagedSettings as error:
+        give_up(
+            folder / REVOKED, error.why, loss="no key counts as revoked", remedy="Other members send the list again"
+        )
     except InvalidKey:  # the list of another cluster, which this computer leaves
         (folder / REVOKED).unlink()
     save_certificate(certificate, folder / NODE)
@@ -218,7 +227,8 @@ class Authority:
             raise InvalidConfig(
                 f"{self.directory} holds no authority, which is on the machine where 'zyre keys authority' was called"
             )
-        self._key = SigningKey(decode_key(load_zpl(path).get("cluster/secret"), "authority's secret key"))
+        settings = load_zpl(path, loss="no member can be added, renewed or revoked")
+        self._key = SigningKey(decode_key(settings.get("cluster/secret"), "authority's secret key"))
         if self._key.public != self.public.octets:
             raise InvalidKey(str(path), "belongs to another authority than the file beside it")
 
@@ -297,7 +307,7 @@ class Authority:
         """
         if not path.exists():
             return None
-        before = load_certificate(path)
+        before = self._load_issued(path)
         if before.public_key != key and not renew and before.public_key not in self.revoked.keys:
             raise InvalidConfig(
                 f"there is a member {path.stem!r} already: choose another name with --name, revoke that member ('zyre "
@@ -305,11 +315,31 @@ class Authority:
             )
         return before
 
-    def issued(self) -> Iterator[Certificate]:
-        """All signed certificates, the oldest first."""
+    def _load_issued(self, path: Path) -> Certificate:
+        """Read a certificate that this authority has signed. With a changed key, the wrong one would be revoked."""
+        try:
+            certificate = load_one_file(path)
+            credential = credential_of(certificate)
+            if self.public.verifies(credential.signature, credential.signed):
+                return certificate
+            why = "its signature is wrong"
+        except (InvalidConfig, InvalidKey) as error:
+            why = error.why if isinstance(error, DamagedSettings) else "it is no signed certificate"
+        raise DamagedSettings(path, why, "its key cannot be renewed or revoked", _FROM_ITS_OWNER)
+
+    def issued(self, *needed: str) -> Iterator[Certificate]:
+        """All signed certificates, the oldest first. Damaged ones are reported and left out. Raises InvalidConfig if
+        the present certificate of a member in ``needed`` is damaged."""
         # macOS writes hidden files beside the real ones to the drives of other systems, for example in a backup
         files = (path for path in (self.directory / ISSUED_FOLDER).rglob("*.cert") if not path.name.startswith("."))
-        found = [load_certificate(path) for path in files]
+        found = []
+        for path in files:
+            try:
+                found.append(self._load_issued(path))
+            except DamagedSettings as error:
+                if path.stem in needed:
+                    raise
+                report_damage(path, error.why, loss=error.loss, remedy=error.remedy)
         return iter(sorted(found, key=lambda certificate: int(certificate.metadata.get(ISSUED, "0"))))
 
     @contextmanager
@@ -337,7 +367,7 @@ class Authority:
         there is no such member.
         """
         taken: list[str] = []
-        members = list(self.issued())
+        members = list(self.issued(*who))
         for one in who:
             signed = [member.public_key for member in members if one in (member.metadata.get(NAME), member.public_key)]
             keys = list(dict.fromkeys(reversed(signed)))  # the newest first; a key may have been signed more than once

@@ -18,9 +18,18 @@ from zyre.engine.transport.descriptor_budget import EXHAUSTED
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.certificate import SECRET_SUFFIX, Certificate, read_certificate, settings_of
 from zyre.security.keys import KeyPair, decode_key, encode_key
+from zyre.support.damage import DamagedSettings
 from zyre.support.textfiles import file_state, user_path
 
-__all__ = ["CertificateStore", "load_certificate", "new_certificate", "new_pair", "pair_from", "save_certificate"]
+__all__ = [
+    "CertificateStore",
+    "load_certificate",
+    "load_one_file",
+    "new_certificate",
+    "new_pair",
+    "pair_from",
+    "save_certificate",
+]
 
 Pathname = str | os.PathLike[str]
 
@@ -30,6 +39,8 @@ _MOST_FILES = 100_000
 _USUAL_SUFFIX = ".cert"
 #: Errors that may go away. EIO and ESTALE come from an unreachable network drive, but also from a single damaged file.
 _TEMPORARY = (*EXHAUSTED, errno.EIO, errno.ESTALE)
+_LOSS = "its keys are not used"
+_REMEDY = "Restore it from a copy, or make a new certificate with 'zyre keys init'"
 
 _log = logging.getLogger("zyre")
 
@@ -84,10 +95,20 @@ def load_certificate(path: Pathname) -> Certificate:
     name = user_path(path)
     if not name.endswith(SECRET_SUFFIX) and os.path.exists(name + SECRET_SUFFIX):
         name += SECRET_SUFFIX
+    return load_one_file(name)
+
+
+def load_one_file(path: Pathname, remedy: str = _REMEDY) -> Certificate:
+    """Read the public or the secret file of a certificate. Raises OSError, InvalidConfig, InvalidKey."""
+    settings = load_zpl(path, loss=_LOSS, remedy=remedy)
     try:
-        return read_certificate(load_zpl(name))
+        certificate = read_certificate(settings)
     except InvalidKey as error:
-        raise InvalidKey(f"{error.what} in {name}", error.why) from None
+        raise InvalidKey(f"{error.what} in {path}", error.why) from None
+    secret = certificate.secret_key  # files of CZMQ and of earlier versions have no checksum, but their keys must match
+    if secret is not None and pair_from(decode_key(secret)).public != certificate.public_key:
+        raise DamagedSettings(path, "its two keys do not belong together", _LOSS, remedy)
+    return certificate
 
 
 class CertificateStore:

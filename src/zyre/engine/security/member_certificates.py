@@ -434,7 +434,7 @@ class MemberProtection(Protection):
                 self._file_state = file_state(folder / REVOKED)
         except (OSError, InvalidConfig, InvalidKey) as error:
             self._unsaved |= unsaved
-            if isinstance(error, OSError):
+            if not isinstance(error, (InvalidConfig, InvalidKey)):
                 self._file_state = ()  # read the file again, because its content is unknown
             self._warn(f"the list of revoked keys cannot be kept: {error}")
 

@@ -16,6 +16,7 @@ from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import IdentityInUse, InvalidConfig, InvalidPeer, StoreError, ZyreError
 from zyre.identity import PeerId
 from zyre.support import filelock
+from zyre.support.damage import DamagedSettings, keep_copy, report_damage
 from zyre.support.textfiles import make_folder_of
 from zyre.wire.zpl import Setting
 
@@ -39,7 +40,7 @@ class KeptIdentity:
 
     The file has the format ZPL. A file that you write yourself needs only ``identity/uuid``. A lock file beside it
     shows that a node uses the identity. The operating system releases the lock when the process ends, even after a
-    crash.
+    crash. ``FILE.spare`` has the identity again, so that a node with a damaged file still gets its durable messages.
 
     Raises IdentityInUse if another node uses the identity, InvalidConfig if the file has a syntax error, and StoreError
     if it cannot be read or created.
@@ -47,6 +48,7 @@ class KeptIdentity:
 
     def __init__(self, path: str | os.PathLike[str], wanted: PeerId | None = None) -> None:
         self.path = Path(path).absolute()
+        self._spare = self.path.with_name(self.path.name + ".spare")
         self._lock: IO[bytes] | None = None
         self._owner = 0
         self._began_at = 0.0
@@ -55,11 +57,12 @@ class KeptIdentity:
         try:
             with self._as_store_error():
                 is_kept = self.path.exists()
-                self.uuid, last = self._read(wanted)
+                self.uuid, last = self._restore(wanted) if is_kept else (wanted or new_identity(), 0)
                 self.incarnation = new_incarnation(last)
                 self._began_at = clock.now()
                 try:
-                    self._write(self.incarnation)
+                    self._write(self.path, self.incarnation)
+                    self._keep_spare()
                 except OSError as error:
                     if not is_kept:
                         raise
@@ -101,26 +104,34 @@ class KeptIdentity:
             time.sleep(_PAUSE)
         self._lock, self._owner = file, os.getpid()
 
-    def _read(self, wanted: PeerId | None) -> tuple[PeerId, int]:
-        if not self.path.exists():
-            return wanted or new_identity(), 0
-        settings = load_zpl(self.path)
+    def _restore(self, wanted: PeerId | None) -> tuple[PeerId, int]:
+        """Read the file, or its spare if it is damaged."""
         try:
-            uuid = PeerId.parse(settings.get(_UUID))
-            last = int(settings.get(_INCARNATION, "0"))
-        except (InvalidPeer, ValueError):
-            raise InvalidConfig(
-                f"{self.path}: {_UUID} is to be 32 hexadecimal digits, {_INCARNATION} a number"
-            ) from None
-        if wanted is not None and wanted != uuid:
-            raise InvalidConfig(f"{self.path} holds the identity {uuid}, and uuid= says {wanted}: give one of them")
-        return uuid, last
+            return _read(self.path, wanted)
+        except DamagedSettings as damage:
+            try:
+                found = _read(self._spare, wanted)
+            except (OSError, InvalidConfig):
+                if wanted is None:
+                    raise damage from None
+                found = wanted, 0
+            kept = keep_copy(self.path.resolve(), link=True)
+            loss = f"nothing is lost, and the node keeps its identity {found[0]}"
+            remedy = "For another identity, delete the file, or edit it and delete its line with the checksum"
+            report_damage(self.path, damage.why, loss=loss, remedy=remedy, kept=kept)
+            return found
 
-    def _write(self, incarnation: int) -> None:
+    def _keep_spare(self) -> None:
+        try:
+            _read(self._spare, self.uuid)
+        except (OSError, InvalidConfig):
+            self._write(self._spare, self.incarnation)
+
+    def _write(self, path: Path, incarnation: int) -> None:
         root = Setting()
         root.put(_UUID, str(self.uuid))
         root.put(_INCARNATION, str(incarnation))
-        save_zpl(root, self.path)
+        save_zpl(root, path)
 
     def release(self) -> None:
         """Unlock the identity, so that other nodes can use it. Further calls do nothing.
@@ -131,9 +142,8 @@ class KeptIdentity:
         if self._lock is not None and self._owner == os.getpid():
             if self._began_at:
                 with suppress(OSError, ZyreError):  # also if the file now belongs to another node
-                    self._read(self.uuid)
-                    if self.path.exists():
-                        self._write(self.incarnation + round((clock.now() - self._began_at) * 1e9))
+                    _read(self.path, self.uuid)
+                    self._write(self.path, self.incarnation + round((clock.now() - self._began_at) * 1e9))
             # Unlock the file explicitly. Closing it is not enough if a process that was just forked has a copy of the
             # descriptor.
             filelock.unlock(self._lock.fileno())
@@ -144,3 +154,17 @@ class KeptIdentity:
         if self._lock is not None:
             self._lock.close()
             self._lock = None
+
+
+def _read(path: Path, wanted: PeerId | None) -> tuple[PeerId, int]:
+    """Return the identity in a file, and the number of its last start. Raises OSError, InvalidConfig."""
+    remedy = "Restore it from a backup, or move it away for a new identity, to which no earlier message is delivered"
+    settings = load_zpl(path, loss="the identity of the node is unknown", remedy=remedy)
+    try:
+        uuid = PeerId.parse(settings.get(_UUID))
+        last = int(settings.get(_INCARNATION, "0"))
+    except (InvalidPeer, ValueError):
+        raise InvalidConfig(f"{path}: {_UUID} is to be 32 hexadecimal digits, {_INCARNATION} a number") from None
+    if wanted is not None and wanted != uuid:
+        raise InvalidConfig(f"{path} holds the identity {uuid}, and uuid= says {wanted}: give one of them")
+    return uuid, last

@@ -22,6 +22,7 @@ import logging
 import os
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Final
 
 from zyre.core.effects import DirectClosed, DirectReturned
@@ -42,6 +43,7 @@ from zyre.core.profile import NodeProfile
 from zyre.engine.clock import now
 from zyre.errors import InvalidConfig
 from zyre.events import Event
+from zyre.support.damage import give_up, resembles
 
 __all__ = ["JOURNAL_LIMIT", "Recorder"]
 
@@ -367,12 +369,19 @@ def _refuse_to_overwrite(path: str) -> None:
     """Raise InvalidConfig if there is a file at ``path`` that is not a journal.
 
     An empty file or a part of a journal's first line is accepted, because a full disk or a power failure can leave such
-    a journal.
+    a journal. A journal with a damaged first line is set aside.
     """
     if not os.path.lexists(path):
         return
     if os.path.isfile(path):
-        with contextlib.suppress(OSError), open(path, "rb") as file:
-            if VERSION_LINE.startswith(file.read(len(VERSION_LINE))):
+        with contextlib.suppress(OSError):
+            with open(path, "rb") as file:
+                begin = file.read(len(VERSION_LINE))
+            if VERSION_LINE.startswith(begin):
+                return
+            if resembles(begin, VERSION_LINE):
+                give_up(
+                    Path(path), "its first line has changed", loss="it cannot be replayed", remedy="A new one begins"
+                )
                 return
     raise InvalidConfig(f"the journal would overwrite {path}, which is not a journal")

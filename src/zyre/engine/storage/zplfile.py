@@ -1,5 +1,5 @@
 """Reads and writes settings files in ZPL, the format of CZMQ. A file is replaced in one step, so that no reader sees an
-incomplete file.
+incomplete file, and has a checksum; see zyre.support.edited_text.
 """
 
 from __future__ import annotations
@@ -8,6 +8,8 @@ import os
 from pathlib import Path
 
 from zyre.errors import InvalidConfig
+from zyre.support.damage import DamagedSettings
+from zyre.support.edited_text import with_checksum, without_checksum
 from zyre.support.syncing import write_file
 from zyre.support.textfiles import decode_text, read_bytes, user_path
 from zyre.wire.zpl import Setting, format_zpl, parse_zpl
@@ -15,9 +17,11 @@ from zyre.wire.zpl import Setting, format_zpl, parse_zpl
 __all__ = ["load_zpl", "save_zpl"]
 
 
-def load_zpl(path: str | os.PathLike[str]) -> Setting:
+def load_zpl(
+    path: str | os.PathLike[str], *, loss: str = "it is not used", remedy: str = "Restore it from a backup"
+) -> Setting:
     """Read a settings file. Raises OSError if the file cannot be read, and InvalidConfig, with the file name and the
-    line, if it has a syntax error.
+    line, if it has a syntax error. If it is damaged, the error is DamagedSettings, with ``loss`` and ``remedy``.
 
     Bytes that are not valid UTF-8 are accepted, and stay unchanged when the settings are saved again.
     """
@@ -25,15 +29,21 @@ def load_zpl(path: str | os.PathLike[str]) -> Setting:
     if "\n" not in text:  # old Macs end lines with CR alone; elsewhere, a CR may belong to a value
         text = text.replace("\r", "\n")
     try:
+        text = without_checksum(text, os.fspath(path))
+    except ValueError as error:
+        hint = ". If you have edited it, delete its line with the checksum" if text and "\0" not in text else ""
+        raise DamagedSettings(path, error, loss, remedy + hint) from None
+    try:
         return parse_zpl(text)
     except InvalidConfig as error:
         raise InvalidConfig(f"{os.fspath(path)}: {error}") from None
 
 
-def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = False) -> None:
+def save_zpl(root: Setting, path: str | os.PathLike[str], *, private: bool = False, checked: bool = True) -> None:
     """Write or replace a settings file in one step. With ``private``, only the file's owner can ever read it.
 
     Raises OSError, InvalidConfig.
     """
-    data = format_zpl(root).encode("utf-8", "surrogateescape")
+    text = format_zpl(root)
+    data = (with_checksum(text) if checked else text).encode("utf-8", "surrogateescape")
     write_file(Path(user_path(path)).resolve(), data, private=private)

@@ -1,0 +1,30 @@
+"""Reads the settings file of a gossip service, which a person or ``Gossip.save`` has written."""
+
+from __future__ import annotations
+
+import os
+from typing import Final
+
+from zyre.engine.storage.zplfile import load_zpl
+from zyre.support.damage import report_damage
+from zyre.support.edited_text import has_checksum
+from zyre.support.textfiles import decode_text, read_bytes, user_path
+from zyre.wire.zpl import Setting
+
+__all__ = ["is_typed", "load_settings"]
+
+_LOSS: Final = "none of its settings is used"
+_REMEDY: Final = "Write it again, or restore it from a backup"
+
+
+def load_settings(path: str | os.PathLike[str]) -> Setting:
+    """Read the settings. An empty file is valid, because entries can be added later. Raises OSError, InvalidConfig."""
+    if os.path.isfile(user_path(path)) and not read_bytes(path):
+        report_damage(path, "it is empty", loss="there are no settings", remedy=_REMEDY)
+        return Setting()
+    return load_zpl(path, loss=_LOSS, remedy=_REMEDY)
+
+
+def is_typed(path: str) -> bool:
+    """Whether a person maintains the file. Its settings are then saved without a checksum, too. Raises OSError."""
+    return os.path.isfile(path) and not has_checksum(decode_text(read_bytes(path), lenient=True))
