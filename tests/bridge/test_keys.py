@@ -16,9 +16,9 @@ def test_a_damaged_key_is_kept_and_replaced(content, tmp_path, caplog):
     (tmp_path / "own.pem").write_text(content)
     keys = BridgeKeys(tmp_path)
     assert keys.certificate != before
-    (kept,) = tmp_path.glob("own-damaged-*.pem")
+    (kept,) = tmp_path.glob("own.pem.damaged")
     assert kept.read_text() == content
-    assert str(kept) in caplog.text
+    assert kept.name in caplog.text
     assert BridgeKeys(tmp_path).certificate == keys.certificate
 
 
@@ -32,7 +32,7 @@ def test_one_damaged_certificate_refuses_no_other_bridge(content, tmp_path, capl
     assert list(keys.known().values()) == [other.certificate]
     assert list(keys.damaged) == [broken]
     keys.context(is_server=True)
-    assert caplog.text.count("pair with it again") == 1, "it is reported once"
+    assert caplog.text.count("Pair again") == 1, "it is reported once"
     assert broken.read_text() == content
 
 

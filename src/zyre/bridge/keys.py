@@ -12,27 +12,25 @@ The first line of each file is ``# zyre bridge 1``, with the version of the form
 from __future__ import annotations
 
 import hashlib
-import logging
 import os
 import re
 import ssl
-import time
-from datetime import timedelta
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
-from zyre.services.own_certificate import self_signed
+from zyre.services.own_certificate import damage_in_pem, self_signed
+from zyre.support.damage import report_damage, set_aside
 from zyre.support.installation import how_to_install
-from zyre.support.syncing import write_file
+from zyre.support.syncing import make_private, write_file
 
 __all__ = ["BridgeKeys"]
 
-_log = logging.getLogger("zyre")
-
 _FIRST_LINE: Final = "# zyre bridge 1\n"
 _MARK: Final = "-----BEGIN CERTIFICATE-----"
-_LIFETIME: Final = timedelta(days=36500)
+_NAME: Final = "zyre bridge"
+_PAIR_AGAIN: Final = "Pair again, by --pair (in a program: code=)"
 #: A flag of OpenSSL for which Python has no name: accept the stored certificates at any time, because the clock of a
 #: computer without a battery can be wrong by years.
 _NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
@@ -49,17 +47,13 @@ class BridgeKeys:
         own = self.directory / "own.pem"
         try:
             (self.directory / "known").mkdir(parents=True, exist_ok=True, mode=0o700)
-            if own.exists() and (reason := _defect_of(own)):
-                kept = own.with_name(f"own-damaged-{time.time_ns()}.pem")
-                own.rename(kept)
-                _log.warning(
-                    "the key of this computer's bridges was damaged, and is kept as %s: %s. There is a new one: pair "
-                    "again with each other bridge, by --pair (in a program: code=)",
-                    kept,
-                    reason,
-                )
+            if own.exists() and (reason := _defect_of(own, has_key=True)):
+                loss = "this computer has a new key, which no other bridge knows"
+                report_damage(own, reason, loss=loss, remedy=_PAIR_AGAIN, kept=set_aside(own))
             if not own.exists():
-                _write(own, _create())
+                with suppress(FileExistsError):  # of two bridges that start at once, both use the key of the first
+                    write_file(own, _FIRST_LINE + _create(), replace=False)
+            make_private(own)
             self.certificate = _certificate_in(own)
         except OSError as error:
             raise self._unusable(error) from error
@@ -76,13 +70,14 @@ class BridgeKeys:
         found, damaged = {}, {}
         for path in sorted((self.directory / "known").glob("*.pem")):
             try:
-                certificate = _certificate_in(path)
-                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=certificate)
-                found[path.stem] = certificate
-            except (InvalidConfig, OSError) as error:  # also ssl.SSLError
-                damaged[path] = str(error)
-                if path not in self.damaged:
-                    _log.warning("the certificate of another bridge cannot be used, so pair with it again: %s", error)
+                if not (reason := _defect_of(path, has_key=False)):
+                    found[path.stem] = _certificate_in(path)
+                    continue
+            except OSError as error:
+                reason = f"it cannot be read: {error.strerror}"
+            damaged[path] = reason
+            if path not in self.damaged:
+                report_damage(path, reason, loss="its bridge cannot connect", remedy=_PAIR_AGAIN)
         self.damaged = damaged
         return found
 
@@ -92,7 +87,7 @@ class BridgeKeys:
         digest = hashlib.sha256(_der(certificate, "the other bridge's certificate")).hexdigest()
         plain = re.sub(r"[^A-Za-z0-9.-]+", "_", name).strip("._") or "bridge"
         try:
-            _write(self.directory / "known" / f"{plain[:40]}-{digest[:8]}.pem", certificate)
+            write_file(self.directory / "known" / f"{plain[:40]}-{digest[:8]}.pem", _FIRST_LINE + certificate)
         except OSError as error:
             raise self._unusable(error) from error
 
@@ -119,24 +114,16 @@ def _der(text: str, place: object) -> bytes:
 
 
 def _certificate_in(path: Path) -> str:
-    text = path.read_text("ascii", "replace")
-    _der(text, path)
-    return text[text.index(_MARK) :].strip() + "\n"
+    return ssl.DER_cert_to_PEM_cert(_der(path.read_text("ascii", "replace"), path))
 
 
-def _defect_of(own: Path) -> str:
-    """The reason why a file holds no key with its certificate; empty if it does. Raises OSError if the file cannot be
-    read."""
+def _defect_of(path: Path, *, has_key: bool) -> str:
+    """The reason why a file cannot be used, or an empty text. Raises OSError if the file cannot be read."""
     try:
-        _certificate_in(own)
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(own, password="")
-    except (InvalidConfig, ssl.SSLError) as error:
-        return str(error)
-    return ""
-
-
-def _write(path: Path, text: str) -> None:
-    write_file(path, _FIRST_LINE + text)
+        _certificate_in(path)
+    except InvalidConfig:
+        return "it has no certificate in PEM format"
+    return damage_in_pem(path, _NAME, has_key=has_key)
 
 
 def _create() -> str:
@@ -145,4 +132,4 @@ def _create() -> str:
         from cryptography.hazmat.primitives.asymmetric import ec
     except ImportError:
         raise InvalidConfig(f"bridges need cryptography and spake2; {how_to_install('security')}") from None
-    return self_signed(ec.generate_private_key(ec.SECP256R1()), f"zyre bridge {os.urandom(4).hex()}", _LIFETIME)
+    return self_signed(ec.generate_private_key(ec.SECP256R1()), f"{_NAME} {os.urandom(4).hex()}")

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any, Final
 
@@ -16,17 +15,13 @@ from zyre.compute.announcements import missing_extra
 from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
 from zyre.errors import InvalidConfig
 from zyre.security.secret import cluster_keys
+from zyre.services.own_certificate import FIRST_DAY, LAST_DAY
 from zyre.support.environment import from_environment
 
 __all__ = ["KEY_SIZE", "Authority", "secrets_given"]
 
 #: Size of an authority's secret key in bytes.
 KEY_SIZE: Final = 32
-#: Validity of all certificates. The dates are constant, because all nodes must create equal certificates of the
-#: authority, and a long time apart, so that no wrong clock makes a certificate invalid. Those of processes need no
-#: earlier end: each exists only in the memory of one process.
-_BEGIN: Final = datetime(2020, 1, 1, tzinfo=UTC)
-_END: Final = datetime(2120, 1, 1, tzinfo=UTC)
 
 
 def secrets_given(secret: str | Sequence[str] | None, *others: object) -> tuple[str, ...]:
@@ -110,8 +105,8 @@ def _certificate(secret: bytes, subject: Any = None) -> Any:
     )
     return (
         x509.CertificateBuilder(issuer, name, public, 1 if is_authority else x509.random_serial_number())
-        .not_valid_before(_BEGIN)
-        .not_valid_after(_END)
+        .not_valid_before(FIRST_DAY)
+        .not_valid_after(LAST_DAY)  # the certificate of a process exists only in its memory
         .add_extension(x509.BasicConstraints(ca=is_authority, path_length=None), critical=True)
         .add_extension(usage, critical=True)  # Python 3.13 and later refuse an authority without it
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)

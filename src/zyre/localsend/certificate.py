@@ -9,12 +9,13 @@ import hashlib
 import os
 import ssl
 import tempfile
-from datetime import timedelta
 from pathlib import Path
 from typing import IO, Final
 
+from zyre.engine.clock import EARLIEST
 from zyre.errors import IdentityInUse, InvalidConfig
-from zyre.services.own_certificate import self_signed
+from zyre.services.own_certificate import damage_in_pem, self_signed
+from zyre.support.damage import DamagedSettings, give_up
 from zyre.support.filelock import lock
 from zyre.support.installation import how_to_install
 from zyre.support.syncing import write_file
@@ -22,7 +23,7 @@ from zyre.support.textfiles import make_folder_of
 
 __all__ = ["Identity", "fingerprint_of"]
 
-_LIFETIME: Final = timedelta(days=3650)
+_NAME: Final = "LocalSend User"
 #: Size of the RSA key in bits, as in LocalSend's apps.
 _KEY_BITS: Final = 2048
 _MARK: Final = "-----BEGIN CERTIFICATE-----"
@@ -51,6 +52,8 @@ class Identity:
         self._lock = open(f"{file}.lock", "ab")  # noqa: SIM115  # closed by close()
         try:
             lock(self._lock.fileno())
+            if file.exists():
+                _check(file)
             self._load(file, "" if file.exists() else _create())
         except BlockingIOError:
             self.close()
@@ -76,8 +79,32 @@ class Identity:
             self.client.check_hostname = False
             self.client.verify_mode = ssl.CERT_NONE  # Connection compares the digest of the certificate instead
             self.client.load_cert_chain(path)  # apps since version 1.18 refuse clients without a certificate
-        except (ValueError, ssl.SSLError) as error:
-            raise InvalidConfig(f"{path} has no key and certificate in PEM format: {error}") from None
+        except (ValueError, ssl.SSLError):
+            raise _damaged(path, "it has no key and certificate in PEM format") from None
+
+
+def _check(path: Path) -> None:
+    """Raise InvalidConfig if a file is damaged. Set it aside if it was never valid."""
+    if why := damage_in_pem(path, _NAME):
+        raise _damaged(path, why)
+    if _was_never_valid(path):
+        loss = "apps see this computer as a new device"
+        give_up(path, "it was made with a wrong clock", loss=loss, remedy="Add it to their favourites again")
+
+
+def _was_never_valid(path: Path) -> bool:
+    """Whether an earlier version has made the certificate, for ten years, on a computer that had started in 1970."""
+    try:
+        from cryptography import x509
+    except ImportError:
+        return False
+    certificate = x509.load_pem_x509_certificate(path.read_bytes())
+    return _NAME in certificate.subject.rfc4514_string() and certificate.not_valid_after_utc.timestamp() < EARLIEST
+
+
+def _damaged(path: Path, why: str) -> DamagedSettings:
+    remedy = "Restore it from a backup, or move it away, and apps see this computer as a new device"
+    return DamagedSettings(path, why, "this device cannot prove its identity", remedy)
 
 
 def fingerprint_of(certificate: bytes | None) -> str:
@@ -94,4 +121,4 @@ def _create() -> str:
             f"without encrypted=False, a LocalSend device needs cryptography; {how_to_install('localsend')}"
         ) from None
     key = rsa.generate_private_key(public_exponent=65537, key_size=_KEY_BITS)
-    return self_signed(key, "LocalSend User", _LIFETIME)
+    return self_signed(key, _NAME)

@@ -2,27 +2,29 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+import ssl
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any, Final
 
-__all__ = ["self_signed"]
+__all__ = ["FIRST_DAY", "LAST_DAY", "damage_in_pem", "self_signed"]
 
-#: A certificate is valid from two days before its creation, because the clock of another computer may be slow.
-_BEFORE: Final = timedelta(days=2)
+#: A certificate is valid from a fixed day to a fixed day, because any of the computers may have a wrong date.
+FIRST_DAY: Final = datetime(1970, 1, 1, tzinfo=UTC)
+LAST_DAY: Final = datetime(2120, 1, 1, tzinfo=UTC)
 
 
-def self_signed(key: Any, name: str, lifetime: timedelta) -> str:
+def self_signed(key: Any, name: str) -> str:
     """Return the private key ``key`` and a new certificate for it, both in PEM format. ``key`` is an object of the
     package ``cryptography``."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
 
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
-    now = datetime.now(UTC)
     certificate = (
         x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
-        .not_valid_before(now - _BEFORE)
-        .not_valid_after(now + lifetime)
+        .not_valid_before(FIRST_DAY)
+        .not_valid_after(LAST_DAY)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .sign(key, hashes.SHA256())
     )
@@ -30,3 +32,41 @@ def self_signed(key: Any, name: str, lifetime: timedelta) -> str:
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
     return (secret + certificate.public_bytes(serialization.Encoding.PEM)).decode()
+
+
+def damage_in_pem(path: Path, name: str, *, has_key: bool = True) -> str:
+    """Return the reason why a file with a certificate is damaged, or an empty text. Raises OSError.
+
+    The file needs no checksum: the certificate has a signature, and the key must belong to it. ``name`` begins the
+    names of zyre's own certificates. Other ones may be signed by an unknown key.
+    """
+    data = path.read_bytes()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        if has_key:
+            context.load_cert_chain(path, password="")
+        else:
+            context.load_verify_locations(path)
+    except ssl.SSLError:
+        return f"it has no {'key and ' if has_key else ''}certificate in PEM format"
+    try:
+        _verify(data, name, has_key)
+    except ImportError:  # a given certificate can be used without the package cryptography
+        pass
+    except Exception:  # the errors of that package have no common base class
+        return "its key or its certificate has changed"
+    return ""
+
+
+def _verify(data: bytes, name: str, has_key: bool) -> None:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+
+    certificate = x509.load_pem_x509_certificate(data)
+    encoded = certificate.public_bytes(serialization.Encoding.DER)
+    if name.encode() in encoded:
+        certificate.verify_directly_issued_by(certificate)
+        if not encoded.endswith(b"\0" + certificate.signature):  # this byte, a number of unused bits, is not signed
+            raise ValueError("the signature has another length")
+    if has_key:  # loading compares the private part of the key with its public part
+        serialization.load_pem_private_key(data, None)

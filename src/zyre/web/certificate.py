@@ -2,13 +2,35 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import ssl
 
 from zyre.errors import InvalidConfig
-from zyre.support.textfiles import read_bytes
+from zyre.support.textfiles import file_state, read_bytes
 
-__all__ = ["check_certificate"]
+__all__ = ["CertificateWatch", "check_certificate"]
+
+_log = logging.getLogger("zyre")
+
+
+class CertificateWatch:
+    """Gives a running server its renewed certificate."""
+
+    def __init__(self, certificate: str, key: str) -> None:
+        self._files = os.path.abspath(certificate), os.path.abspath(key)
+        self._states = list(map(file_state, self._files))
+
+    def update(self, context: ssl.SSLContext) -> None:
+        """If the files have changed, use them for new connections."""
+        before, self._states = self._states, list(map(file_state, self._files))
+        if self._states == before or not all(self._states):
+            return
+        try:
+            check_certificate(*self._files)  # first, because a failed attempt leaves the context without a key
+            context.load_cert_chain(*self._files, password="")
+        except (InvalidConfig, OSError) as error:
+            _log.warning("the former certificate stays in use, because %s", error)
 
 
 def check_certificate(certificate: str, key: str) -> None:

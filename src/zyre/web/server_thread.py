@@ -16,6 +16,7 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError
+from zyre.web.certificate import CertificateWatch
 from zyre.web.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
 
 __all__ = ["ServerThread", "listen"]
@@ -26,6 +27,8 @@ _PORTS: Final = range(8080, 8100)
 _PATIENCE: Final = 10.0
 #: Turns of the event loop after which each accepted connection has reached uvicorn.
 _ACCEPTING: Final = 5
+#: Calls of ``on_tick`` in a second.
+_TICKS: Final = 10
 _THREAD: Final = "zyre web"
 
 _warnings: set[str] = set()
@@ -35,7 +38,7 @@ _warnings: set[str] = set()
 class ServerThread(uvicorn.Server):
     """Serves ``app`` until ``stop``. ``tls`` are the files of a certificate and its key, and ``largest`` is the size
     limit of a WebSocket frame. The event loop calls ``begin`` first, and ``farewell`` before it closes the connections.
-    Raises NetworkError."""
+    It calls ``tick`` once a second. Raises NetworkError."""
 
     def __init__(
         self,
@@ -45,6 +48,7 @@ class ServerThread(uvicorn.Server):
         largest: int = 1 << 16,
         begin: Callable[[], None] = lambda: None,
         farewell: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0),
+        tick: Callable[[], None] = lambda: None,
     ) -> None:
         config = uvicorn.Config(
             app,
@@ -66,7 +70,8 @@ class ServerThread(uvicorn.Server):
             logging.getLogger(logger).addFilter(_is_for_program)
         super().__init__(config)
         self._is_ready = threading.Event()
-        self._begin, self._farewell = begin, farewell
+        self._begin, self._farewell, self._tick = begin, farewell, tick
+        self._certificate = None if tls is None else CertificateWatch(*tls)
         self._thread = threading.Thread(target=lambda: asyncio.run(self.serve([listener])), name=_THREAD, daemon=True)
         self._thread.start()
         if not self._is_ready.wait(_PATIENCE):
@@ -78,6 +83,14 @@ class ServerThread(uvicorn.Server):
         self._begin()
         await super().startup(sockets)
         self._is_ready.set()
+
+    async def on_tick(self, counter: int) -> bool:
+        """Do the periodic work. Returns whether the server should end."""
+        if counter % _TICKS == 0:
+            self._tick()
+            if self._certificate is not None and self.config.ssl is not None:
+                self._certificate.update(self.config.ssl)
+        return await super().on_tick(counter)
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Close all connections."""

@@ -13,6 +13,7 @@ import ipaddress
 import os
 import secrets
 import socket
+import time
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
@@ -23,9 +24,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from zyre.engine.clock import EARLIEST
 from zyre.errors import InvalidConfig
-from zyre.support.syncing import write_file
-from zyre.support.textfiles import read_bytes, read_text, user_path
+from zyre.services.own_certificate import damage_in_pem
+from zyre.support.damage import DamagedSettings
+from zyre.support.syncing import make_private, write_file
+from zyre.support.textfiles import read_bytes, user_path
+from zyre.web.household.secret import household_secret
 
 __all__ = ["Authority"]
 
@@ -41,10 +46,11 @@ _DOMAINS: Final = ("localhost", "local", "home.arpa", "internal", "lan", "test")
 #: The authority is valid from a fixed day to a fixed day, because the computer that makes it may have a wrong date.
 _FIRST_DAY: Final = datetime(2025, 1, 1, tzinfo=UTC)
 _LAST_DAY: Final = datetime(2075, 1, 1, tzinfo=UTC)
-#: A site gets a new certificate at each start. Apple's devices refuse one that is valid for over 825 days. It begins in
-#: the past, because the clock of a phone may be slow.
-_BEFORE: Final = timedelta(days=30)
-_AFTER: Final = timedelta(days=760)
+#: Apple's devices refuse the certificate of a site if it is valid for over 825 days. These reach to both sides, because
+#: the clock of this computer or of a phone may be behind or ahead.
+_BEFORE: Final = timedelta(days=180)
+_AFTER: Final = timedelta(days=610)
+_NAME: Final = "zyre household"
 
 
 class Authority:
@@ -56,24 +62,17 @@ class Authority:
         path = self.folder / "authority.pem"
         try:
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            _create(path, _new_authority())
-            _create(self.folder / "cluster.secret", secrets.token_hex(24) + "\n")
-            self.secret = read_text(self.folder / "cluster.secret").strip()
+            self.secret = household_secret(self.folder / "cluster.secret", is_expected=path.exists())
             """The secret of the household's cluster."""
-            text = read_bytes(path)
-            key, self._certificate = (
-                serialization.load_pem_private_key(text, None),
-                x509.load_pem_x509_certificate(text),
-            )
+            if not path.exists():
+                with suppress(FileExistsError):  # of two programs that start at once, both use the file of the first
+                    write_file(path, _new_authority(), replace=False)
+            self._key, self._certificate = _load(path)
+            self._made_at = path.stat().st_mtime
+        except DamagedSettings:
+            raise
         except OSError as error:
             raise InvalidConfig(f"the household in {self.folder} cannot be used: {error.strerror}") from None
-        except (ValueError, TypeError):
-            key = None
-        if not isinstance(key, ec.EllipticCurvePrivateKey):
-            raise InvalidConfig(
-                f"{path} is damaged; restore it from a backup, or move it away and install the new one on each phone"
-            )
-        self._key = key
 
     @property
     def name(self) -> str:
@@ -101,7 +100,7 @@ class Authority:
             )
         own = f"{socket.gethostname().partition('.')[0]}.local"
         names = [name for host in dict.fromkeys((first, *others, own, "localhost")) if (name := _private_name(host))]
-        key, now = ec.generate_private_key(ec.SECP256R1()), max(datetime.now(UTC), _FIRST_DAY + _BEFORE)
+        key, now = ec.generate_private_key(ec.SECP256R1()), self._today()
         subject = x509.Name([x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "zyre pages")])
         certificate = (
             _builder(self._certificate.subject, subject, key, now - _BEFORE, now + _AFTER, is_authority=False)
@@ -110,6 +109,11 @@ class Authority:
             .sign(self._key, hashes.SHA256())
         )
         return _pem(key, certificate)
+
+    def _today(self) -> datetime:
+        """The date. If the clock was never set, the latest date that has certainly passed."""
+        now = time.time()
+        return datetime.fromtimestamp(now if now > EARLIEST else max(EARLIEST, self._made_at), UTC)
 
 
 def _private_name(host: str) -> x509.GeneralName | None:
@@ -122,21 +126,19 @@ def _private_name(host: str) -> x509.GeneralName | None:
     return x509.IPAddress(address) if any(address in network for network in _NETWORKS) else None
 
 
-def _create(path: Path, text: str) -> None:
-    """Write a secret file unless it exists. Of two programs that start at once, both use the file of the first."""
-    if not path.exists():
-        write_file(draft := path.with_name(f".{secrets.token_hex(8)}"), text)
-        try:
-            with suppress(FileExistsError):
-                os.link(draft, path)
-        except OSError:  # a file system without hard links
-            draft.replace(path)
-        draft.unlink(missing_ok=True)
+def _load(path: Path) -> tuple[ec.EllipticCurvePrivateKey, x509.Certificate]:
+    """Read the key and the certificate of an authority. Raises DamagedSettings, OSError."""
+    make_private(path)
+    text, why = read_bytes(path), damage_in_pem(path, _NAME)
+    if not why and isinstance(key := serialization.load_pem_private_key(text, None), ec.EllipticCurvePrivateKey):
+        return key, x509.load_pem_x509_certificate(text)
+    remedy = "Restore it from a backup, or move it away and install the new one on each phone"
+    raise DamagedSettings(path, why or "its key is of another kind", "pages cannot be encrypted", remedy)
 
 
 def _new_authority() -> str:
     key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, f"zyre household {secrets.token_hex(2).upper()}")])
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, f"{_NAME} {secrets.token_hex(2).upper()}")])
     permitted = [*map(x509.IPAddress, _NETWORKS), *map(x509.DNSName, _DOMAINS)]
     builder = _builder(name, name, key, _FIRST_DAY, _LAST_DAY, is_authority=True)
     limited = builder.add_extension(x509.NameConstraints(permitted, None), critical=True)

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import os
 import tempfile
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import Final
 
 from starlette.applications import Starlette
 from starlette.requests import Request
@@ -25,6 +27,9 @@ from zyre.web.site_files import SiteFiles
 
 __all__ = ["Setup"]
 
+#: The site gets a new certificate when the date has moved by this number of seconds, also because the clock was set.
+_RENEWAL: Final = 86400.0
+
 
 class Setup(Closing):
     """Makes the certificate for a site at ``hosts`` and ``port``, and serves the steps at ``address``. Raises
@@ -35,7 +40,8 @@ class Setup(Closing):
         self.fingerprint = self._authority.fingerprint
         with ExitStack() as stack:
             path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")), "site.pem")
-            write_file(path, self._authority.issue(hosts))
+            self._path, self._hosts = path, hosts
+            self._issue()
             self.tls = (str(path), str(path))
             """The files with the certificate of the site and with its key."""
             routes = [
@@ -46,8 +52,19 @@ class Setup(Closing):
             ]
             listener = stack.enter_context(listen(address, None))
             self.url = f"http://{hosts[0]}:{listener.getsockname()[1]}/"
-            stack.callback(ServerThread(Starlette(routes=routes), listener).stop)
+            stack.callback(ServerThread(Starlette(routes=routes), listener, tick=self._renew).stop)
             self._stack = stack.pop_all()
+
+    def _issue(self) -> None:
+        now = time.time()
+        self._path.parent.mkdir(mode=0o700, exist_ok=True)  # systems delete old temporary files
+        write_file(self._path, self._authority.issue(self._hosts))
+        self._issued_at = now
+
+    def _renew(self) -> None:
+        if abs(time.time() - self._issued_at) > _RENEWAL:
+            with suppress(OSError):  # such as a full disk: the next call tries again
+                self._issue()
 
     def _send_about(self, request: Request) -> Response:
         return JSONResponse({"name": self._authority.name, "fingerprint": self.fingerprint, "port": self._port})
