@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.record_users import MEMBER, WORDS, Agreed, data_file, opened
+from tests.support.record_users import MEMBER, WORDS, Agreed, as_after_a_crash, data_file, opened
 from zyre.eventlog.agreed.consensus import Ballot, Base, Entries, Entry
 from zyre.eventlog.agreed.journal import Commit, Start, Trim
 
@@ -33,7 +33,7 @@ def test_all_that_was_written_is_read(tmp_path):
         (Member, WORDS[3], [], "goes on without a vote"),
         (Member, WORDS[4], WORDS[:4], "not written completely"),  # nothing was promised with the last write
         (Member, WORDS[5], WORDS[:5], "not written completely"),
-        (Member, b"SCORES", WORDS, "damaged at its beginning"),
+        (Member, b"SCORES", WORDS, "its beginning has changed"),
         (Member, b"SCORES\n\0", [], "begins with something else"),
         (Agreed, WORDS[3], WORDS[:3] + WORDS[4:], "1 entries are lost"),  # no other voter relies on a single one
     ],
@@ -46,9 +46,17 @@ def test_a_damaged_file_costs_the_vote_only_if_a_promise_may_be_lost(tmp_path, c
     member.close()
     path = data_file(tmp_path)
     path.write_bytes(path.read_bytes().replace(wrong, b"?" * len(wrong)))
+    as_after_a_crash(tmp_path)
     assert opened(user, tmp_path) == left
     assert warning in caplog.text
     assert path.with_name(f"{path.name}.damaged").exists() == ("completely" not in warning)
+
+
+def test_a_closed_file_that_has_lost_its_end_costs_the_vote(tmp_path, caplog):
+    opened(Member, tmp_path, *WORDS)
+    data_file(tmp_path).write_bytes(data_file(tmp_path).read_bytes()[:-50])
+    assert opened(Member, tmp_path) == []
+    assert "without a vote" in caplog.text
 
 
 def test_files_without_needed_entries_are_removed(tmp_path):

@@ -13,7 +13,7 @@ import pytest
 import zyre
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from tests.support.record_users import WORDS, Log, data_file, opened
+from tests.support.record_users import WORDS, Log, as_after_a_crash, data_file, opened
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.history import History
 from zyre.eventlog.wire import encode_records
@@ -228,12 +228,13 @@ def test_a_full_disk_at_the_start_loses_no_records(tmp_path, monkeypatch):
         (b"", b"", 6, "", False),
         (WORDS[2], WORDS[0], 5, "1 of its entries are left out", True),
         (WORDS[5], b"", 5, "not written completely", False),
-        (b"log 1", b"log 3", 6, "damaged at its beginning", True),
+        (b"log 1", b"log 3", 6, "its beginning has changed", True),
     ],
 )
 def test_only_a_damaged_file_outlasts_its_records(tmp_path, caplog, old, new, left, warning, is_kept):
     opened(Log, tmp_path, *WORDS)
     data_file(tmp_path).write_bytes(data_file(tmp_path).read_bytes().replace(old, new))
+    as_after_a_crash(tmp_path)
     log = Log(tmp_path)
     log.history.trim(float("inf"))
     log.close()

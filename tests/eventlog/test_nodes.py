@@ -331,7 +331,8 @@ def test_a_burst_is_sent_in_few_messages_and_each_record_gets_a_later_time(lan, 
     for _ in range(530):
         one.append("burst")
     sizes = [batch.end - batch.first + 1 for batch in one._replica.history.batches.values()]
-    assert sizes in ([1] * 8 + [512], [1] * 9 + [512])  # rounding of the time decides about the ninth
+    assert sizes[:8] == [1] * 8  # rounding of the time decides about the ninth
+    assert set(sizes[9:]) == set(range(8, 16)), "messages grow with the log, because each has one checksum on the disk"
     assert len(texts(one.read())) == 530, "a reader also finds those that wait"
     lan.run_for(1)
     other.append("answer")

@@ -16,7 +16,7 @@ from tests.support.disk import files_up_to
 from zyre.recording.mcap_file import write_mcap
 from zyre.recording.playing import schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
-from zyre.recording.records import frames_of_record, header, iso_time
+from zyre.recording.records import checked_line, frames_of_record, header, iso_time
 from zyre.recording.writing import LinesFile, RecordingFiles
 from zyre.support.event_json import json_line
 
@@ -110,7 +110,7 @@ def test_files_are_split_and_the_oldest_deleted(tmp_path, path):
 
 
 def test_a_split_recording_is_continued_in_a_new_file(tmp_path, path):
-    before = b"".join(map(json_line, [*begin(), *map(shout, range(10))]))
+    before = b"".join(map(checked_line, [*begin(), *map(shout, range(10))]))
     parts = record(path, 30, split=len(before)).paths
     files = RecordingFiles(path, begin, resume=True, split=len(before))
     files.write([shout(30)])

@@ -69,7 +69,7 @@ def test_a_title_with_more_than_two_wrong_bytes_is_that_of_another_file(tmp_path
     opened(Content, tmp_path, *WORDS)
     path = data_file(tmp_path)
     data = path.read_bytes()
-    for other in (b"ZYR" + data[3:], data[:6]):
+    for other in (b"ZYR" + data[3:], b"zyx"):
         path.write_bytes(other)
         with pytest.raises(zyre.StoreError, match=r"^\S+ is not a file of the kind"):
             opened(Content, tmp_path)

@@ -7,7 +7,7 @@ import pytest
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.nodes import until
-from tests.support.record_users import WORDS, Agreed, Content, Log, data_file, opened
+from tests.support.record_users import WORDS, Agreed, Content, Log, as_after_a_crash, data_file, opened
 from zyre.services.record_file import is_later_version
 
 
@@ -48,12 +48,18 @@ def test_all_records_are_read_after_each_restart(use, tmp_path, caplog):
 def test_a_crash_can_only_cut_off_the_last_record(use, damage, caplog):
     for cut in (*range(1, 44, 3), *range(44, 200, 17)):
         folder, _ = damage(lambda data, cut=cut: data[:-cut])
+        as_after_a_crash(folder)
         found = opened(use, folder)
         assert found == WORDS[: len(found)], cut
         assert len(found) >= len(WORDS) - 1 - cut // 44
         assert "not written completely" in caplog.text or cut >= 44
-        assert not kept(folder)
         caplog.clear()
+
+
+def test_a_closed_file_that_has_lost_whole_records_is_reported(use, damage, caplog):
+    folder, _ = damage(lambda data: data[: data.index(WORDS[3]) + len(WORDS[3])])
+    assert opened(use, folder) == WORDS[:4]
+    assert "missing" in caplog.text
 
 
 def test_a_wrong_byte_costs_one_record_and_the_file_is_kept(use, damage, caplog):

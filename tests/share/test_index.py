@@ -99,7 +99,7 @@ def test_the_age_of_an_index_does_not_depend_on_the_clock(index, monkeypatch):
 
 @pytest.mark.parametrize("damage", [b"", b"{}\n", b'{"format": "zyre shared folder", "version": 2, "writer": "w"}\n'])
 def test_another_format_counts_as_no_index_and_is_kept(index, damage, caplog):
-    for name in ("index.damaged", "index (2).damaged"):
+    for name in ("index.damaged", "index.damaged-2"):
         index.path.write_bytes(damage)
         again = Index(index.path)
         assert again.load() == []
@@ -108,13 +108,14 @@ def test_another_format_counts_as_no_index_and_is_kept(index, damage, caplog):
         assert str(index.path) in caplog.text
 
 
-def test_a_damaged_line_makes_the_whole_index_worthless(index, caplog):
-    """An older line for the same file would make its old content look new."""
+def test_a_damaged_line_costs_only_itself_and_the_index_counts_as_a_backup(index, caplog):
     data = bytearray(index.path.read_bytes())
     data[data.index(b"\n", 200) - 3] ^= 1  # the first line is shorter
     index.path.write_bytes(data)
-    assert Index(index.path).load() == []
-    assert "line 2 of the index" in caplog.text
+    again = Index(index.path)
+    assert len(again.load()) == 3
+    assert (again.is_copy, again.writer != index.writer) == (True, True)
+    assert "its line 2" in caplog.text
 
 
 @needs_file_limit

@@ -80,7 +80,7 @@ def test_a_deletion_is_remembered_for_a_year_in_which_the_folder_was_shared(tmp_
     page = Page("other", 1, list(keeper.replica.records.items()))
     index = tmp_path / CONTROL / "index"
     for age, paths in ((MEMORY - 1000, {"old", "kept"}), (MEMORY + 1000, {"kept"})):
-        index.write_bytes(re.sub(rb'"age": \d+', b'"age": %d' % age, index.read_bytes()))
+        index.write_bytes(re.sub(rb'"age": [^}]+', b'"age": %d' % age, index.read_bytes()))
         keeper = open_keeper(tmp_path)
         assert keeper.replica.records.keys() == paths
     keeper.learn(page)

@@ -101,6 +101,12 @@ def opened(user_type, folder, *words):
     return found
 
 
+def as_after_a_crash(folder):
+    """Remove the sizes that were noted when the files were closed."""
+    for path in folder.rglob("*lock"):
+        path.write_bytes(b"")
+
+
 def data_file(folder):
     """The file that has the latest records."""
     return max(path for path in folder.rglob("*") if re.fullmatch(r"\d+\.\w+", path.name))

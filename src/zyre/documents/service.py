@@ -127,7 +127,7 @@ class Documents:
     def _keep(self, name: str, document: SharedDoc, path: str | os.PathLike[str]) -> None:
         """Store a document in the file ``path`` from now on. If the file exists, its content is added to the
         document."""
-        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),))
+        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), copies=2)
         earlier = self._files.get(name)
         if earlier is not None:
             if earlier.path != file.path:

@@ -20,7 +20,6 @@ A damaged file is read as far as possible. When its records have been removed, i
 
 from __future__ import annotations
 
-import logging
 import struct
 import time
 from collections.abc import Callable
@@ -46,8 +45,6 @@ _AGE_STEP: Final = 60.0
 #: If there are more files than this when the node starts, the records that are still needed are copied to new files,
 #: and the old ones are deleted.
 _MOST_FILES: Final = 32
-
-_log = logging.getLogger("zyre")
 
 
 class Disk(LogFiles):
@@ -108,6 +105,7 @@ class Disk(LogFiles):
         is_cut = False
         born = 0.0
         found = 0
+        follows_damage = any(file.is_damaged for file in self._files)
         for entry in read_entries(data, len(self._title)):
             if isinstance(entry, Damage):
                 damaged += 1
@@ -124,14 +122,18 @@ class Disk(LogFiles):
             else:
                 batch.born = born
                 found += 1
-                _restore(self._history, batch, is_damaged=damaged > 0)
+                _restore(self._history, batch, is_damaged=damaged > 0 or follows_damage)
+        closed_size = self._closed_sizes.get(path.name, 0)
         if not self._has_title(path, data, found):
-            return not self._title.startswith(data)
+            return closed_size > 0 or not self._title.startswith(data)
+        if len(data) < closed_size:
+            self._report(path, f"its last {closed_size - len(data)} bytes are missing", "their records are left out")
+            return True
         if damaged == 1 and is_cut:
-            _log.warning("%s ends with a record that was not written completely; it is left out", path)
-            return False
+            self._report(path, "it ends with a record that was not written completely", "this record is left out")
+            return closed_size > 0
         if damaged:
-            _log.warning("%s is damaged: %d of its entries are left out", path, damaged)
+            self._report(path, "checksums are wrong", f"{damaged} of its entries are left out")
         return damaged > 0
 
     def _compact(self) -> None:

@@ -4,7 +4,6 @@ programs that set none. With the default limits, such a program would delete a p
 from __future__ import annotations
 
 import json
-import logging
 import math
 import sys
 from contextlib import suppress
@@ -15,14 +14,12 @@ from zyre.config import require_positive
 from zyre.errors import StoreError, ZyreError
 from zyre.eventlog.history import Keep
 from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import set_aside
+from zyre.support.damage import give_up
 
 __all__ = ["Limits", "store_limits"]
 
 _DEFAULT: Final = Keep(records=100_000, size=64 * 1024 * 1024, age=86400.0)
 _TITLE: Final = "zyre event log limits 1"
-
-_log = logging.getLogger("zyre")
 
 
 class Limits(NamedTuple):
@@ -63,11 +60,8 @@ def _stored_limits(folder: Path) -> Keep:
     except OSError as error:
         raise StoreError(f"{path} cannot be read: {error}") from error
     except (ValueError, TypeError, ZyreError) as error:
-        _log.warning(
-            "%s is damaged (%s). Nothing is removed from this event log until the program gives keep=, keep_bytes= and "
-            "keep_seconds=. The damaged file is now %s",
-            path, error, set_aside(path).name,
-        )  # fmt: skip
+        remedy = "Nothing is removed from it until the program gives keep=, keep_bytes= and keep_seconds="
+        give_up(path, error, loss="the limits of this event log are unknown", remedy=remedy)
         return Keep(sys.maxsize, sys.maxsize, math.inf)
 
 

@@ -40,6 +40,10 @@ _CREDIT: Final = 0.008
 #: Waiting records are sent at once when they reach this number, or this total size in bytes.
 _MOST_WAITING: Final = 512
 _MOST_BYTES_WAITING: Final = 64 * 1024
+#: Records that are sent together share a checksum on the disk. So they are at most this number, or this share of the
+#: records of the run, and one damaged byte never costs much of a log.
+_FEW_WAITING: Final = 8
+_SHARE_WAITING: Final = 0.03
 #: Size limit of one record in bytes. Programs should send larger data as files.
 _MOST_BYTES: Final = 1024 * 1024
 
@@ -67,6 +71,7 @@ class EventLog(Closable):
         self._disk = disk
         self._waits = waits
         self._remove = remove
+        self._most_waiting = _FEW_WAITING
         self._mutex = ShieldedLock()
         self._number = 0
         self._sent = 0
@@ -129,7 +134,7 @@ class EventLog(Closable):
             self._bytes += size
             self._number = number = self._number + 1
             waiting = len(self._contents)
-            is_full = waiting >= _MOST_WAITING or self._bytes >= _MOST_BYTES_WAITING
+            is_full = waiting >= self._most_waiting or self._bytes >= _MOST_BYTES_WAITING
         if is_full or waiting == 1:
             self._hand_over(number, at_once=is_full)
         return Receipt(self, number), is_full
@@ -160,6 +165,7 @@ class EventLog(Closable):
             times, self._times = self._times, []
             contents, self._contents = self._contents, []
             self._sent = self._number
+            self._most_waiting = min(_MOST_WAITING, max(_FEW_WAITING, int(self._number * _SHARE_WAITING)))
             # After the end of the log, the queue counts as full, so that calls of ``append`` in other threads get an
             # exception.
             self._bytes = _MOST_BYTES_WAITING if self._is_over else 0

@@ -3,7 +3,7 @@
     NUMBER.records     the records of an ordinary log; see zyre.eventlog.disk
     NUMBER.agreed      those of a member of a log with agreed order; see zyre.eventlog.agreed.disk
     lived              the time for which the folder was in use; see zyre.services.lived_time
-    lock               locked by the node that uses the folder
+    lock               locked by the node that uses the folder; has the sizes of closed files
     NAME.place         the position of a reader
 
 Each start of a node begins a new file, so a crash can cut off only the last entry of a file. A file is deleted when
@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from zyre.eventlog.reader_positions import Places
 from zyre.services.lived_time import SAVE_INTERVAL, LivedTime
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
-from zyre.support.damage import set_aside
+from zyre.support.damage import report_damage, set_aside
 from zyre.support.syncing import sync, sync_folder
 
 __all__ = ["MOST_BYTES", "LogFile", "LogFiles"]
@@ -53,6 +53,8 @@ class LogFiles(RecordFile):
         self._lived = LivedTime(folder / "lived", clock)
         self._files: list[LogFile] = []
         self._number = 0
+        self._earlier = 0
+        """The number of the last file of earlier runs."""
         self._is_new = False
         """Whether a file was created after the last sync, so that the folder must be synced, too."""
 
@@ -63,21 +65,35 @@ class LogFiles(RecordFile):
         records are kept."""
         self._lived.load(age / 2)  # the longest time that counts between two runs
         paths = sorted(self.folder.glob(f"*.{self._ending}"))
-        self._number = max((int(path.stem) for path in paths), default=0)
+        self._earlier = self._number = max((int(path.stem) for path in paths), default=0)
         return paths
 
     def _has_title(self, path: Path, data: bytes, readable: int) -> bool:
         """Whether a file begins with the right title. Otherwise, log a warning with the number of ``readable`` entries.
         Raises ValueError if a later version has written the file."""
         if self._title.startswith(data):
-            _log.warning("%s has no records, because a crash has cut it off", path)
+            self._report(path, "a crash has cut it off", "it has no records")
         elif data.startswith(self._title):
             return True
         elif not readable and is_later_version(data, self._title):
             raise ValueError(f"{path.name} was written by a later version of zyre")
         else:
-            _log.warning("%s is damaged at its beginning: %d of its entries can be read", path, readable)
+            self._report(path, "its beginning has changed", f"{readable} of its entries can be read")
         return False
+
+    @staticmethod
+    def _report(path: Path, why: str, loss: str) -> None:
+        remedy = "Other members send missing records again; without any, restore the file from a backup"
+        report_damage(path, why, loss=loss, remedy=remedy)
+
+    def _sizes(self, is_closing: bool) -> dict[str, int]:
+        sizes = {}
+        for path in (file.path for file in self._files):
+            if int(path.stem) <= self._earlier:
+                sizes[path.name] = self._closed_sizes.get(path.name, 0)
+            elif is_closing:
+                sizes[path.name] = path.stat().st_size
+        return sizes
 
     # -- writing -----------------------------------------------------------------------------------------------------
 

@@ -10,10 +10,13 @@ from urllib.parse import quote
 
 from zyre.errors import StoreError
 from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.damage import damage_error
 
 __all__ = ["Places", "file_name"]
 
-_TITLE: Final = "zyre reader 1"
+_TITLE: Final = "zyre reader 2"
+#: In files with this title, the checksum may be missing.
+_EARLIER_TITLE: Final = "zyre reader 1"
 
 
 def file_name(name: str) -> str:
@@ -36,7 +39,7 @@ class Places:
             return self._readers[reader]()
         path = self._path(reader)
         try:
-            return read_checked(path, _TITLE, unchecked_title=_TITLE)
+            return read_checked(path, _TITLE, unchecked_title=_EARLIER_TITLE)
         except FileNotFoundError:
             return None
         except (OSError, ValueError) as error:
@@ -44,10 +47,9 @@ class Places:
 
     def unreadable(self, reader: str, why: object) -> StoreError:
         """Return the error for a reader with a damaged file."""
-        return StoreError(
-            f"the position of the reader {reader!r} in {self._path(reader)} cannot be read: {why}. If you delete this "
-            "file, the reader begins again at since="
-        )
+        loss = f"the position of the reader {reader!r} cannot be read"
+        remedy = "If you delete this file, the reader begins again at since="
+        return damage_error(self._path(reader), why, loss=loss, remedy=remedy)
 
     def keep(self, reader: str, place: Callable[[], str | None]) -> None:
         """Let ``save`` write the position of a reader from now on. It calls ``place`` to get the current position."""

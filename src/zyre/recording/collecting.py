@@ -18,10 +18,10 @@ from zyre.identity import PeerId
 from zyre.recording.collector import Source
 from zyre.recording.mcap_file import require_mcap, write_mcap
 from zyre.recording.merged_histories import History, is_off, labels_of, merge
-from zyre.recording.records import header, iso_time
+from zyre.recording.records import checked_line, header, iso_time
 from zyre.recording.wire import LONGEST
 from zyre.recording.writing import LinesFile, free_path
-from zyre.support.event_json import Record, json_line
+from zyre.support.event_json import Record
 
 if TYPE_CHECKING:
     from zyre.node.node import Node
@@ -151,7 +151,7 @@ def _save(path: Path, records: Iterator[Record]) -> int:
     file, number = LinesFile.create(path), 0
     try:
         while batch := list(islice(records, _BATCH)):
-            file.write(b"".join(map(json_line, batch)))
+            file.write(b"".join(map(checked_line, batch)))
             number += len(batch)
     finally:
         file.close()

@@ -94,12 +94,11 @@ def _data_of(record: Record) -> Any:
 def read_mcap(file: IO[bytes]) -> Iterator[bytes]:
     """Yield the lines of a recording that was saved as MCAP, in order of time. Raises UsageError."""
     require_mcap()
-    from mcap.exceptions import McapError
     from mcap.reader import make_reader
 
     try:
-        for _, channel, message in make_reader(file).iter_messages():
+        for _, channel, message in make_reader(file, validate_crcs=True).iter_messages():
             if channel.message_encoding == "json":
                 yield message.data + b"\n"
-    except McapError as error:
+    except Exception as error:  # damage also gives the errors of the decompressors, and of struct
         raise UsageError(f"the MCAP file cannot be read: {error}; 'mcap recover' may repair it") from None

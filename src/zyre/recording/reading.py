@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from zyre.errors import UsageError
-from zyre.recording.records import FORMAT, VERSION, moment_of
+from zyre.recording.records import FORMAT, VERSION, moment_of, unchecked_line
+from zyre.support.damage import report_damage
 from zyre.support.event_json import Record
 from zyre.support.textfiles import user_path
 
@@ -48,6 +49,8 @@ class Reader:
         """Whether lines of UTF-8 can be added to the file, because it is neither compressed nor in another encoding."""
         self.position = 0
         """Number of bytes that were read from the disk."""
+        self._has_zeros = False
+        self._is_reported = False
 
     @property
     def is_later(self) -> bool:
@@ -67,10 +70,20 @@ class Reader:
                 lines = self._lines(raw, start)
             for line in _whole_objects(lines):
                 self.position = raw.tell()
+                self._has_zeros |= b"\0" in line
                 if line.strip(b"\0\r\n\t "):  # after a power failure, the end of a file can be zeros
                     yield from self._decode(line)
         if not self.records:
             raise UsageError(self._why_empty())
+        self._report_damage()
+
+    def _report_damage(self) -> None:
+        if (self.unreadable or self.is_cut or self._has_zeros) and not self._is_reported:
+            self._is_reported = True
+            remedy = 'Restore it from a copy. In a line that you have edited, delete the field "checksum"'
+            report_damage(
+                self.path, f"{self.records:,} lines can be read", loss="the others are left out", remedy=remedy
+            )
 
     def _why_empty(self) -> str:
         if not self.unreadable:
@@ -95,7 +108,7 @@ class Reader:
     def _decode(self, line: bytes) -> Iterator[Record]:
         record = None
         try:
-            record = json.loads(line.strip(b"\0").decode("utf-8-sig"))
+            record = json.loads(unchecked_line(line.strip(b"\0").removeprefix(codecs.BOM_UTF8)).decode())
         except UnicodeDecodeError:
             self.foreign += 1
         except (ValueError, RecursionError):
@@ -108,6 +121,7 @@ class Reader:
             return
         if record.get("format") == FORMAT and isinstance(record.get("version"), int):
             self.version = max(self.version, record["version"])
+        record.pop("checksum", None)  # of a line that another program has written again
         self.records += 1
         yield record
 

@@ -6,19 +6,36 @@
 
 Each line is complete, so a damaged line has no effect on the others. A file that was continued, or made of several
 files, has several lines of the type ``recording``. Readers skip types that they do not know.
+
+In a file, each line ends with the field ``"checksum": "CRC-32 LENGTH"`` of the bytes before it. Damage keeps the length
+and the form of a line. Any other change is an edit, and is accepted.
 """
 
 from __future__ import annotations
 
 import base64
 import binascii
+import re
 from datetime import UTC, datetime
 from typing import Any, Final
 
 from zyre.roster import Peer
-from zyre.support.event_json import Record
+from zyre.support.checked_text import checksum_of
+from zyre.support.event_json import Record, json_line
 
-__all__ = ["FORMAT", "SHOUTS", "VERSION", "WHISPERS", "frames_of_record", "header", "iso_time", "member", "moment_of"]
+__all__ = [
+    "FORMAT",
+    "SHOUTS",
+    "VERSION",
+    "WHISPERS",
+    "checked_line",
+    "frames_of_record",
+    "header",
+    "iso_time",
+    "member",
+    "moment_of",
+    "unchecked_line",
+]
 
 FORMAT: Final = "zyre recording"
 VERSION: Final = 1
@@ -27,6 +44,25 @@ VERSION: Final = 1
 #: after the time for which they were sent, have types of their own.
 SHOUTS: Final = frozenset({"shout", "reliableshout", "durableshout", "lateshout"})
 WHISPERS: Final = frozenset({"whisper", "reliablewhisper", "durablewhisper", "latewhisper"})
+#: The end of a line with a checksum, even if the name of the field is damaged.
+_CHECKED_END: Final = re.compile(rb', "[^"]{8}": "([0-9a-f]{8}) ([0-9]{1,10})"}\s*')
+
+
+def checked_line(record: Record) -> bytes:
+    """The line of a record in a file."""
+    fields = json_line(record).removesuffix(b"}\n")
+    return fields + f', "checksum": "{checksum_of(fields)} {len(fields)}"}}\n'.encode()
+
+
+def unchecked_line(line: bytes) -> bytes:
+    """Check a line of a file, and return it without its checksum. Raises ValueError if it is damaged."""
+    end = _CHECKED_END.fullmatch(line, max(0, line.rfind(b', "')))
+    if end is None:
+        return line
+    fields = line[: end.start()]
+    if len(fields) == int(end[2]) and checksum_of(fields) != end[1].decode():
+        raise ValueError("the checksum is wrong")
+    return fields + b"}"
 
 
 def header(time: str, peer: str, name: str, **about: object) -> Record:

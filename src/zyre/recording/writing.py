@@ -11,8 +11,8 @@ from typing import Final
 
 from zyre.errors import UsageError
 from zyre.recording.reading import Reader
-from zyre.recording.records import VERSION
-from zyre.support.event_json import Record, json_line
+from zyre.recording.records import VERSION, checked_line
+from zyre.support.event_json import Record
 from zyre.support.textfiles import make_folder_of, user_path
 
 __all__ = ["LinesFile", "RecordingFiles", "free_path"]
@@ -141,7 +141,7 @@ class RecordingFiles:
         self._file.sync()
 
     def _write(self, records: Iterable[Record]) -> None:
-        lines = b"".join(map(json_line, records))
+        lines = b"".join(map(checked_line, records))
         self._file.write(lines)
         self.written += len(lines)
 

@@ -11,7 +11,6 @@ A damaged file is kept beside the new one, with the ending ".damaged". The servi
 
 from __future__ import annotations
 
-import logging
 import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -21,27 +20,34 @@ from typing import Final
 from zyre.errors import InvalidConfig, StoreError
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
 from zyre.support.checked_entries import Damage, packed, read_entries
-from zyre.support.damage import keep_copy
-from zyre.support.syncing import sync, sync_folder
+from zyre.support.damage import keep_copy, report_damage, resembles
+from zyre.support.syncing import create_private, sync, sync_folder
 from zyre.support.textfiles import user_path
 
 __all__ = ["ContentFile"]
 
-#: Largest number of wrong bytes in a damaged title. A file with more differences is a file of another kind.
-_MOST_WRONG: Final = 2
 #: A new file is written when the changes are longer than the content by this number of bytes. Without this margin, a
 #: small content would be written again after every few changes.
 _LEAST_CHANGES: Final = 1 << 20
-
-_log = logging.getLogger("zyre")
+_REMEDY: Final = "Other members send them again; without any, restore the file from a backup"
 
 
 class ContentFile(RecordFile):
     """The file at ``path``. ``kind`` is the title without its version, for instance "zyre state". ``content`` returns
-    the present content of the service, in one or more entries. It is called in a background thread."""
+    the present content of the service, in one or more entries. It is called in a background thread.
+
+    Each entry is written ``copies`` times, for a service that ignores duplicates, and cannot use an entry without the
+    earlier ones.
+    """
 
     def __init__(
-        self, path: str | os.PathLike[str], kind: str, version: int, name: str, content: Callable[[], Sequence[bytes]]
+        self,
+        path: str | os.PathLike[str],
+        kind: str,
+        version: int,
+        name: str,
+        content: Callable[[], Sequence[bytes]],
+        copies: int = 1,
     ) -> None:
         if not os.fspath(path):
             raise InvalidConfig("store= is the path of a file, not an empty text")
@@ -51,7 +57,7 @@ class ContentFile(RecordFile):
         """The entries after the first damaged one. They were read by ``open``, too."""
         self._kind, self._name = kind, name.replace("\n", " ")
         self._title = f"{kind} {version}\n{self._name}\n".encode()
-        self._content = content
+        self._content, self._copies = content, copies
         self._most = 0
         """If the file is larger than this number of bytes, it is replaced by a new one without old changes."""
         self._is_outdated = False
@@ -75,7 +81,7 @@ class ContentFile(RecordFile):
             return []
         if not data:
             if was_used:
-                _log.warning("the store %s is empty, although it was used before a power failure or crash", self.path)
+                report_damage(self.path, "it is empty", loss="all changes are missing", remedy=_REMEDY)
             return []
         start, is_damaged = self._check_title(data)
         entries: list[bytes] = []
@@ -88,21 +94,30 @@ class ContentFile(RecordFile):
                 self.rescued.append(entry)
             else:
                 entries.append(entry)
-        if is_cut:  # a power failure has cut off the last change
-            _log.warning("the last change in the store %s was not written completely; it is left out", self.path)
-        elif is_damaged:
-            kept = keep_copy(Path(self.path), link=True).name
-            count = len(entries) + len(self.rescued)
-            _log.warning("the store %s is damaged: %d of its entries can be read. It is now %s", self.path, count, kept)
-        elif entries:  # an undamaged file is continued, not replaced
-            self._continue(len(data), len(data))
+        if not is_damaged and entries and len(data) >= self._closed_sizes.get(self._title.decode(), 0):
+            self._continue(len(data), len(data))  # an undamaged file is continued, not replaced
+        elif is_cut or not is_damaged:
+            self._report("its end is missing, or was not written completely", "the last changes are left out")
+        else:
+            self._report(f"{len(entries) + len(self.rescued)} of its entries can be read", "other changes are left out")
         return entries
+
+    def _report(self, why: str, loss: str) -> None:
+        report_damage(self.path, why, loss=loss, remedy=_REMEDY, kept=keep_copy(Path(self.path), link=True))
+
+    def _sizes(self, is_closing: bool) -> dict[str, int]:
+        return {self._title.decode(): self._size if is_closing else 0}  # a running node replaces it by a shorter one
 
     def _check_title(self, data: bytes) -> tuple[int, bool]:
         """Check the first two lines of the file. Returns the position after them, and whether they are damaged. Raises
         StoreError."""
         if data.startswith(self._title):
             return len(self._title), False
+        begin = data[: len(self._title)]
+        flipped = (int.from_bytes(begin) ^ int.from_bytes(self._title)).bit_count()
+        is_own = b"\0" in begin or (flipped == 1 and self._title.decode() in self._closed_sizes)
+        if is_own and resembles(data, self._title):  # damage can look like another name or a later version
+            return len(self._title), True
         if is_later_version(data, self._title):
             raise StoreError(f"{self.path} was written by a later version of zyre")
         title, _, rest = data.partition(b"\n")
@@ -113,9 +128,7 @@ class ContentFile(RecordFile):
                 other = name.decode("utf-8", "replace")
                 raise StoreError(f"{self.path} belongs to {other!r}, not to {self._name!r}: give each its own file")
             return len(title) + len(name) + 2, False
-        begin = data[: len(self._title)]
-        wrong = sum(one != other for one, other in zip(begin, self._title, strict=False))
-        if any(begin) and (wrong > _MOST_WRONG or len(begin) < len(self._title)):
+        if not resembles(data, self._title):
             raise StoreError(f"{self.path} is not a file of the kind {self._kind!r}; it was left as it is")
         return len(self._title), True
 
@@ -136,7 +149,7 @@ class ContentFile(RecordFile):
     def write(self, change: bytes) -> None:
         """Add a change to the file. If this fails, the reason is stored in ``failure``, and the thread later writes the
         whole content to a new file."""
-        entry = packed(change)
+        entry = packed(change) * self._copies
         with self._guard:
             if self._meanwhile is not None:
                 self._meanwhile.append(entry)
@@ -174,8 +187,9 @@ class ContentFile(RecordFile):
         self._meanwhile = []
         self._is_outdated = False  # reset before the content is read, because it may change again during the write
         try:
-            data = self._title + b"".join(map(packed, self._content()))
-            with open(os.open(fresh, APPEND | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+            data = self._title + b"".join(map(packed, self._content())) * self._copies
+            Path(fresh).unlink(missing_ok=True)
+            with open(create_private(fresh, APPEND), "wb") as file:
                 file.write(data)
                 file.flush()
                 sync(file.fileno())

@@ -9,7 +9,6 @@ the first one begins again with the computer, and differs from computer to compu
 from __future__ import annotations
 
 import json
-import logging
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -17,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import set_aside
+from zyre.support.damage import give_up
 
 __all__ = ["LivedTime"]
 
@@ -27,8 +26,6 @@ _TITLE: Final = "zyre lived time 1"
 SAVE_INTERVAL: Final = 600.0
 #: Shortest time in seconds between two writes of the file.
 _LEAST: Final = 60.0
-
-_log = logging.getLogger("zyre")
 
 
 class LivedTime:
@@ -65,11 +62,7 @@ class LivedTime:
             pass
         except (OSError, ValueError, TypeError, OverflowError) as error:
             lived = 0.0
-            try:
-                kept = f"; it was renamed to {set_aside(self._path).name}"
-            except OSError:
-                kept = ""
-            _log.warning("%s is damaged, so records are kept for longer (%s)%s", self._path, error, kept)
+            give_up(self._path, error, loss="records are kept for longer", remedy="Nothing needs to be done")
         self.offset = lived - now
         self.save()
 

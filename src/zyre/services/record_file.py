@@ -7,10 +7,14 @@ A record is written before the program continues, and a thread syncs the file to
 failure can remove the last entries, and cut off one of them.
 
 After an error such as a full disk, the thread tries every few seconds to write everything that is missing.
+
+A file that has lost whole entries at its end looks undamaged. So the lock file has one entry with the sizes that the
+files had when they were closed.
 """
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import threading
@@ -20,6 +24,7 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from zyre.errors import StoreError
+from zyre.support.checked_entries import packed, read_entries
 from zyre.support.file_threads import start_file_thread
 from zyre.support.filelock import lock
 from zyre.support.forks import abandon_in_child
@@ -30,8 +35,9 @@ __all__ = ["APPEND", "SYNC_INTERVAL", "RecordFile", "is_later_version"]
 
 T = TypeVar("T")
 
+_BINARY: Final = getattr(os, "O_BINARY", 0)
 #: Flags to open a file for ``RecordFile``.
-APPEND: Final = os.O_WRONLY | os.O_APPEND | getattr(os, "O_BINARY", 0)
+APPEND: Final = os.O_WRONLY | os.O_APPEND | _BINARY
 #: Seconds to wait for the lock: a node that has used the file may still be writing its last records.
 _LOCK_TIMEOUT: Final = 5.0
 #: Seconds between two syncs to the disk, unless a program waits for one.
@@ -66,6 +72,8 @@ class RecordFile:
         """Whether a write or sync has failed. If so, all unsynced records must be written again, to a new file. A later
         successful sync would not prove that they are on the disk, because systems drop data that they could not
         write."""
+        self._closed_sizes: dict[str, int] = {}
+        """The sizes that earlier runs have noted; see ``_sizes``."""
         self._lock = -1
         self._news = threading.Event()
         self._hurry = threading.Event()
@@ -82,10 +90,13 @@ class RecordFile:
         """Lock the files, and return the result of ``read``. A missing folder is created. Raises StoreError."""
         try:
             make_folder_of(self._lock_path)
-            self._lock = os.open(self._lock_path, os.O_RDWR | os.O_CREAT, 0o600)
+            self._lock = os.open(self._lock_path, os.O_RDWR | os.O_CREAT | _BINARY, 0o600)
             abandon_in_child(self)
             self._wait_for_lock()
-            return read()
+            self._read_sizes()
+            content = read()
+            self._note_sizes(is_closing=False)
+            return content
         except BaseException as error:
             self._end()
             if isinstance(error, StoreError) or not isinstance(error, (OSError, ValueError)):
@@ -102,6 +113,21 @@ class RecordFile:
                 if time.monotonic() > deadline:
                     raise StoreError(f"{self._about} is in use by another node or process") from None
             time.sleep(0.01)
+
+    def _read_sizes(self) -> None:
+        os.lseek(self._lock, 0, os.SEEK_SET)
+        entry = next(read_entries(os.read(self._lock, os.fstat(self._lock).st_size), 0), None)
+        if isinstance(entry, bytes):
+            self._closed_sizes = json.loads(entry)
+
+    def _note_sizes(self, *, is_closing: bool) -> None:
+        with suppress(OSError):  # such as a full disk: the records themselves do not depend on the note
+            os.lseek(self._lock, 0, os.SEEK_SET)
+            os.write(self._lock, packed(json.dumps(self._sizes(is_closing)).encode()))
+
+    def _sizes(self, is_closing: bool) -> dict[str, int]:
+        """For each file, the number of bytes that the next run must find, even after a crash. Raises OSError."""
+        raise NotImplementedError
 
     def start(self) -> None:
         """Start the thread that syncs the records to the disk."""
@@ -204,6 +230,8 @@ class RecordFile:
             has_failed = self._has_lost
             self.attempts = self._begun
             self._saved()
+        if not has_failed:
+            self._note_sizes(is_closing=True)
         self._end()
 
     def _save(self) -> None:

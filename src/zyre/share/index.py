@@ -11,29 +11,28 @@ start uses a new writer, unless ``closed`` proves that the index is as the last 
 written when sharing ends. It has the time at which the index was last changed, which no copy has, and an identifier of
 the time since the computer was started.
 
-A damaged index is not used, because it could make an old file look new. The folder is then compared as if it had never
-been shared: no file is deleted, but files that other nodes have deleted come back. The damaged file is kept.
+Damaged lines are left out. For their files, the index has then gone back to an earlier state: no file is deleted, but
+files that other nodes have deleted can come back. The damaged file is kept.
 """
 
 from __future__ import annotations
 
 import errno
 import json
-import logging
 import os
 import secrets
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from io import FileIO
 from pathlib import Path
 from typing import Any, Final, NamedTuple
-from zlib import crc32
 
 from zyre.errors import DecodeError
-from zyre.files.names import free_name
 from zyre.files.partial import write_at
 from zyre.share.versions import Present, Record
 from zyre.share.wire import decode_record, encode_record
+from zyre.support.checked_text import checksum_of
+from zyre.support.damage import keep_copy, report_damage
 from zyre.support.syncing import replace_text
 
 __all__ = ["Entry", "Index"]
@@ -46,8 +45,6 @@ _END: Final = "end"
 _HEAD: Final = 200
 #: Changes when the computer is started.
 _BOOT_ID: Final = "/proc/sys/kernel/random/boot_id"
-
-_log = logging.getLogger("zyre")
 
 
 class Entry(NamedTuple):
@@ -90,43 +87,45 @@ class Index:
         """Read all entries. Also set ``writer``: to the stored text if the index is as the last program left it,
         otherwise to a new one.
 
-        The result is empty if the index file is missing or damaged.
+        The result is empty if the index file is missing.
         """
-        entries: dict[str, Entry] = {}
         self.writer = secrets.token_hex(8)
         try:
             self.written = self.path.stat().st_mtime
-            about, *lines = _read(self.path)
-            for line in lines:
-                if line != _END:
-                    entry = _decode(line)
-                    entries[entry.path] = entry
+            data = self.path.read_bytes()
         except FileNotFoundError:
             return []
-        except DecodeError as error:
-            kept = free_name(self.path.with_suffix(".damaged"))
-            self.path.replace(kept)
-            self.damage = f"{error}; it is now {kept.name}. Files that other nodes have deleted may return"
-            _log.warning("%s cannot be used: %s", self.path, self.damage)
-            return []
-        closed, seal = self._closed(), self._seal(str(about["writer"]))
+        about, entries, why = _read(data)
+        closed, seal = self._closed(), self._seal(str(about.get("writer")))
+        size = _number(closed.pop("size", 0))
+        if not why and closed.get("writer") == seal["writer"] and len(data) < size:
+            why = "its end is missing"
         inode = self.path.stat().st_ino
         is_replaced = closed.get("writer") == seal["writer"] and closed.get("changed") != seal["changed"]
         self.is_copy = is_replaced or about.get("inode", inode) != inode
         self._age = max(1, _number(about.get("age")), _number(closed.pop("age", 0)))
-        if closed == seal:
+        if why:
+            self._report(why)
+            self.is_copy |= data.endswith(b"\n")  # a torn last line is usual after a crash
+        elif closed == seal:
             self.writer = seal["writer"]
-        return list(entries.values())
+        return entries
+
+    def _report(self, why: str) -> None:
+        kept = keep_copy(self.path)
+        loss = "files that other nodes have deleted may return"
+        self.damage = f"damaged ({why}), and kept as {kept.name}: {loss}"
+        report_damage(self.path, why, loss=loss, remedy="Delete them again; no file is lost", kept=kept)
 
     def _closed(self) -> dict[str, Any]:
         """Read and delete the file ``closed``. The result is empty if the last program did not end normally."""
         file = self.path.with_name("closed")
         try:
-            closed = json.loads(file.read_text("utf-8"))
+            closed = _read_object(file.read_bytes())
             file.unlink()
-        except (OSError, ValueError):
+        except OSError:
             return {}
-        return closed if isinstance(closed, dict) else {}
+        return closed
 
     def _seal(self, writer: str) -> dict[str, Any]:
         return {"writer": writer, "changed": self.path.stat().st_ctime_ns, "boot": _boot()}
@@ -163,7 +162,7 @@ class Index:
         with open(fresh, "wb") as file:
             inode = os.fstat(file.fileno()).st_ino
             head = {"format": _FORMAT, "version": _VERSION, "writer": self.writer, "inode": inode, "age": self.age}
-            file.write(json.dumps(head).encode() + b"\n")
+            file.write(_format_object(head).encode() + b"\n")
             self._lines = 0
             for entry in entries:
                 file.write(_encode(entry))
@@ -190,7 +189,8 @@ class Index:
         """Write the file ``closed``. It tells the next start that the program has not crashed."""
         with self._open() as file:
             os.fsync(file.fileno())
-        replace_text(self.path.with_name("closed"), json.dumps(self._seal(self.writer) | {"age": self.age}))
+        closed = self._seal(self.writer) | {"age": self.age, "size": self.path.stat().st_size}
+        replace_text(self.path.with_name("closed"), _format_object(closed))
 
 
 def _boot() -> str:
@@ -207,7 +207,7 @@ def _number(value: object) -> int:
 
 
 def _sealed(text: str) -> bytes:
-    return f"{crc32(text.encode()):08x} {text}\n".encode()
+    return f"{checksum_of(text)} {text}\n".encode()
 
 
 def _encode(entry: Entry) -> bytes:
@@ -216,22 +216,37 @@ def _encode(entry: Entry) -> bytes:
     return _sealed(json.dumps([*encode_record(entry.path, entry.record), entry.present, last]))
 
 
-def _read(path: Path) -> Iterator[Any]:
-    """Yield the JSON value of each line in the index file. The first value is a dict with the ``writer``. A damaged
-    last line is skipped, because a crash can cut it off. Raises DecodeError for any other damage."""
-    head, *lines = path.read_bytes().split(b"\n")
+def _format_object(fields: dict[str, Any]) -> str:
+    return json.dumps(fields | {"checksum": checksum_of(json.dumps(fields))})
+
+
+def _read_object(text: bytes) -> dict[str, Any]:
+    """Return the fields of a JSON object, or none if it is damaged. Earlier releases wrote no checksum."""
     try:
-        about = json.loads(head)
-        if (about["format"], about["version"]) != (_FORMAT, _VERSION) or "writer" not in about:
-            raise DecodeError("the index of a shared folder has another format")
-        yield about
-    except (ValueError, KeyError, TypeError):
-        raise DecodeError("the index of a shared folder has no first line") from None
-    for number, line in enumerate(lines, 1):
-        if f"{crc32(line[9:]):08x} ".encode() == line[:9]:
-            yield json.loads(line[9:])
-        elif number < len(lines):
-            raise DecodeError(f"line {number + 1} of the index of a shared folder is damaged")
+        fields = dict(json.loads(text))
+    except (ValueError, TypeError):
+        return {}
+    return fields if fields.pop("checksum", None) in (None, checksum_of(json.dumps(fields))) else {}
+
+
+def _read(data: bytes) -> tuple[dict[str, Any], list[Entry], str]:
+    """Return the first line of an index, its undamaged entries, and the reason if it is damaged."""
+    head, *lines = data.removesuffix(b"\n").split(b"\n")
+    about = _read_object(head)
+    if about and (about.get("format"), about.get("version")) != (_FORMAT, _VERSION):
+        return {}, [], "it has another format"
+    why = "" if "writer" in about else "its first line cannot be read"
+    entries: dict[str, Entry] = {}
+    for number, line in enumerate(lines, 2):
+        try:
+            if f"{checksum_of(line[9:])} ".encode() != line[:9]:
+                raise DecodeError("wrong checksum")
+            if (fields := json.loads(line[9:])) != _END:
+                entry = _decode(fields)
+                entries[entry.path] = entry
+        except ValueError:
+            why = why or f"its line {number} cannot be read"
+    return about, list(entries.values()), why
 
 
 def _decode(fields: Any) -> Entry:

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import errno
 import json
-import logging
 import os
 import re
 import sys
@@ -22,6 +21,7 @@ from typing import Final
 from zlib import crc32
 
 from zyre.share.versions import folders_of
+from zyre.support.damage import give_up
 from zyre.support.syncing import replace_text
 
 __all__ = ["Elsewhere", "MountTable", "disk_at"]
@@ -29,8 +29,6 @@ __all__ = ["Elsewhere", "MountTable", "disk_at"]
 _TABLE: Final = "/proc/self/mountinfo"
 #: Stands for a part behind a link. For other parts, `disk_at` names the disk.
 _LINK: Final = "link"
-
-_log = logging.getLogger("zyre")
 
 
 class MountTable:
@@ -86,9 +84,8 @@ class Elsewhere:
             pass
         except (ValueError, TypeError):
             self._is_damaged = True
-            kept = file.with_suffix(".damaged")
-            file.replace(kept)
-            _log.warning("%s was damaged, and is now %s: check that all disks in the folder are mounted", file, kept)
+            loss = "it is not known which parts of the folder lie on other disks"
+            give_up(file, "its checksum is wrong", loss=loss, remedy="Check that all disks in the folder are mounted")
 
     def missing(
         self,

@@ -27,6 +27,7 @@ from zyre.core.own_addresses import Locality
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.fates import Fate
+from zyre.support.damage import damage_text, report_damage
 from zyre.support.textfiles import user_path
 
 __all__ = ["Moment", "Replay", "ReplayDiffers"]
@@ -378,8 +379,12 @@ def _files(path: Path) -> Iterator[Path]:
     older = path.with_name(path.name + ".1")
     try:
         before = _read_about(older)
-    except (OSError, DecodeError):
+    except OSError:
         before = {}
+    except DecodeError as error:
+        before = {}
+        if about["segment"]:
+            report_damage(older, error.why, loss="it is left out", remedy=f"The replay begins with {path.name}")
     is_same_node = before.get("identity") == about["identity"]
     if about["segment"] and is_same_node and before.get("segment") == about["segment"] - 1:
         yield older
@@ -408,7 +413,8 @@ def _read(path: Path) -> Iterator[Record]:
             try:
                 yield from decode_records(block, checksum)
             except DecodeError as error:
-                raise DecodeError(f"{path} is damaged: {error.why}") from error
+                loss, remedy = "the replay ends here", "For the rest, use a copy of the journal"
+                raise DecodeError(damage_text(path, error.why, loss=loss, remedy=remedy)) from error
 
 
 def _check_beginning(line: bytes, path: Path) -> None:

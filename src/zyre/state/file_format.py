@@ -19,7 +19,8 @@ __all__ = ["KIND", "VERSION", "encode_change", "encode_content", "encode_write",
 
 KIND: Final = "zyre state"
 VERSION: Final = 1
-#: Number of keys in one entry of the whole content.
+#: Largest number of keys in one entry of the whole content, and the number of entries of a section with fewer keys
+#: than these can hold. So a damaged entry costs at most a hundredth of a large section.
 _PART: Final = 100
 
 
@@ -49,8 +50,8 @@ def encode_content(changes: Changes) -> list[bytes]:
     parts: list[bytes] = []
     names = {writer.life: writer.name for writer in changes.writers}
     for section, items in changes.sections:
-        left = iter(items.items())
-        while part := dict(islice(left, _PART)):
+        left, size = iter(items.items()), min(_PART, max(1, len(items) // _PART))
+        while part := dict(islice(left, size)):
             lives = {item.life for item in part.values()}
             writers = [Writer(life, 0, 0, names.get(life, "")) for life in lives]
             parts.append(encode_body(Changes(0, writers, [(section, part)])))

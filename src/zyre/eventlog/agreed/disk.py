@@ -26,12 +26,12 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
-from zyre.eventlog.agreed.journal import Memory
+from zyre.eventlog.agreed.journal import Memory, is_about_membership
 from zyre.eventlog.log_files import MOST_BYTES, LogFile, LogFiles
 from zyre.eventlog.reader_positions import file_name
 from zyre.services.record_file import SYNC_INTERVAL
 from zyre.support.checked_entries import Damage, packed, read_entries
-from zyre.support.damage import set_aside
+from zyre.support.damage import report_damage, set_aside
 from zyre.support.syncing import sync
 
 __all__ = ["AgreedDisk"]
@@ -41,6 +41,9 @@ _LABEL: Final = 4
 #: If there are more files than this when the node starts, all entries are written to a new file, and the others are
 #: deleted.
 _MOST_FILES: Final = 16
+#: After these numbers of syncs of a file, the records that name this member and the voters are repeated. Without one of
+#: them, a single voter could use none of its entries.
+_REPEAT_AT: Final = frozenset((8, 64, 512))
 
 _log = logging.getLogger("zyre")
 
@@ -74,6 +77,8 @@ class AgreedDisk(LogFiles):
         self._on_written = on_written
         self._syncs = 0
         """Number of syncs of the present file."""
+        self._membership: dict[int, bytes] = {}
+        """The latest record of each kind that is repeated."""
         self._jobs: list[_Job] = []
         self._has_moved = False
         """Whether the position of a reader has changed."""
@@ -90,13 +95,16 @@ class AgreedDisk(LogFiles):
 
     def _read_files(self, age: float) -> None:
         paths = self._earlier_files(age)
+        files = []
+        path = self.folder
         try:
-            files = [LogFile(path, is_damaged=self._read(path)) for path in paths]
+            for path in paths:
+                files.append(LogFile(path, is_damaged=self._read(path)))
             self.memory.saved()
             self._files = files
         except DecodeError as error:
-            if not self._rescue(paths, error):
-                self._set_aside(paths, error)
+            if not self._rescue(paths, path, error):
+                self._set_aside(paths, path, error)
         if self.memory.commits:
             self._lived.at_least(self.memory.commits[-1].born)
         self.memory.lived = self._lived.now()
@@ -115,7 +123,7 @@ class AgreedDisk(LogFiles):
         readable = sum(isinstance(entry, bytes) for entry in entries)
         has_title = self._has_title(path, data, readable) or self._title.startswith(data)
         if not has_title and (not readable or isinstance(entries[0], Damage)):
-            raise DecodeError(f"{path.name} begins with something else")
+            raise DecodeError("it begins with something else")
         lost_sync = 0
         damage = None
         for entry in entries:
@@ -127,12 +135,15 @@ class AgreedDisk(LogFiles):
                 self.memory.add(entry[_LABEL:])
                 lost_sync = (number + 1) // 2
             elif number // 2 > lost_sync:
-                raise DecodeError(f"{path.name} is damaged at byte {damage.start}")
+                raise DecodeError(f"a checksum is wrong at byte {damage.start}")
+        whole = len(data) if damage is None else damage.start
+        if whole < self._closed_sizes.get(path.name, 0):
+            raise DecodeError(f"records are missing from byte {whole} on")
         if damage is not None:
-            _log.warning("%s ends with a record that was not written completely; it is left out", path)
+            self._report(path, "it ends with a record that was not written completely", "this record is left out")
         return not has_title
 
-    def _rescue(self, paths: list[Path], error: DecodeError) -> bool:
+    def _rescue(self, paths: list[Path], damaged: Path, error: DecodeError) -> bool:
         """If this member is the only voter, read all undamaged records. No other member relies on its votes, or could
         send it the entries again. Returns False for a log with more voters."""
         memory = Memory()
@@ -146,20 +157,17 @@ class AgreedDisk(LogFiles):
         lost = memory.fill()
         self.memory = memory
         self._files = [LogFile(path, is_damaged=True) for path in paths]
-        _log.warning("%s in %s: all undamaged records can be read, and %d entries are lost", error, self.folder, lost)
+        loss = f"all undamaged records can be read, and at least {lost} entries are lost"
+        report_damage(damaged, error.why, loss=loss, remedy="To get them back, restore the folder from a backup")
         return True
 
-    def _set_aside(self, paths: list[Path], error: DecodeError) -> None:
+    def _set_aside(self, paths: list[Path], damaged: Path, error: DecodeError) -> None:
         """Rename the damaged files, and continue without them as a new member of the log. The old membership cannot be
         used any more, because its votes are not known."""
-        _log.warning(
-            "%s: this node goes on without a vote in this event log, and gets the records from the other members. The "
-            "old files in %s now end in .damaged",
-            error,
-            self.folder,
-        )
-        for path in paths:
-            set_aside(path)
+        kept = {path: set_aside(path) for path in paths}
+        loss = "this node goes on without a vote in this event log, and without its records"
+        remedy = "Other members send the records again; without any, restore the folder from a backup"
+        report_damage(damaged, error.why, loss=loss, remedy=remedy, kept=kept.get(damaged))
         self.memory = Memory()
 
     # -- writing -----------------------------------------------------------------------------------------------------
@@ -207,12 +215,17 @@ class AgreedDisk(LogFiles):
         count = len(self._files)
         base = 0
         try:
+            if self._syncs in _REPEAT_AT and self._descriptor >= 0:
+                for record in self._membership.values():
+                    self._append(packed(record, (2 * self._syncs).to_bytes(_LABEL, "big")))
             for job in jobs:
                 base = max(base, job.base)
                 if job.begins_after >= 0 or self._descriptor < 0:
                     self._begin_file(job.begins_after)
                     self._syncs = 0
                 for record in job.records:
+                    if is_about_membership(record):
+                        self._membership[record[0]] = record
                     number = 2 * self._syncs + (record is jobs[-1].records[-1])
                     self._append(packed(record, number.to_bytes(_LABEL, "big")))
             sync(self._descriptor)

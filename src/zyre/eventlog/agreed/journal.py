@@ -29,7 +29,7 @@ from zyre.eventlog.agreed.wire import CHOICE_FIELDS, REMOVED_FIELDS, Removed, de
 from zyre.eventlog.wire import StreamKey
 from zyre.wire.fields import Cursor
 
-__all__ = ["Commit", "Memory", "Seen", "Start", "Trim", "encode_write"]
+__all__ = ["Commit", "Memory", "Seen", "Start", "Trim", "encode_write", "is_about_membership"]
 
 _START: Final = 1
 _SEEN: Final = 2
@@ -90,6 +90,11 @@ def encode_write(write: Write, streams: Mapping[StreamKey, int]) -> bytes:
         return b"%c" % _START + write.member + write.starts.to_bytes(8, "big")
     assert isinstance(write, Commit)
     return b"%c" % _COMMIT + write.place.to_bytes(8, "big") + int(max(0.0, write.born) * 1000).to_bytes(8, "big")
+
+
+def is_about_membership(record: bytes) -> bool:
+    """Whether a record names this member or the voters. Its first byte is its kind."""
+    return record[0] in (_START, _CHOICE)
 
 
 class Memory:

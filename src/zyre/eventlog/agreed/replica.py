@@ -611,11 +611,20 @@ class AgreedReplica:
             *(Seen(member, *life) for member, life in self._seen.items()),
             self._founding.choice,
             consensus.ballot,
-            *((consensus.base, Entries(consensus.base.place + 1, entries)) if is_complete else (Trim(consensus.base),)),
+            *(
+                (consensus.base, *_one_by_one(consensus.base.place + 1, entries))
+                if is_complete
+                else (Trim(consensus.base),)
+            ),
             *(self._ages.summary((place.entry, place.born) for place in self._places) if is_complete else ()),
             Commit(consensus.commit, self._ages.lived),
         ]
         return [encode_write(write, self._base_streams) for write in writes]
+
+
+def _one_by_one(first: int, entries: tuple[Entry, ...]) -> list[Entries]:
+    """Return a write for each entry, so that damage on the disk does not cost all of them."""
+    return [Entries(place, (entry,)) for place, entry in enumerate(entries, first)]
 
 
 def _follow(streams: dict[StreamKey, int], batch: Batch) -> bool:
