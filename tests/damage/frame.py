@@ -48,6 +48,12 @@ class Format:
     """Whether only the owner may read the files."""
     part: str = ""
     """Tells formats of one row apart."""
+    needs: str = "zyre"
+    """An optional package without which the format is skipped."""
+    report: str = " is damaged ("
+    """A part of each report. Commands that get any file from a person may also say that it is of another kind."""
+    is_edit: Callable[[Damage], bool] = lambda damage: False
+    """Whether people make the same change on purpose, so that it needs no report."""
 
     def __str__(self):
         return f"{self.row} {self.part}".strip().replace(" ", "_")
@@ -106,7 +112,9 @@ def _judge(stored, folder, damage, expected, caplog):
     try:
         found = dict(stored.read(folder))
     except StoreError as error:
-        return _judge_report(folder, damage, damaged, [str(error)]) if stored.may_refuse else f"refused: {error}"
+        return (
+            _judge_report(stored, folder, damage, damaged, [str(error)]) if stored.may_refuse else f"refused: {error}"
+        )
     except Exception as error:
         return f"a bare error: {error!r}"
     if found == expected:
@@ -118,11 +126,11 @@ def _judge(stored, folder, damage, expected, caplog):
             return f"{key!r} has changed to {value!r:.200}"
     if (lost := len(expected) - len(found)) > stored.most_lost(damage):
         return f"{lost} of {len(expected)} records are lost"
-    return _judge_report(folder, damage, damaged, caplog.messages)
+    return None if stored.is_edit(damage) else _judge_report(stored, folder, damage, damaged, caplog.messages)
 
 
-def _judge_report(folder, damage, damaged, messages):
-    if not any(damage.path.name in message and " is damaged (" in message for message in messages):
+def _judge_report(stored, folder, damage, damaged, messages):
+    if not any(damage.path.name in message and stored.report in message for message in messages):
         return f"no report names the file: {messages}"
     if damaged and not any(path.is_file() and path.read_bytes() == damaged for path in folder.rglob("*")):
         return "the damaged file was not kept"

@@ -17,6 +17,7 @@ MANY = pytest.param(500, marks=[pytest.mark.slow, pytest.mark.full, pytest.mark.
 @pytest.mark.parametrize("count", [len(KINDS), MANY])
 @pytest.mark.parametrize("stored", FORMATS, ids=str)
 def test_damage_is_reported_and_changes_nothing(stored, count, tmp_path, caplog):
+    pytest.importorskip(stored.needs)
     faults = faults_of(stored, count, tmp_path, caplog)
     assert not faults, f"{len(faults)} of {count}:\n" + "\n".join(faults[:12])
 
@@ -24,6 +25,7 @@ def test_damage_is_reported_and_changes_nothing(stored, count, tmp_path, caplog)
 @pytest.mark.slow
 @pytest.mark.parametrize("stored", [stored for stored in FORMATS if stored.is_secret], ids=str)
 def test_secrets_are_private_in_any_folder(stored, tmp_path):
+    pytest.importorskip(stored.needs)
     tmp_path.chmod(0o777)
     umask = os.umask(0)
     try:

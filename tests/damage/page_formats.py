@@ -1,0 +1,115 @@
+"""The files of sites and ready pages. Their modules need the extra web, so each function imports its own."""
+
+import shutil
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+from tests.damage.frame import Format, touched
+from tests.damage.key_formats import private_key
+from tests.damage.service_formats import lone_node
+
+EARLIER_HOUSEHOLD = Path(__file__).parents[1] / "compatibility/samples/0dfd30be/household/.zyre-pages/household"
+
+
+@contextmanager
+def open_page(name, folder):
+    from zyre.web.page import Page, Surroundings
+
+    with lone_node() as node:
+        yield Page(name, folder, Surroundings(node, folder, "key", lambda *_, **fields: None, True, True))
+
+
+def guests():
+    from zyre.web.page import Caller
+
+    return [Caller(f"{number:032X}", f"Guest {number}", "127.0.0.1", False) for number in range(12)]
+
+
+def links(folder):
+    from zyre.cli.site_store import open_site_store
+
+    with open_site_store("quiz", "", str(folder)) as store:
+        return {"guest": store.guest_key, "host": store.host_key}
+
+
+def ended_links(folder, key="present"):
+    from zyre.web.link_history import links_in_use
+
+    with links_in_use(folder / "zyre-history.secret", [key]) as history:
+        return dict.fromkeys(history.ended_keys)
+
+
+def replace_links(folder):
+    for key in (*"abcdefgh", "present"):
+        ended_links(folder, key)
+
+
+def camera(folder):
+    from zyre.web.pages.camera.program import _secret
+
+    with open_page("camera", folder) as page:
+        return {"secret": _secret(page)}
+
+
+def inbox(folder, new_guests=list):
+    from zyre.web.pages.inbox.program import HOST, _Inbox
+
+    with open_page("inbox", folder) as page:
+        program = _Inbox(page, folder)
+        for guest in new_guests():
+            program.account(guest)
+        return {uuid: account for uuid, account in program._accounts.items() if uuid != HOST}
+
+
+def door(folder, new_guests=list):
+    from zyre.web.pages.door.program import _Door
+
+    with open_page("door", folder) as page:
+        program = _Door(page, "", None)
+        for guest in new_guests():
+            program.enter(guest, guest.name)
+        return program.guests
+
+
+def write_notes(folder):
+    from zyre.web.pages.notes.base_copy import Base, write_base
+
+    write_base(folder / "notes.base", Base("pay 100 euros\n", b"document", "key"))
+
+
+def read_notes(folder):
+    from zyre.web.pages.notes.base_copy import read_base
+
+    base = read_base(folder / "notes.base")
+    return {} if base is None else {"base": base}
+
+
+def household(folder):
+    from zyre.web.household.authority import Authority
+
+    authority = Authority(folder)
+    authority.issue(["127.0.0.1"])
+    return {"secret": authority.secret, "fingerprint": authority.fingerprint, **private_key(folder / "authority.pem")}
+
+
+def upgrade_household(folder):
+    shutil.copytree(EARLIER_HOUSEHOLD, folder, dirs_exist_ok=True)
+    (folder / "cluster.secret").chmod(0o600)  # git keeps no modes
+    household(folder)
+
+
+Site = partial(Format, "data of a site", needs="starlette")
+ReadyPage = partial(Format, "data of ready pages", needs="starlette")
+Household = partial(Format, "household", may_refuse=True, needs="starlette")
+
+FORMATS = [
+    Site(links, links, ("zyre-links.secret",), is_renewed=True),
+    Site(replace_links, ended_links, ("zyre-history.secret",), touched(70), part="history"),
+    ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
+    ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
+    ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),
+    ReadyPage(write_notes, read_notes, ("notes.base",), part="notes"),
+    Household(household, household, ("authority.pem", "cluster.secret")),
+    Household(upgrade_household, household, ("authority.pem", "cluster.*"), part="earlier"),
+]
