@@ -143,8 +143,8 @@ def test_a_name_that_cannot_be_published_is_logged_once(source, caplog):
     (source / os.fsdecode(b"caf\xe9.txt")).touch()
     with zyre.filemq.publish(source, ANY, interval=0.01) as publisher:
         until(lambda: publisher.statistics()["skipped in folder"] and caplog.messages)
-    (message,) = caplog.messages
-    assert message.endswith("is not published: its name is not UTF-8, so rename it")
+    (message,) = [message for message in caplog.messages if "caf" in message]
+    assert message.endswith("(the name is not UTF-8, so rename it)")
 
 
 def test_the_default_port_may_be_in_use(source):
@@ -207,15 +207,16 @@ def test_a_listing_takes_steps_and_fails_if_its_drive_goes(tmp_path):
 
 @pytest.mark.parametrize("error", [PermissionError(13, "no"), FileNotFoundError(2, "deleted")])
 def test_a_listing_names_unreadable_folders_and_files_but_not_deleted_ones(source, monkeypatch, error):
-    entries = [*os.scandir(source), Mock(path="locked", is_symlink=bool, is_dir=Mock(return_value=False))]
-    entries[-1].name, entries[-1].stat.side_effect = "locked", error
+    (source / "locked").touch()
+    entries, lstat, failing = list(os.scandir(source)), os.lstat, Mock(side_effect=error)
+    monkeypatch.setattr(os, "lstat", lambda path: (failing if path.endswith("locked") else lstat)(path))
     monkeypatch.setattr(os, "scandir", Mock(side_effect=[entries, error]))
     scan = Scan(source, "/")
     assert scan.step()
     monkeypatch.undo()
     assert scan.files.keys() == {"/notes.txt", "/empty"}
     names = ["locked", "photos"] if isinstance(error, PermissionError) else []
-    assert {os.path.basename(path): why for path, why in scan.skipped.items()} == dict.fromkeys(names, "no")
+    assert sorted(name[1:] for name, why in scan.skipped.items() if why == error.strerror) == names
     assert scan.unseen == {f"/{name}" for name in ("link", *names)}
 
 
@@ -244,6 +245,6 @@ def test_a_program_ends_without_close(source, tmp_path):
         "import sys, zyre.filemq as f; p = f.publish(sys.argv[1], 'tcp://127.0.0.1:*');"
         "print(f.subscribe(p.endpoint, sys.argv[2]).next().kind)"
     )
-    command = [sys.executable, "-W", "error", "-c", program, str(source), str(tmp_path / "copy")]
+    command = [sys.executable, "-W", "error", "-c", program, str(source / "photos"), str(tmp_path / "copy")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert (done.returncode, done.stdout, done.stderr) == (0, "updated\n", "")

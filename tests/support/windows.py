@@ -19,7 +19,7 @@ from typing import ClassVar
 import ifaddr
 import zmq
 
-__all__ = ["MISSING", "behave_like_windows"]
+__all__ = ["MISSING", "behave_like_windows", "stat_like_windows"]
 
 #: What the documentation of Python marks as unavailable on Windows.
 MISSING = {
@@ -47,11 +47,33 @@ def behave_like_windows():
     sys.modules["msvcrt"] = SimpleNamespace(LK_UNLCK=0, LK_NBLCK=2, locking=_lock_region)
     socket.SO_EXCLUSIVEADDRUSE = socket.SO_KEEPALIVE  # any option without an effect
     os.dup, os.fstat = _without_sockets(os.dup), _without_sockets(os.fstat)
+    stat_like_windows()
     socket.socket = _Socket
     selectors.DefaultSelector = _Selector
     _rename_adapters()
     _renumber_errors()
     sys.platform = "win32"
+
+
+def stat_like_windows(replace=setattr):
+    """``st_ctime`` is the time of creation if a file is given by its name, and that of the last change if it is open.
+    Here, a file counts as created when it is first seen, a second before its last change."""
+    created = {}
+
+    def with_creation(call):
+        def by_name(path, **options):
+            about = call(path, **options)
+            if isinstance(path, int):
+                return about
+            time_ns = created.setdefault((about.st_dev, about.st_ino), about.st_ctime_ns - 10**9)
+            values, more = about.__reduce__()[1]
+            return os.stat_result(values, more | {"st_ctime": time_ns / 1e9, "st_ctime_ns": time_ns})
+
+        return by_name
+
+    for name in ("stat", "lstat"):
+        replace(os, name, with_creation(getattr(os, name)))
+    replace(os, "supports_follow_symlinks", {*os.supports_follow_symlinks, os.stat})
 
 
 def _lock_region(descriptor, mode, size):

@@ -46,7 +46,8 @@ def send(
         if isinstance(receiver, str):
             let_others_answer(node)
         transfer = node.files.send(receiver, *paths, links=links)
-        _tell_left_out(transfer.left_out, links=links)
+        if transfer.left_out and not links:
+            output.hint("--links sends symbolic links")
         try:
             last = follow(transfer, ", ".join(os.path.basename(os.path.abspath(path)) for path in paths), as_json)
         except (KeyboardInterrupt, SystemExit):  # otherwise the receivers would wait for an hour
@@ -74,14 +75,6 @@ def send(
 def _reason(status: str, why: str) -> str:
     """Join status and reason. If the reason already begins with the status, return only the reason."""
     return safe(why) if why.startswith(status) else f"{status}, {safe(why)}"
-
-
-def _tell_left_out(names: tuple[str, ...], *, links: bool) -> None:
-    """Say on standard error which parts of the folders are not sent."""
-    if names:
-        advice = "" if links else "; --links sends symbolic links"
-        count = "" if len(names) == 1 else f"{len(names):,} links, devices or unreadable files, such as "
-        click.echo(f"not sent: {count}{safe(names[0])}{advice}", err=True)
 
 
 def _find(node: zyre.Node, target: str) -> object:

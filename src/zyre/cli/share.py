@@ -20,6 +20,7 @@ from zyre.cli.waiting import deadline_after
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
+from zyre.support.left_out import LeftOut
 from zyre.support.plain_text import safe_lines
 
 __all__ = ["share"]
@@ -118,7 +119,7 @@ def _follow(
     check: Callable[[Status], None],
 ) -> None:
     """Print the changes of files, and important changes of the status."""
-    said = _Said(output)
+    said, left_out = _Said(output), LeftOut("not shared")
     with _progress(as_json) as show:
         while deadline is None or time.monotonic() < deadline:
             changes = list(_of_a_moment(shared))
@@ -133,6 +134,7 @@ def _follow(
                 film = None
             status = shared.status
             said.tell(status)
+            left_out.update(dict.fromkeys(shared.system_files, "named like a file of the system or an editor"))
             check(status)
             show(status)
     if film is not None:
@@ -160,6 +162,7 @@ class _Said:
     def __init__(self, output: Output) -> None:
         self._output = output
         self._before: dict[str, object] = {"with": (), "held": "", "lacking": (), "problems": {}}
+        self._problems: dict[str, str] = {}
 
     def tell(self, status: Status) -> None:
         names = ", ".join(map(safe, status.peers))
@@ -170,11 +173,11 @@ class _Said:
         if status.lacking:
             lacking = f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"
         self._say("lacking", status.lacking, lacking)
-        first = list(status.problems.items())[:5]
-        problems = "; ".join(safe(why if path == "." else f"{path} {why}") for path, why in first)
-        if len(status.problems) > len(first):
-            problems += f"; and {len(status.problems) - len(first):,} more, which --json shows"
-        self._say("problems", status.problems, problems or "all problems are solved")
+        before, self._problems = self._problems, status.problems
+        new = [(path, why) for path, why in status.problems.items() if before.get(path) != why]
+        lines = "\n".join(safe(why if path == "." else f"{path} {why}") for path, why in new)
+        rest = f"{counted(len(status.problems), 'problem')} left" if status.problems else "all problems are solved"
+        self._say("problems", status.problems, lines or rest)
 
     def _say(self, about: str, value: Any, sentence: str) -> None:
         if value != self._before[about]:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 from typing import Final
 
 from zyre.filemq.server import File, Read
+from zyre.support.left_out import HIDDEN, NOT_UTF8, is_own_file, is_utf8, special_kind
+from zyre.support.textfiles import stat_of_open
 
 __all__ = ["Scan", "read_part"]
 
@@ -24,8 +27,7 @@ class Scan:
     def __init__(self, folder: Path, prefix: str) -> None:
         self.files: dict[str, File] = {}
         self.skipped: dict[str, str] = {}
-        """The reasons why files and folders are not published, by their paths: their names are not UTF-8, or they
-        cannot be read."""
+        """The reasons why files and folders are not published, by their names."""
         self.unseen: set[str] = set()
         """Names of links, and of files and folders that cannot be read. Files at and below these names were not
         deleted, as far as can be seen."""
@@ -60,42 +62,40 @@ class Scan:
             except OSError as error:
                 if path == str(folder):
                     raise
-                self._skip(path, base[:-1], error)
+                self._skip(base[:-1], error)
                 continue
             if not entries:
                 self.empty.add(base[:-1])
             for entry in entries:
                 name = base + entry.name
-                if entry.name.startswith("."):
+                about = self._about(entry, name)
+                if about is None:
                     continue
-                if entry.is_symlink():
-                    self.unseen.add(name)
-                elif not _is_text(entry.name):
-                    self.skipped[entry.path] = "its name is not UTF-8, so rename it"
-                elif entry.is_dir(follow_symlinks=False):
+                if stat.S_ISDIR(about.st_mode):
                     waiting.append((entry.path, f"{name}/"))
-                elif entry.is_file(follow_symlinks=False) and (file := self._about(entry, name)):
-                    yield name, file
+                elif stat.S_ISREG(about.st_mode):
+                    yield name, file_of(about)
+                else:
+                    self.skipped[name] = special_kind(about.st_mode)
+                    self.unseen.add(name)
 
-    def _skip(self, path: str, name: str, error: OSError) -> None:
+    def _skip(self, name: str, error: OSError) -> None:
         if not isinstance(error, FileNotFoundError):  # otherwise, it was just deleted
-            self.skipped[path] = error.strerror or str(error)
+            self.skipped[name] = error.strerror or str(error)
             self.unseen.add(name)
 
-    def _about(self, entry: os.DirEntry[str], name: str) -> File | None:
-        try:
-            return file_of(entry.stat(follow_symlinks=False))
-        except OSError as error:  # a folder may be listed, but not entered
-            self._skip(entry.path, name, error)
+    def _about(self, entry: os.DirEntry[str], name: str) -> os.stat_result | None:
+        """Return the properties of an entry, or None if it is not published."""
+        if is_own_file(entry.name):
             return None
-
-
-def _is_text(name: str) -> bool:
-    try:
-        name.encode()
-    except UnicodeEncodeError:
-        return False
-    return True
+        if entry.name.startswith(".") or not is_utf8(entry.name):
+            self.skipped[name] = HIDDEN if entry.name.startswith(".") else NOT_UTF8
+            return None
+        try:
+            return os.lstat(entry.path)  # on Windows, the size and time in a folder's list can be outdated
+        except OSError as error:  # a folder may be listed, but not entered
+            self._skip(name, error)
+            return None
 
 
 def file_of(about: os.stat_result) -> File:
@@ -104,12 +104,13 @@ def file_of(about: os.stat_result) -> File:
 
 
 def read_part(folder: Path, prefix: str, read: Read) -> bytes | None:
-    """Read a part of a file. Returns None if the file has changed since the folder was listed, or cannot be read."""
+    """Read a part of a file. Returns None if the file has changed since the folder was listed. Raises OSError."""
+    path = folder / read.name.removeprefix(prefix)
     try:
-        with open(folder / read.name.removeprefix(prefix), "rb", buffering=0) as file:
+        with open(path, "rb", buffering=0) as file:
             file.seek(read.offset)
             data = file.read(read.size)
-            about = os.fstat(file.fileno())  # after reading, to notice a change while the part was read
-    except OSError:
+            about = stat_of_open(file.fileno(), path, read.file[2])  # after reading, to notice a change meanwhile
+    except (FileNotFoundError, NotADirectoryError):
         return None
     return data if file_of(about) == read.file else None

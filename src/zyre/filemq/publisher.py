@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import time
 from collections.abc import Mapping
@@ -19,7 +18,7 @@ from zyre.filemq.wire import MOST_FRAME, encode
 from zyre.filemq.worker import Worker
 from zyre.support import rebind
 from zyre.support.drives import DriveFolder
-from zyre.support.plain_text import safe
+from zyre.support.left_out import LONG_WRITE, STILL_WRITTEN, LeftOut
 from zyre.support.textfiles import user_path
 
 __all__ = ["DEFAULT", "Publisher"]
@@ -39,8 +38,6 @@ _FULL_MS: Final = 5
 _BREAK: Final = 4.0
 #: Seconds between two checks for silent clients.
 _TICK: Final = 1.0
-
-_log = logging.getLogger("zyre")
 
 
 class Publisher(Worker):
@@ -66,7 +63,12 @@ class Publisher(Worker):
         """Whether the first listing of the folder is complete. Until then, messages of clients are not read: a client
         that subscribed during the listing could miss a file that appears at the same time."""
         self._scan_at = self._tick_at = 0.0
+        self._left_out = LeftOut(f"not published from {self.folder}")
         self._skipped: dict[str, str] = {}
+        self._unread: dict[str, tuple[Read, str]] = {}
+        """The read that has failed for a file, and the reason."""
+        self._changing: dict[str, float] = {}
+        """The time since which a file has changed in each listing."""
         self._drive = DriveFolder(self.folder)
         self._devices: dict[str, int] = {}
         self._socket = self._context.socket(zmq.ROUTER)
@@ -108,7 +110,7 @@ class Publisher(Worker):
     def statistics(self) -> Mapping[str, int]:
         """Return counters since the publisher was created: files and bytes sent, refused messages, and files that
         cannot be published."""
-        return {**self._server.counters, "skipped in folder": len(self._skipped)}
+        return {**self._server.counters, "skipped in folder": len(self._left_out.reasons)}
 
     def close(self) -> None:
         if not self._is_closed:
@@ -160,8 +162,9 @@ class Publisher(Worker):
                 return
             if not self._drive.is_here:
                 raise FileNotFoundError(self._drive.mount)
-            self._report_skipped(self._scan.skipped)
             self._server.update(self._scan.files, self._scan.unseen | self._unmounted(self._scan), self._scan.empty)
+            self._retry_unread()
+            self._report_left_out(self._scan.skipped, now)
         except OSError:  # a disconnected drive must not look like a deletion of all files
             self._server.counters["unreadable folder"] += 1
         self._scan, self._is_listed = None, True
@@ -174,11 +177,29 @@ class Publisher(Worker):
         self._devices = scan.devices | {name: self._devices[name] for name in missing}
         return missing
 
-    def _report_skipped(self, skipped: dict[str, str]) -> None:
-        """Log which files are not published, once for each."""
-        for path in skipped.keys() - self._skipped.keys():
-            _log.warning("%s is not published: %s", safe(path), skipped[path])
+    def _report_left_out(self, skipped: dict[str, str], now: float) -> None:
+        """Name the files that are not published. The temporary files of editors are gone by the next listing."""
+        reasons = {name: why for name, why in skipped.items() if name in self._skipped or not self._is_listed}
         self._skipped = skipped
+        self._changing = {name: self._changing.get(name, now) for name in self._server.unsettled}
+        reasons |= {name: STILL_WRITTEN for name, since in self._changing.items() if now - since > LONG_WRITE}
+        reasons |= {name: why for name, (_, why) in self._unread.items()}
+        self._left_out.update({name.removeprefix(self._prefix): why for name, why in reasons.items()})
+
+    def _read(self, read: Read) -> bytes | None:
+        try:
+            return read_part(self.folder, self._prefix, read)
+        except OSError as error:
+            self._unread[read.name] = read, error.strerror or str(error)
+            return None
+
+    def _retry_unread(self) -> None:
+        """Send the files that can be read again, for example because a program on Windows has closed them."""
+        unread, self._unread = self._unread, {}
+        for read, _ in unread.values():
+            self._read(read)
+            if read.name not in self._unread:
+                self._server.send_again(read.name)
 
     def _work_off(self) -> bool:
         """Send some waiting messages, and the next parts of files. Returns False if there is nothing more to send
@@ -190,10 +211,7 @@ class Publisher(Worker):
             job = self._server.next_job()
             if job is None:
                 return False
-            if isinstance(job, Read):
-                message = self._server.on_part(job, read_part(self.folder, self._prefix, job))
-            else:
-                message = job
+            message = self._server.on_part(job, self._read(job)) if isinstance(job, Read) else job
             if message is not None:
                 self._send_part(message)
         return True

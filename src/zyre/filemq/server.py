@@ -177,6 +177,17 @@ class Server:
                 else:
                     self._announce(name, _DELETE_AND_SEND if known and file.size < known.size else _SEND)
 
+    @property
+    def unsettled(self) -> list[str]:
+        """The files that are not announced in their present state, because they have changed in the last listing."""
+        files = self._files or {}
+        return [name for name, file in self._listing.items() if files.get(name) != file]
+
+    def send_again(self, name: str) -> None:
+        """Plan to send a file that could not be read before."""
+        for client in self._subscribers(name):
+            client.pending.setdefault(name, _SEND)
+
     def _compare(self, name: str) -> None:
         """Plan to send a file to all clients, but only if its content has changed since they got it."""
         _, digest = self._digests.get(name, (None, _SEND))

@@ -20,6 +20,7 @@ from zyre.filemq.client import Client, Complete, Connect, Delete, Discard, Disco
 from zyre.filemq.inbox import Inbox
 from zyre.filemq.wire import KTHXBAI, MOST_FRAME, Message, encode
 from zyre.filemq.worker import Worker
+from zyre.support.left_out import LeftOut
 from zyre.support.textfiles import user_path
 
 __all__ = ["Change", "Subscriber"]
@@ -172,6 +173,7 @@ class Subscriber(Worker):
                 self._report(Change("deleted", effect.name, path))
         except DecodeError:
             self._counters["refused names"] += 1
+            LeftOut("not received").add(effect.name, "the name is hidden, or leads out of the folder")
             self._client.skip(effect.name)
             return False
         except OSError as error:

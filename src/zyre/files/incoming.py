@@ -41,6 +41,7 @@ from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
 from zyre.identity import PeerId
 from zyre.support.drives import DriveFolder
+from zyre.support.left_out import LeftOut
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
@@ -339,6 +340,8 @@ class Incoming(Tracked):
                 self._let_other_program_finish(path, entry)
             return self._pull()
         if self._skipped:
+            names = {one if isinstance(one, str) else one.entry.name: str(why) for one, why in self._skipped.items()}
+            LeftOut("not received").update(names)
             raise Ended("failed", summary(map(str, self._skipped.values())))
         return True
 

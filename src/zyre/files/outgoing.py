@@ -123,7 +123,7 @@ class Outgoing(Tracked):
     @property
     def left_out(self) -> tuple[str, ...]:
         """Names of the symbolic links, devices, sockets and unreadable files that are not sent."""
-        return tuple(self._source.left_out)
+        return tuple(self._source.left_out.reasons)
 
     def cancel(self) -> None:
         """End the transfer for all receivers that have not finished, and tell them."""

@@ -16,6 +16,8 @@ from zyre.files.names import numbered
 from zyre.files.packs import SMALL, Packs
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
+from zyre.support.left_out import LeftOut, special_kind
+from zyre.support.textfiles import stat_of_open
 
 __all__ = ["BLOCK", "MOST_LOOKS", "Changed", "Source"]
 
@@ -46,27 +48,27 @@ class Source:
         self._tops = _different([os.path.basename(root) for root in self._roots])
         """The name of each root for the receiver."""
         self._links = links
-        self.left_out: list[str] = []
-        """Names of symbolic links, devices, sockets and unreadable files that are not sent."""
+        self.left_out = LeftOut("not sent")
+        """Symbolic links, devices, sockets, and files that cannot be read or have vanished."""
         self.unreadable: dict[str, str] = {}
         """The reasons why files and folders cannot be read, by their names."""
         self._guard = threading.Lock()
-        self._has_listing = False
-        self._listings = [self._look()]
+        self._listings: list[tuple[list[Entry], list[str]]] = []
+        self._listings.append(self._look())
         self._packs: dict[int, Packs] = {}
         """The packs of small files, by the number of the list of files. Only needed if the files are sent to a
         group."""
 
     def _look(self) -> tuple[list[Entry], list[str]]:
         """List all files with their sizes and times. Contents are only read when a receiver asks for them."""
-        entries, paths, left_out = [], [], []
+        entries, paths, left_out = [], [], {}
         unreadable: dict[str, str] = {}
         for root, name in zip(self._roots, self._tops, strict=True):
             top = _composed(name, self._tops)
             try:
                 root_about = os.stat(root)
             except OSError as error:
-                if not self._has_listing:
+                if not self._listings:
                     raise InvalidConfig(f"there is no file or folder {root}") from None
                 unreadable[top] = _reason(error)
                 continue
@@ -78,7 +80,8 @@ class Source:
                 if not stat.S_ISREG(about.st_mode) and not stat.S_ISDIR(about.st_mode):
                     if path == root:
                         raise InvalidConfig(f"{root} is neither a file nor a folder")
-                    left_out.append(name)
+                    leads_out = self._links and stat.S_ISLNK(about.st_mode)
+                    left_out[name] = special_kind(about.st_mode) + " that leads out of the folder" * leads_out
                     continue
                 size = about.st_size if stat.S_ISREG(about.st_mode) else -1
                 if not os.access(path, os.R_OK if size >= 0 else os.R_OK | os.X_OK):
@@ -91,9 +94,15 @@ class Source:
         if unreadable and not entries:
             name, why = next(iter(unreadable.items()))
             raise InvalidConfig(f"{name} cannot be read: {why}")
-        self.left_out, self.unreadable = left_out + list(unreadable), unreadable
-        self._has_listing = True
+        self.unreadable = unreadable
+        self.left_out.update(self._vanished(entries) | left_out | unreadable)
         return entries, paths
+
+    def _vanished(self, entries: list[Entry]) -> dict[str, str]:
+        if not self._listings:
+            return {}
+        names = {entry.name for entry in self._listings[0][0]} - {entry.name for entry in entries}
+        return dict.fromkeys(sorted(names), "deleted or renamed during the transfer")
 
     @property
     def missing(self) -> str:
@@ -152,7 +161,7 @@ class Source:
             else:
                 os.lseek(descriptor, offset, os.SEEK_SET)
                 data = b"".join(_pieces(descriptor, wanted))
-            _check(descriptor, entry)  # after reading, to notice a change that happened while the file was read
+            _check(descriptor, path, entry)  # after reading, to notice a change while the file was read
         finally:
             os.close(descriptor)
         if len(data) != wanted:
@@ -181,8 +190,8 @@ def _pieces(descriptor: int, wanted: int) -> Iterator[bytes]:
         yield piece
 
 
-def _check(descriptor: int, entry: Entry) -> None:
-    about = os.fstat(descriptor)
+def _check(descriptor: int, path: str, entry: Entry) -> None:
+    about = stat_of_open(descriptor, path, entry.stamp)
     if (about.st_size, about.st_mtime_ns, about.st_ctime_ns) != (entry.size, entry.mtime_ns, entry.stamp):
         raise Changed(entry.name)
 
@@ -210,7 +219,7 @@ def _walk(
         for item in items:
             below = f"{name}/{_composed(item.name, names)}"
             try:
-                about = item.stat(follow_symlinks=False)
+                about = os.lstat(item.path)  # on Windows, the size and time in a folder's list can be outdated
             except FileNotFoundError:  # deleted a moment ago
                 continue
             except OSError as error:

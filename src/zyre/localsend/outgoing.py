@@ -96,12 +96,16 @@ class Outgoing(Tracked):
         self._notify()
 
     def _transfer(self) -> None:
-        tokens = self._offer()
+        tokens, left_out = self._offer(), self._source.left_out
         self._status = "running"
         if not tokens:
             self._why = f"{self.device.name} has all files already"
         elif len(tokens) < len(self.files):
             self._why = f"{len(tokens)} of {len(self.files)} files were accepted"
+            declined = {
+                file.name: f"not accepted by {self.device.name}" for file in self.files if file.id not in tokens
+            }
+            left_out.update(left_out.reasons | declined)
         self._total = sum(file.size for file in self.files if file.id in tokens)
         failed = [f"this computer {self._source.missing}"] if self._source.missing else []
         connection = self._open(_IDLE)
@@ -113,6 +117,7 @@ class Outgoing(Tracked):
                     self._upload(connection, file, tokens[file.id])
                 except _Refused as reason:
                     failed.append(str(reason))
+                    left_out.add(file.name, str(reason))
                     connection.close()  # its request may be incomplete
                     connection = self._open(_IDLE)
         finally:

@@ -87,5 +87,7 @@ class Sharing:
         for offset in range(0, file.size, BLOCK):
             try:
                 yield self._source.read(0, int(file.id), offset, BLOCK)
-            except Changed as error:  # breaks the connection, so that the browser reports a failed download
+            except (Changed, OSError) as error:  # breaks the connection, so that the browser reports a failed download
+                why = getattr(error, "strerror", None) or "changed since it was offered, so share it again"
+                self._source.left_out.add(file.name, why)
                 raise DecodeError(f"{file.name} has changed") from error

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from zyre.share.versions import Present
+from zyre.support.left_out import LONG_WRITE
 
 __all__ = ["SETTLE", "Look", "Survey"]
 
@@ -38,6 +39,9 @@ class Survey:
     def __init__(self, settle: float = SETTLE) -> None:
         self._settle = settle
         self._since: dict[str, tuple[Look | None, float]] = {}
+        self._changing: dict[str, float] = {}
+        self.long_writes: list[str] = []
+        """The files that have been changing for so long that the user is told."""
 
     def compare(
         self, known: Mapping[str, Present], seen: Mapping[str, Look], now: float
@@ -63,6 +67,10 @@ class Survey:
             for path, look in different.items()
             if now - since[path][1] >= (self._settle if look is not None else max(calm, self._settle))
         }
+        self._changing = {
+            path: self._changing.get(path, now) for path in different.keys() - stable.keys() if path in seen
+        }
+        self.long_writes = sorted(path for path, began in self._changing.items() if now - began > LONG_WRITE)
         return stable, len(stable) < len(different)
 
 

@@ -27,6 +27,7 @@ from zyre.share.versions import Present, Version, folders_of
 from zyre.share.walk import Walk, is_link
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.syncing import sync
+from zyre.support.textfiles import stat_of_open
 
 __all__ = ["Disk", "Moved"]
 
@@ -53,6 +54,8 @@ class Disk:
         self.rules = rules
         self.clashes: dict[str, str] = {}
         """Files and folders that cannot be shared, and the reasons."""
+        self.system_files: tuple[str, ...] = ()
+        """Files and folders of the last scan that are never shared because of their names."""
         self._start = str(root)
         self.elsewhere = Elsewhere(self._start, self.control / "elsewhere")
         self._plain = {""}
@@ -125,6 +128,10 @@ class Disk:
             self.places.remember(path, place)
         self.rules.inner = {self.places.path_of(place) for place in walk.inner}
         clashes |= dict.fromkeys(walk.inner, f"is left out: it is shared as {self._name!r} itself")
+        for place, kind in walk.replaced.items():
+            if not self.rules.ignores(self.places.path_of(place)):
+                clashes[place] = f"is left out: it is {kind}"
+        self.system_files = tuple(walk.system_files)
         found |= self._out_of_sight(walk, known, found, clashes, confirmed=confirmed)
         self.clashes = clashes
         return found
@@ -174,7 +181,7 @@ class Disk:
         """Read a file to calculate the digest of its content. Raises Moved if the file changes while it is read."""
         with open(self.path(path), "rb", buffering=0) as file:
             digest = digest_of(self._digests(file))
-            self._check(os.fstat(file.fileno()), look)
+            self._check(stat_of_open(file.fileno(), file.name, look.mark & _TIME), look)
         return Present(digest, *look)
 
     def _digests(self, file: FileIO) -> Iterator[bytes]:

@@ -190,6 +190,11 @@ class SharedFolder(Closing):
             self._fetcher.received,
         )
 
+    @property
+    def system_files(self) -> tuple[str, ...]:
+        """The files and folders here that are never shared because of their names, such as ``.DS_Store``."""
+        return self._keeper.disk.system_files
+
     def knows(self, path: str) -> bool:
         """Whether the shared folder has a file with this path, on this node or on another one."""
         return best(self._keeper.replica.records.get(path, NOTHING)) is not None

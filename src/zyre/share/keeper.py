@@ -30,6 +30,7 @@ from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
 from zyre.share.wire import LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
+from zyre.support.left_out import STILL_WRITTEN
 
 __all__ = ["Keeper"]
 
@@ -261,7 +262,7 @@ class Keeper:
         """Encrypted folders of which the key is not loaded."""
         portion: dict[str, Present | None] = {}
         began = time.monotonic()
-        self._unread = dict(self.disk.clashes)
+        self._unread = self.disk.clashes | dict.fromkeys(self._survey.long_writes, STILL_WRITTEN)
         for path, look in stable.items():
             if look is None:
                 continue
@@ -270,7 +271,7 @@ class Keeper:
             try:
                 portion[path] = Present(moved[look], *look) if look in moved else self.disk.digest(path, look)
             except Moved:
-                continue
+                self._unread[path] = "has changed while it was read, and is read again"
             except OSError as error:
                 self._unread[path] = f"cannot be read: {error.strerror}"
                 if error.errno == getattr(errno, "ENOKEY", None):

@@ -18,6 +18,8 @@ from typing import Final
 
 from zyre.share.ignored_files import CONTROL, Rules
 from zyre.share.mounted_disks import MountTable, disk_at
+from zyre.share.system_files import is_system_file
+from zyre.support.left_out import is_own_file, special_kind
 from zyre.support.syncing import replace_text
 
 __all__ = ["Walk", "is_link", "label", "shared_as"]
@@ -38,8 +40,10 @@ class Walk:
         self.unread: dict[str, str] = {}
         """Files and folders that cannot be read, and the reasons. The reason is empty if they were deleted during the
         walk."""
-        self.replaced: set[str] = set()
-        """Links and devices. They may have replaced a shared file or folder."""
+        self.replaced: dict[str, str] = {}
+        """Links and devices, and their kinds. They may have replaced a shared file or folder."""
+        self.system_files: list[str] = []
+        """Files and folders that are never shared because of their names."""
         self.mounted: dict[str, str] = {}
         """Folders in which another disk is mounted, and these disks; see ``disk_at``."""
 
@@ -60,6 +64,8 @@ class Walk:
             return
         for item in items:
             place = f"{folder}/{item.name}" if folder else item.name
+            if is_system_file(item.name) and not is_own_file(item.name):
+                self.system_files.append(place)
             try:
                 about = os.stat(item.path, follow_symlinks=False)
             except PermissionError as error:  # the folder may be listed, but not entered
@@ -79,7 +85,7 @@ class Walk:
             elif stat.S_ISREG(about.st_mode):
                 yield place, about
             else:
-                self.replaced.add(place)
+                self.replaced[place] = special_kind(about.st_mode)
 
     def _fail(self, place: str, error: OSError) -> None:
         is_gone = error.errno in (errno.ENOENT, errno.ENOTDIR)

@@ -10,6 +10,7 @@ import codecs
 import errno
 import io
 import os
+from contextlib import suppress
 from typing import Final
 
 __all__ = [
@@ -20,6 +21,7 @@ __all__ = [
     "not_utf8",
     "read_bytes",
     "read_text",
+    "stat_of_open",
     "user_path",
 ]
 
@@ -51,6 +53,20 @@ def file_state(path: str | os.PathLike[str]) -> tuple[int, ...]:
     except OSError:
         return ()
     return about.st_ino, about.st_size, about.st_mtime_ns, about.st_ctime_ns
+
+
+def stat_of_open(descriptor: int, path: str | os.PathLike[str], listed_ctime_ns: int) -> os.stat_result:
+    """Return the properties of an open file, for a comparison with an earlier result of ``os.stat``. Raises OSError.
+
+    On Windows, ``st_ctime`` is the time of creation in ``os.stat``, but that of the last change in ``os.fstat``. They
+    differ for each file that was renamed or edited.
+    """
+    opened = os.fstat(descriptor)
+    if opened.st_ctime_ns != listed_ctime_ns:
+        with suppress(OSError):
+            if os.path.samestat(named := os.stat(path), opened):
+                return named
+    return opened
 
 
 def read_bytes(path: str | os.PathLike[str]) -> bytes:

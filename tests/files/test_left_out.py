@@ -1,0 +1,102 @@
+"""Each way to pass on a folder delivers a file, or names it with the reason."""
+
+import errno
+import os
+from contextlib import contextmanager
+
+import pytest
+
+import zyre.filemq
+from tests.files.conftest import send, write
+from tests.share.hall import SteppedHall
+from tests.support.nodes import meeting, until
+from tests.support.patience import PATIENCE
+from tests.support.windows import stat_like_windows
+from zyre.filemq import publisher
+from zyre.localsend import Device
+from zyre.share.changed_files import Look, Survey
+from zyre.web.limit_settings import WebLimits
+from zyre.web.page_files import SharedFolder, Sharing
+
+
+def by_send(folder, copy, monkeypatch):
+    with meeting("a", "b") as (a, b):
+        b.files.receive(copy, accept="always")
+        assert send(a, "b", folder).results == {"b": "done"}
+
+
+def by_localsend(folder, copy, monkeypatch):
+    with Device("a", interface="lo", encrypted=False) as a, Device("b", interface="lo", encrypted=False) as b:
+        b.receive(copy, "always")
+        assert a.send("b", folder).wait(PATIENCE)
+
+
+def by_share(folder, copy, monkeypatch):
+    with SteppedHall(folder.parent, monkeypatch) as hall:
+        hall.share(folder.name), hall.share(copy.name)
+        hall.until(lambda: hall.folders[0].status.files == hall.folders[1].status.files > 0)
+        return f"{hall.folders[0].status.problems} {hall.folders[0].system_files}"
+
+
+@contextmanager
+def publishing(folder, copy):
+    with (
+        zyre.filemq.publish(folder, "tcp://127.0.0.1:*", interval=0.02) as one,
+        zyre.filemq.subscribe(one.endpoint, copy),
+    ):
+        yield
+
+
+def by_filemq(folder, copy, monkeypatch):
+    with publishing(folder, copy):
+        until(lambda: (copy / "renamed.jpg").exists() and (copy / "inner" / "#odd#").exists())
+
+
+def by_page(folder, copy, monkeypatch):
+    for file in SharedFolder(folder, WebLimits(), Sharing(is_deep=True)).files():
+        write(copy, **{file["name"]: (folder / file["name"]).read_bytes()})
+
+
+@pytest.mark.parametrize(
+    "way", [by_send, pytest.param(by_localsend, marks=pytest.mark.lan), by_share, by_filemq, by_page]
+)
+def test_a_file_arrives_or_is_named_also_on_windows(way, tmp_path, monkeypatch, caplog):
+    stat_like_windows(monkeypatch.setattr)
+    files = {"draft": b"renamed", ".hidden": b"hidden", "inner/#odd#": b"#odd#"}
+    folder, links = write(tmp_path / "source", **files), [f"link{number}" for number in range(8)]
+    (folder / "draft").rename(folder / "renamed.jpg")
+    os.mkfifo(folder / "fifo")
+    for name in links:
+        (folder / name).symlink_to("renamed.jpg")
+    said = f"{way(folder, tmp_path / 'copy', monkeypatch)} {caplog.messages}"
+    arrived = {path.read_bytes() for path in (tmp_path / "copy").rglob("*") if path.is_file()}
+    assert b"renamed" in arrived
+    wanted = ("hidden", "#odd#", "fifo", "pipe", *links, "symbolic link")
+    assert [word for word in wanted if word.encode() not in arrived and word not in said] == []
+
+
+def test_a_locked_file_is_named_and_published_later(tmp_path, monkeypatch, caplog):
+    def locked(*arguments):
+        raise PermissionError(errno.EACCES, "in use")
+
+    read_part = publisher.read_part
+    monkeypatch.setattr(publisher, "read_part", locked)
+    with publishing(write(tmp_path / "source", budget=b"1"), tmp_path / "copy"):
+        until(lambda: "budget (in use)" in caplog.text)
+        monkeypatch.setattr(publisher, "read_part", read_part)
+        until((tmp_path / "copy" / "budget").exists)
+
+
+def test_a_shared_file_that_never_rests_is_named():
+    survey, named = Survey(), []
+    for now, size in ((0, 1), (1, 2), (60, 3), (62, 3)):
+        survey.compare({}, {"log": Look(size, 0, False, 0)}, now)
+        named.append(survey.long_writes)
+    assert named == [[], [], ["log"], []]
+
+
+def test_a_page_names_other_kinds_of_files_briefly_and_once(tmp_path, caplog):
+    names = ["a.mp4", "a.en.srt", "b.vob", *(f"{number}.nfo" for number in range(20))]
+    shared = SharedFolder(write(tmp_path, **dict.fromkeys(names, b"")), WebLimits(), Sharing(endings=(".mp4",)))
+    assert shared.files() == shared.files()
+    assert caplog.messages == [f"not shown from {tmp_path}: *.nfo, b.vob (this page does not show such files)"]
