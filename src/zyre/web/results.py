@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import logging
 import os
+import re
 from collections.abc import Callable, Sequence
 from datetime import datetime
 from pathlib import Path
@@ -14,11 +13,11 @@ from typing import Final, TypeAlias
 from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
 from zyre.support.plain_text import safe
-from zyre.support.syncing import sync
+from zyre.support.syncing import write_file
 from zyre.support.textfiles import user_path
 from zyre.web.page import Page
 
-__all__ = ["Rows", "home_folder", "replace_file", "save_results"]
+__all__ = ["Rows", "as_csv", "home_folder", "replace_file", "save_results"]
 
 Rows: TypeAlias = Sequence[Sequence[object]]
 
@@ -26,6 +25,16 @@ Rows: TypeAlias = Sequence[Sequence[object]]
 _HOME: Final = "~/Zyre"
 #: Seconds between two checks for a new result. A killed program loses at most this time.
 _PAUSE: Final = 1.0
+#: The places in a text at which a formula could begin. A spreadsheet that divides at another sign than the comma does
+#: not recognize the quotes around the text, so each such sign begins a cell. A sentence such as "a - b" stays.
+_FORMULA: Final = re.compile(
+    r"""(?:\A|(?<=[;|\t\r\n\v\f\x85\u2028\u2029]))
+        (?=[ "\0-\x08\x0e-\x1f\xa0\u2000-\u200f\u202f\u3000\ufeff]*[-=+@\uff0d\uff1d\uff0b\uff20])
+      | (?<=[,:\s])(?="*(?:=\S|[-+@]\w+[(|]))
+      | (?<=,)(?="*[-=+@])""",
+    re.VERBOSE,
+)
+_NEEDS_QUOTES: Final = re.compile(r'[,;|\t\r\n"]|[ :][-=+@]')
 
 _log = logging.getLogger("zyre")
 
@@ -39,22 +48,20 @@ def replace_file(path: Path, data: bytes) -> None:
     """Write a file in one step, so that it is never incomplete. Raises OSError."""
     path = path.resolve()  # a link stays a link
     path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_name(f".zyre-{os.urandom(6).hex()}.part")
-    try:
-        with draft.open("xb") as file:
-            file.write(data)
-            file.flush()
-            sync(file.fileno())
-        if path.exists():
-            draft.chmod(path.stat().st_mode)
-        draft.replace(path)
-    finally:
-        draft.unlink(missing_ok=True)
+    write_file(path, data, private=False, draft=path.with_name(f".zyre-{os.urandom(6).hex()}.part"))
 
 
-def _cell(value: object) -> object:
-    """Spreadsheets run a text that begins like a formula."""
-    return f"'{value}" if isinstance(value, str) and value.lstrip().startswith(("=", "+", "-", "@")) else value
+def _cell(value: object) -> str:
+    if isinstance(value, int | float):
+        return str(value)
+    text = _FORMULA.sub("'", "" if value is None else str(value))
+    return '"' + text.replace('"', '""') + '"' if _NEEDS_QUOTES.search(text) else text
+
+
+def as_csv(rows: Rows) -> bytes:
+    """Return a CSV file in which no text is a formula, with any separator that a spreadsheet may assume."""
+    text = "".join(",".join(map(_cell, row)) + "\r\n" for row in rows)
+    return text.encode("utf-8-sig", "replace")  # Excel needs the mark
 
 
 def save_results(page: Page, given: Path | None, head: Sequence[str], rows: Callable[[], Rows]) -> None:
@@ -69,10 +76,8 @@ def save_results(page: Page, given: Path | None, head: Sequence[str], rows: Call
     def save() -> None:
         nonlocal path, saved
         if (now := rows()) and now != saved:
-            text = io.StringIO()
-            csv.writer(text).writerows([head, *([_cell(value) for value in row] for row in now)])
             path = path or free_name(wanted)
-            replace_file(path, text.getvalue().encode("utf-8-sig", "replace"))  # Excel needs the mark
+            replace_file(path, as_csv([head, *now]))
             saved = now
 
     def finish() -> None:
