@@ -8,20 +8,17 @@ from urllib.parse import unquote
 
 from markdown_it import MarkdownIt
 
+from zyre.web.pages.talk.notes import HEADING, RULE, Line, read_lines
 from zyre.web.questions import new_question
 
 __all__ = ["Slide", "read_slides"]
 
-_FRONT_MATTER: Final = re.compile(r"\A---[ \t]*\n(?:[\w-]+:.*\n|[ \t]+.*\n)+---[ \t]*\n")
-_FENCE: Final = re.compile(r" {0,3}(```+|~~~+)")
-_RULE: Final = re.compile(r"\s*(?:---+|\N{EM DASH})\s*\Z")  # word processors turn three hyphens into a dash
-_HEADING: Final = re.compile(r"#{1,2} ")
+_FRONT_MATTER: Final = re.compile(r"\A---[ \t]*\n(?:[\w-]+:.*\n|\n*[ \t].*\n)+---[ \t]*\n")
 _OPTION: Final = re.compile(r"\s*[-*+] +\[( ?|[xX])\] +(\S.*)")
 _KIND: Final = re.compile(r"\s*\? *(\w+)(?: +(\d{1,2}) *(?:-|\N{EN DASH}|to) *(\d{1,2}))?\s*\Z")
 _KINDS: Final = ("one", "several", "scale", "words", "text", "none")
 #: People write the name of a picture with its spaces, which Markdown allows only within <>.
 _SPACES: Final = re.compile(r"(!\[[^]\n]*\]\()([^()<>\"\n]* [^()<>\"\n]*\.\w+)\)")
-_NOTE: Final = re.compile(r"<!--(.*?)-->", re.DOTALL)
 #: Raw HTML stays text, and links to scripts are not made.
 _MARKDOWN: Final = MarkdownIt("js-default")
 
@@ -38,39 +35,33 @@ class Slide(NamedTuple):
     """The files beside the slides that it shows."""
 
 
-class _Line(NamedTuple):
-    number: int
-    text: str
-    is_code: bool
-
-
 def read_slides(text: str) -> list[Slide]:
     """Return the slides in a text. Raises ValueError with the number of a wrong line."""
-    text = _FRONT_MATTER.sub(lambda found: "\n" * found[0].count("\n"), text)
-    lines, fence = [], ""
-    for number, line in enumerate(text.split("\n"), 1):
-        found = _FENCE.match(line)
-        lines.append(_Line(number, line, bool(fence or found)))
-        if found:
-            fence = found[1] if not fence else "" if found[1].startswith(fence) else fence
-    has_rules = any(_RULE.match(line.text) for line in lines if not line.is_code)
-    parts: list[list[_Line]] = [[]]
-    for one in lines:
-        begins = not one.is_code and (_RULE if has_rules else _HEADING).match(one.text)
+    text = re.sub(r"\r\n?", "\n", text.replace("\0", ""))  # UTF-16 without its mark has a zero beside each letter
+    lines = read_lines(_FRONT_MATTER.sub(_without_settings, text))
+    has_rules = any(RULE.match(line.text) for line in lines if not line.is_code)
+    parts: list[list[Line]] = [[]]
+    for line in lines:
+        begins = not line.is_code and (RULE if has_rules else HEADING).match(line.text)
         parts += [[]] if begins else []
-        parts[-1] += [] if begins and has_rules else [one]
+        parts[-1].append(line._replace(text="") if begins and has_rules else line)
     slides: list[Slide] = []
     for part in parts:
-        if any(line.text.strip() for line in part):
+        if any(line.text.strip() or line.notes for line in part):
             slides.append(_slide(part, [slide.title for slide in slides]))
     return slides
 
 
-def _slide(lines: list[_Line], titles: list[str]) -> Slide:
+def _without_settings(found: re.Match[str]) -> str:
+    """Replace the settings before the first slide by empty lines, unless their last line belongs to a note."""
+    return found[0] if found[0].rfind("<!--") > found[0].rfind("-->") else "\n" * found[0].count("\n")
+
+
+def _slide(lines: list[Line], titles: list[str]) -> Slide:
     options: dict[str, bool] = {}
     kind, kept = "", []
     has_options = not any((found := _KIND.match(line.text)) and found[1].lower() == "none" for line in lines)
-    for number, line, is_code in lines:
+    for number, line, is_code, _ in lines:
         if not is_code and has_options and (found := _OPTION.match(line)):
             options[found[2].strip()] = bool(found[1].strip())
         elif not is_code and (found := _KIND.match(line)):
@@ -79,12 +70,12 @@ def _slide(lines: list[_Line], titles: list[str]) -> Slide:
             if kind == "scale":
                 first, last = sorted((int(found[2] or 1), int(found[3] or 5)))
                 options = dict.fromkeys(map(str, range(first, last + 1)), False)
-        else:  # code may show a comment
-            kept.append(line.replace("<!--", "<\0!--") if is_code else _SPACES.sub(r"\1<\2>)", line))
+        else:
+            kept.append(line if is_code else _SPACES.sub(r"\1<\2>)", line))
     if kind in ("one", "several") and not options:
-        raise ValueError(f"line {lines[0].number}: this question needs options, such as '- [ ] Yes'")
-    body = "\n".join(kept)
-    tokens = _MARKDOWN.parse(_NOTE.sub("", body).replace("\0", ""))
+        first = next(line.number for line in lines if line.text.strip())
+        raise ValueError(f"line {first}: this question needs options, such as '- [ ] Yes'")
+    tokens = _MARKDOWN.parse("\n".join(kept))
     inner = [child for token in tokens for child in token.children or ()]
     pictures = []
     for image in (token for token in inner if token.type == "image"):
@@ -99,5 +90,5 @@ def _slide(lines: list[_Line], titles: list[str]) -> Slide:
     question = new_question(title, choices, kind, titles.count(title)) if kind and has_options else None
     if question is not None:
         question["isQuiz"] = bool(right)
-    notes = "\n".join(note.strip() for note in _NOTE.findall(body))
+    notes = "\n".join(note for line in lines for note in line.notes)
     return Slide(title, _MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {}), question, right, notes, pictures)

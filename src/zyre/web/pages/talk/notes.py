@@ -1,0 +1,175 @@
+"""Takes the notes of the speaker out of Markdown, before anything else reads the text.
+
+So no ruler, heading, option or picture within a note has an effect. If the end of a note is in doubt, the later end
+counts: a speaker sees that text is missing, but cannot take back a note that the room has read.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+__all__ = ["HEADING", "RULE", "Line", "read_lines"]
+
+#: Word processors turn three hyphens into a dash.
+RULE: Final = re.compile(r"^[^\S\n]*(?:---+|\N{EM DASH})[^\S\n]*$", re.MULTILINE)
+HEADING: Final = re.compile(r"^#{1,2} ", re.MULTILINE)
+
+_FLAGS: Final = re.MULTILINE | re.IGNORECASE
+_GAP: Final = r"(?:[^\S\n]|[\u200b-\u200f\u2060\ufeff\xad])*"
+_DASH: Final = r"[-\u2010-\u2015\u2212]"
+#: The marks of an HTML comment, also as word processors change them, and as their export to Markdown escapes them.
+_OPEN: Final = rf"(?:\\?<|&lt;){_GAP}\\?!{_GAP}(?:\\?{_DASH}){{1,2}}|<--!"
+_CLOSE: Final = rf"(?:\\?{_DASH}\\?{_DASH}|[\u2013\u2014])!?{_GAP}(?:\\?>|&gt;)"
+_MARK: Final = re.compile(rf"(?P<open>{_OPEN})|{_CLOSE}(?P<last>(?={_GAP}$))?", _FLAGS)
+#: Word processors turn the end of a comment into an arrow.
+_ARROW: Final = re.compile(rf"[\u2192\u27f6\uf0e0]{_GAP}$", _FLAGS)
+#: The beginning and the end of a note for other programs, and the beginning of a part within it that ends alike.
+_BLOCKS: Final = {
+    "pandoc": (rf"^{_GAP}:::+{_GAP}\{{?\.?notes\b.*", rf"^{_GAP}:::+{_GAP}$", rf"^{_GAP}:::+{_GAP}[\w{{]"),
+    "reveal": (r"<(?:aside|div)\b[^<>]*\bnotes\b[^<>]*>", r"</(?:aside|div)>", r"<(?:aside|div)\b"),
+    "mdx": (r"<notes>", r"</notes>", "(?!)"),
+    "jsx": (r"\{/\*", r"\*/\}", "(?!)"),
+    "beamer": (r"\\note(?:\[\w+\])?\{", r"\}", r"\{"),
+    "obsidian": (rf"^{_GAP}%%|(?<=\s)%%(?=.*%%)", "%%", "(?!)"),
+    "deckset": (r"^\^(?= |\w)", rf"(?=\n{_GAP}(?:$|---|#))|\Z", "(?!)"),
+    "reference": (r"\[(?://|comment|note)\]: *(?:#|<>) *\(", r"\)", r"\("),
+    "quoted_reference": (r"\[(?://|comment|note)\]: *(?:#|<>)", "$", "(?!)"),
+}
+_BEGINNINGS: Final = {
+    "fence": r"^[ \t>]*(?:(?:[-*+]|\d+[.)]) +)?(?P<marks>`{3,}(?!.*`)|~{3,}(?!.*~))",
+    "comment": _OPEN,
+    "rest": rf"^{_GAP}(?:(?:\?\?\?|notes?:){_GAP}$|(?:speaker|presenter)(?:'s)?[ _]notes?:)",
+    "doubt": r"^notes?:",
+    **{name: patterns[0] for name, patterns in _BLOCKS.items()},
+}
+_BEGIN: Final = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _BEGINNINGS.items()), _FLAGS)
+
+_log = logging.getLogger("zyre")
+
+
+class Line(NamedTuple):
+    """A line for the room, and the notes that began in it."""
+
+    number: int
+    text: str = ""
+    is_code: bool = False
+    notes: tuple[str, ...] = ()
+
+
+class _Part(NamedTuple):
+    """A piece of the source. ``note`` is the text between the marks if the piece is a note."""
+
+    source: str
+    is_code: bool = False
+    note: str | None = None
+
+
+def read_lines(text: str) -> list[Line]:
+    """Return the lines of a text."""
+    lines, number = [Line(1)], 1
+    for source, is_code, note in _parts(text):
+        last = lines[-1]
+        if note is not None:
+            lines[-1] = last._replace(notes=(*last.notes, note.strip()))
+        else:
+            first, *others = source.split("\n")
+            lines[-1] = last._replace(text=last.text + first, is_code=last.is_code or is_code)
+            lines += [Line(later, line, is_code) for later, line in enumerate(others, number + 1)]
+        number += source.count("\n")
+    return lines
+
+
+def _parts(text: str) -> Iterator[_Part]:
+    done = at = 0
+    while found := _BEGIN.search(text, at):
+        at = found.end()
+        if part := _part_at(found):
+            yield _Part(text[done : found.start()])
+            yield part
+            done = at = found.start() + len(part.source)
+    yield _Part(text[done:])
+
+
+def _part_at(found: re.Match[str]) -> _Part | None:
+    """Return the code or the note that begins with a mark, or None if the mark is ordinary text."""
+    text, kind = found.string, found.lastgroup or ""
+    if kind == "fence":
+        return _code(found)
+    if _is_quoted(found):
+        return None
+    if kind == "doubt":
+        _warn(found, f"the room sees this line; for a note, write {found[0]!r} on a line of its own")
+        return None
+    if kind == "rest":
+        return _rest_of_slide(found)
+    end = _end_of_comment(text, found.end()) if kind == "comment" else _end_of_block(text, found.end(), kind)
+    if end is None:
+        _warn(found, f"the note that begins with {found[0].strip()!r} has no end, so the room sees nothing after it")
+        return _Part(text[found.start() :], note=text[found.end() :])
+    return _Part(text[found.start() : end.end()], note=text[found.end() : end.start()])
+
+
+def _warn(found: re.Match[str], problem: str) -> None:
+    _log.warning("slides, line %d: %s", found.string.count("\n", 0, found.start()) + 1, problem)
+
+
+def _is_quoted(found: re.Match[str]) -> bool:
+    """Whether a mark is the beginning of code within a line."""
+    text, at = found.string, found.start()
+    before = text[text.rfind("\n", 0, at) + 1 : at]
+    return before.endswith("`") and before.count("`") % 2 == 1 and "`" in text[at:].partition("\n")[0]
+
+
+def _code(found: re.Match[str]) -> _Part | None:
+    """Return a block of code. If its last line was forgotten, return None, so that later notes stay notes."""
+    fence = re.compile(rf"^[ \t>]*{found['marks']}+(?P<language> *\w)?", re.MULTILINE)
+    end = fence.search(found.string, found.end())
+    if end is None or end["language"]:
+        return None
+    first, line_end, rest = found.string[found.start() : end.end()].partition("\n")
+    # Markdown makes a CSS class of the text behind the fence.
+    first = re.split(_OPEN, first)[0].ljust(len(first))
+    return _Part(first + line_end + rest, is_code=True)
+
+
+def _rest_of_slide(found: re.Match[str]) -> _Part:
+    """Return a note that lasts until the next slide. Rulers and headings in its code and comments do not end it."""
+    text, at = found.string, found.end()
+    divider = RULE if RULE.search(text) else HEADING
+    while (end := divider.search(text, at)) and (inner := _BEGIN.search(text, at, end.start())):
+        part = None if inner.lastgroup in ("rest", "doubt") else _part_at(inner)
+        at = inner.start() + len(part.source) if part else inner.end()
+    last = end.start() - 1 if end else len(text)
+    return _Part(text[found.start() : last], note=text[found.end() : last])
+
+
+def _end_of_comment(text: str, at: int) -> re.Match[str] | None:
+    """Return the mark that ends a comment. The comment may contain other comments, and arrows such as ``a --> b``."""
+    depth, end = 1, None
+    for mark in _MARK.finditer(text, at):
+        if mark["open"]:
+            if end:
+                break
+            depth += 1
+        else:
+            depth -= 1
+            if depth == 0 or (depth < 0 and mark["last"] is not None and not _is_in_code(text, at, mark.start())):
+                end = mark
+    return end or (None if text.endswith("<!--", 0, at) else _ARROW.search(text, at))
+
+
+def _is_in_code(text: str, start: int, at: int) -> bool:
+    return text.count("```", start, at) % 2 == 1
+
+
+def _end_of_block(text: str, at: int, kind: str) -> re.Match[str] | None:
+    _, end, inner = _BLOCKS[kind]
+    depth = 1
+    for mark in re.compile(f"(?P<end>{end})|{inner}", _FLAGS).finditer(text, at):
+        depth += 1 if mark["end"] is None else -1
+        if not depth:
+            return mark
+    return None

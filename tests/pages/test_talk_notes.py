@@ -1,0 +1,70 @@
+"""No note of a speaker reaches the room."""
+
+import pytest
+
+from zyre.support.textfiles import read_text
+from zyre.web.pages.talk.notes import _BLOCKS
+from zyre.web.pages.talk.slides import read_slides
+
+COMMENTS = [
+    *("<!--\n@\n-->", "<!--- @\n--->", "text <!-- @\n--!> text", "<!\u2014 @\n\u2014>", "<!\u2013 @\n\u2192"),
+    *("\\<\\!-- @\n\\--\\>", "&lt;!-- @\n--&gt;", "- [ ] Yes <!-- @\n-->", "`a`<!-- `b` @\n-->", "    <!-- @\n-->"),
+    *("```\ncode\n```\n<!-- @\n-->", "```a``` b\n<!-- @\n-->", "- ```\n  code\n  ```\n<!-- @\n-->"),
+]
+INSIDE = ["---", "# secret", "- [x] secret", "? secret", "```", "```\n---\n```", "![](secret.jpg)", ""]
+OTHERS = {
+    "pandoc": "::: notes\n::: inner\nsecret\n:::\n---\nsecret\n:::",
+    "reveal": '<aside class="notes"><div>secret</div>\n---\nsecret</aside>',
+    "mdx": "<Notes>\nsecret\n</Notes>",
+    "jsx": "{/* secret */}",
+    "beamer": "\\note{\\emph{secret} secret}",
+    "obsidian": "text %% secret %%",
+    "deckset": "^ secret\nsecret",
+    "reference": "text\n[//]: # (secret (really)\nsecret)",
+    "quoted_reference": 'text\n[comment]: <> "secret"',
+    "remark": "???\nsecret\n<!--\n---\n-->\nsecret",
+    "alone": "Note:\nsecret\n\nsecret",
+    "named": "Speaker notes: secret",
+    "arrow": "<!-- sales --> secret\n---\nsecret -->",
+    "nested": "<!-- secret <!-- secret -->\nsecret -->",
+    "open fence": "```sh\nls\n<!-- secret -->\n```sh\nls\n```",
+}
+
+
+def check(text):
+    slides = read_slides(text)
+    assert [slide.title for slide in slides] == ["One", "Two"], text
+    assert "secret" in slides[0].notes, text
+    assert "secret" not in repr([slide._replace(notes="") for slide in slides]), text
+
+
+@pytest.mark.parametrize("form", COMMENTS)
+@pytest.mark.parametrize("ruler", ["---\n", ""])
+def test_nothing_within_a_comment_has_an_effect(form, ruler):
+    for line in INSIDE:
+        check("# One\n" + form.replace("@", f"secret\n{line}\nsecret") + f"\n{ruler}# Two")
+
+
+@pytest.mark.parametrize("name", sorted({*_BLOCKS, *OTHERS}))
+def test_other_ways_to_write_a_note(name):
+    check(f"# One\n{OTHERS[name]}\n---\n# Two")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("line_end", ["\r\n", "\r"])
+def test_any_way_to_save_the_file(tmp_path, encoding, line_end):
+    (tmp_path / "a.md").write_text("# One\n<!-- secret\n---\nsecret -->\n---\n# Two", encoding, newline=line_end)
+    check(read_text(tmp_path / "a.md"))
+
+
+def test_a_file_that_is_half_saved_shows_no_note(caplog):
+    text = "# One\n<!-- secret\n---\nsecret <!-- a --> secret\n-->"
+    for size in range(len(text)):
+        assert "secret" not in repr([slide.html for slide in read_slides(text[:size])])
+    assert "line 2: the note that begins with '<!--' has no end" in caplog.text
+
+
+def test_text_that_only_resembles_a_note_stays(caplog):
+    (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats\n```\n%% d\ne -->\n```")
+    assert (slide.notes, "line 4: the room sees this line" in caplog.text) == ("a", True)
+    assert all(word in slide.html for word in ("A --&gt; B", "5%%", " c ", "coats", "%% d"))
