@@ -3,13 +3,17 @@
 import io
 import random
 import subprocess
+import zipfile
 import zlib
+from contextlib import suppress
+from xml.etree import ElementTree
 
 import pytest
 from PIL import Image, PngImagePlugin
 
+from tests.pages import place_cases as cases
 from tests.pages.content import GPS, PLACE, TAKEN, exif, film, landscape, needs_ffmpeg, photo
-from zyre.web.media.places import patched, place_patches, remove_place
+from zyre.web.media.places import Withheld, WithoutPlace, patched, place_patches, remove_place
 
 XMP = b"""<x:xmpmeta xmlns:x="adobe:ns:meta/"><rdf:RDF xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#">
 <rdf:Description xmp:Rating="4" exif:GPSLatitude="47,22.6N" drone-dji:GpsLongitude='+8.5417'>
@@ -96,5 +100,68 @@ def test_damaged_files_raise_nothing_and_keep_their_size(tmp_path, ending):
         for _ in range(4):
             damaged[chance.randrange(len(damaged))] = chance.choice([0, 255, chance.randrange(256)])
         path.write_bytes(damaged)
-        remove_place(path)
+        with suppress(Withheld):
+            remove_place(path)
         assert path.stat().st_size == len(damaged)
+
+
+def cleaned(path, data):
+    assert cases.tells_place(data), path.name
+    path.write_bytes(data)
+    remove_place(path)
+    after = path.read_bytes()
+    assert (cases.tells_place(after), len(after), after.count(b"Mia")) == (False, len(data), data.count(b"Mia")), path
+    return after
+
+
+def test_each_kind_of_note_loses_only_the_place(tmp_path):
+    for name, data in cases.pictures().items():
+        with Image.open(io.BytesIO(cleaned(tmp_path / name, data))) as after, Image.open(io.BytesIO(data)) as before:
+            assert after.tobytes() == before.tobytes(), name
+            if name.startswith("utf"):
+                assert [*ElementTree.fromstring(after.info["xmp"].decode(name[:-4]))[0][0].attrib.values()] == ["Mia"]
+    for name, data in cases.movies().items():
+        assert b"pixels" in cleaned(tmp_path / name, data)
+    (tmp_path / "live.mov").write_bytes(cases.with_route(b"mebx", b"mdtacom.apple.quicktime.still-image-time"))
+    assert place_patches(tmp_path / "live.mov") == ()
+
+
+@needs_ffmpeg
+@pytest.mark.slow
+def test_real_films_play_as_before(tmp_path):
+    for path in cases.real_films(tmp_path):
+        command = ["ffmpeg", "-v", "warning", "-i", path, "-f", "md5", "-"]
+        before = subprocess.check_output(command, stderr=subprocess.STDOUT)
+        cleaned(path, path.read_bytes())
+        assert subprocess.check_output(command, stderr=subprocess.STDOUT) == before
+
+
+def test_a_file_that_gets_its_place_while_it_is_sent_is_broken_off(tmp_path):
+    (tmp_path / "a.jpg").write_bytes(cases.picture())
+    sending = WithoutPlace(tmp_path / "a.jpg")
+    with pytest.raises(OSError, match="has changed"):
+        sending.piece(photo(tmp_path / "a.jpg", (8, 8)).read_bytes(), 0)
+
+
+@pytest.mark.slow
+def test_no_outlet_gives_the_place_and_withheld_files_are_named(web, guest, tmp_path):
+    withheld = cases.withheld()
+    files = cases.pictures() | cases.movies() | withheld
+    for name, data in files.items():
+        (tmp_path / name).write_bytes(data)
+    mia = guest((host := web("photos", tmp_path)).url)
+    packed = mia.post("all").content
+    assert not cases.tells_place(packed)
+    with zipfile.ZipFile(io.BytesIO(packed)) as archive:
+        assert files.keys() - archive.namelist() == withheld.keys()
+        note = archive.read("LEFT OUT BY ZYRE.txt").decode()
+    for name, data in files.items():
+        answers = [mia.file(name), mia.file(name, Range="bytes=3-"), mia.upload(f"new {name}", data)]
+        assert [answer.status_code for answer in answers] == ([403, 403, 415] if name in withheld else [200, 206, 201])
+        assert not any(cases.tells_place(answer.content) for answer in answers), name
+        assert (tmp_path / name).read_bytes() == data
+    assert not any(cases.tells_place(mia.post("preview", name=name).content) for name in cases.pictures())
+    stored = [*tmp_path.glob("new *"), *tmp_path.glob(".zyre-uploads/*")]
+    assert not any(cases.tells_place(path.read_bytes()) for path in stored)
+    terminal = host.stop()
+    assert [name for name in withheld if name not in terminal or name not in note] == []

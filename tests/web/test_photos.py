@@ -1,10 +1,12 @@
 """Photos and films lose their place before they leave a phone, and nothing else that people need."""
 
-import struct
-
 import pytest
 
+from tests.pages import place_cases as cases
+from tests.pages.content import needs_ffmpeg
+from tests.pages.place_cases import box
 from zyre.web import serve
+from zyre.web.media.places import SIDECARS
 
 image = pytest.importorskip("PIL.Image", reason="makes the photos")
 pytestmark = pytest.mark.slow
@@ -90,12 +92,6 @@ def test_an_animation_still_moves(give, tmp_path):
         assert "comment" not in picture.info
 
 
-def box(name, *content):
-    """A part of a film or of a HEIC picture."""
-    data = b"".join(content)
-    return struct.pack(">I4s", 8 + len(data), name) + data
-
-
 def test_a_film_has_the_same_positions_without_its_place(give, tmp_path):
     place = PLACE.encode()
     note = box(b"udta", box(b"\xa9xyz", place))
@@ -124,3 +120,18 @@ def test_a_photo_of_an_unknown_kind_is_not_sent_with_its_place(give, tmp_path):
     photo(tmp_path / "a.tiff")
     (answer,) = give("withoutPlace", tmp_path / "a.tiff")
     assert "cannot remove the place" in answer.name
+
+
+@needs_ffmpeg
+def test_a_browser_passes_the_same_cases_as_the_computer(give, tmp_path):
+    withheld = cases.withheld() | {f"any{ending}": b"notes" for ending in SIDECARS}
+    files = cases.pictures() | cases.movies() | withheld
+    for name, data in files.items():
+        (tmp_path / name).write_bytes(data)
+    paths = [tmp_path / name for name in files] + cases.real_films(tmp_path)
+    for before, after in zip(paths, give("withoutPlace", *paths), strict=True):
+        if before.name in withheld or before.suffix in (".tif", ".tiff", ".mkv", ".webm"):
+            assert "cannot remove the place" in after.name
+        else:
+            assert not cases.tells_place(after.read_bytes()), before.name
+            assert (b"pixels" in after.read_bytes()) == (before.name in cases.movies())

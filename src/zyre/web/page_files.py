@@ -22,9 +22,8 @@ import re
 import secrets
 import time
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
@@ -35,13 +34,14 @@ from starlette.routing import Route
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import place
+from zyre.support.left_out import LeftOut
 from zyre.support.textfiles import user_path
+from zyre.web.file_listing import Listing, Sharing, is_among
 from zyre.web.limit_settings import WebLimits
 from zyre.web.media.file_answer import FileAnswer
-from zyre.web.media.places import place_patches, remove_place
-from zyre.web.private_files import has_private_name
+from zyre.web.media.places import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
 
-__all__ = ["SharedFolder", "Sharing", "list_files"]
+__all__ = ["SharedFolder", "Sharing"]
 
 #: Folder for incomplete uploads.
 _PARTIAL: Final = ".zyre-uploads"
@@ -57,54 +57,6 @@ _RANGE: Final = re.compile(r"bytes (?:(\d{1,15})-(\d{1,15})|\*)/(\d{1,15})\Z")
 _ID: Final = re.compile(r"[0-9a-f]{16,64}\Z")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Sharing:
-    """How the program of a page shares its folder."""
-
-    is_deep: bool = False
-    """Whether pages also see the files in subfolders, with "/" in their names."""
-    endings: tuple[str, ...] = ()
-    """If given, pages see only files with these endings, in small letters."""
-    has_uploads: bool = True
-    hides_place: bool = False
-    """Whether the place is removed from photos and films that arrive or leave."""
-
-    def shows(self, name: str) -> bool:
-        """Whether pages may read the file with this name."""
-        is_wanted = not self.endings or name.lower().endswith(self.endings)
-        return is_wanted and not has_private_name(name) and (self.is_deep or "/" not in name)
-
-
-def list_files(folder: Path, sharing: Sharing | None = None) -> list[dict[str, Any]]:
-    """Return name, size and time of the files in a folder that pages may see, the oldest first. With ``sharing``, each
-    also has the time at which it was last written or renamed, as ``changed``. Raises OSError."""
-    found, rules, above = [], sharing or Sharing(), [""]
-    for prefix in above:
-        try:
-            with os.scandir(folder / prefix) as opened:
-                entries = list(opened)
-        except OSError:
-            if not prefix:
-                raise
-            continue
-        for entry in entries:
-            name = prefix + entry.name
-            try:
-                name.encode()
-                if rules.is_deep and entry.is_dir(follow_symlinks=False) and not has_private_name(entry.name):
-                    above.append(f"{name}/")
-                if not (entry.is_file(follow_symlinks=False) and rules.shows(name)):
-                    continue
-                stat = entry.stat()
-            except OSError:  # it was deleted a moment ago, or cannot be read
-                continue
-            except UnicodeEncodeError:  # a page cannot ask for a name that is not valid text
-                continue
-            more = {} if sharing is None else {"changed": stat.st_ctime}
-            found.append({"name": name, "size": stat.st_size, "time": stat.st_mtime, **more})
-    return sorted(found, key=lambda file: (file["time"], file["name"]))
-
-
 class SharedFolder:
     """Serves the files of one folder, and receives uploads."""
 
@@ -114,6 +66,9 @@ class SharedFolder:
         self._limits = limits
         self.latest: list[dict[str, Any]] = []
         """The last result of ``files``."""
+        self.hidden: Collection[Path] = ()
+        """Files that no guest may get, also if they lie in the folder."""
+        self.unlisted, self.withheld = LeftOut(f"not shown from {self.folder}"), LeftOut(f"not sent from {self.folder}")
         self._partial = self.folder / _PARTIAL
         self._writers: dict[str, _Writer] = {}
         self._done: OrderedDict[str, str] = OrderedDict()
@@ -145,8 +100,10 @@ class SharedFolder:
         )
 
     def files(self) -> list[dict[str, Any]]:
-        """Return the files; see ``list_files``."""
-        self.latest = list_files(self.folder, self._sharing)
+        """Return the files; see ``Listing``. Raises OSError."""
+        listing = Listing(self.folder, self._sharing, self.hidden)
+        self.unlisted.update(listing.left_out)
+        self.latest = listing.files
         return self.latest
 
     @property
@@ -166,10 +123,17 @@ class SharedFolder:
 
     async def _send(self, request: Request) -> Response:
         path = self.find(request.path_params["name"])
-        with suppress(OSError):
-            if path is not None and path.is_file():
-                return FileAnswer(path, await asyncio.to_thread(place_patches, path) if self._rules.hides_place else ())
-        return PlainTextResponse("There is no such file.\n", 404)
+        if path is None or not os.path.isfile(path):
+            return PlainTextResponse("There is no such file.\n", 404)
+        try:
+            return await asyncio.to_thread(self._answer, path)
+        except (OSError, Withheld) as error:
+            self.withheld.add(path.name, why := getattr(error, "strerror", None) or str(error))
+            return PlainTextResponse(f"This file is not sent: {why}.\n", 403)
+
+    def _answer(self, path: Path) -> Response:
+        path.open("rb").close()  # later, an error could only break the connection
+        return FileAnswer(path, WithoutPlace(path) if self._rules.hides_place else None)
 
     def find(self, name: str) -> Path | None:
         """Return the path of a file, or None for a name that is not allowed. A name that is too long for this disk is
@@ -177,9 +141,10 @@ class SharedFolder:
         if not self._rules.shows(name):
             return None
         try:
-            return place(self.folder, name)
+            path = place(self.folder, name)
         except (DecodeError, ValueError):
             return None
+        return None if is_among(path, self.hidden) else path
 
     # -- from the page ---------------------------------------------------------------------------------------------
 
@@ -198,6 +163,8 @@ class SharedFolder:
             return JSONResponse({"have": size, "name": self._done[id]}, 201)
         writer = self._take_over(id)
         try:
+            if self._rules.hides_place and name.lower().endswith(SIDECARS):
+                raise Withheld(SIDECAR)
             self._make_partial()
             have = await writer.begin()
             if first is not None and int(first) != have:
@@ -207,6 +174,9 @@ class SharedFolder:
                 return JSONResponse({"have": have})
             async with writer.lock:
                 final = self._done.get(id) or await self._finish(id, path, request.query_params)
+        except Withheld as reason:
+            (self._partial / id).unlink(missing_ok=True)
+            return PlainTextResponse(f"This file is not accepted: {reason}.\n", 415)
         except OSError as error:
             return PlainTextResponse(f"The file cannot be stored: {error.strerror}.\n", 507)
         return JSONResponse({"have": size, "name": final}, 201)

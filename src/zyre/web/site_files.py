@@ -17,6 +17,8 @@ from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Re
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
+from zyre.support.left_out import LeftOut, is_own_file
+from zyre.web.file_listing import PRIVATE
 from zyre.web.media_types import content_type
 from zyre.web.page_sources import PAGE_TYPES
 from zyre.web.private_files import has_private_content, has_private_name
@@ -55,6 +57,7 @@ class SiteFiles(StaticFiles):
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
         self._has_warned = False
+        self._unlisted = LeftOut(f"not listed from {folder}")
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a file, or a list of the files in a folder. Browsers must ask each time whether the file has changed,
@@ -122,9 +125,12 @@ class SiteFiles(StaticFiles):
         """Return the line of a list for a file, or an empty text if the file is not served."""
         try:
             found, about = super().lookup_path(path)
-            if about is None or self._is_private(path, found):
-                return ""
-        except OSError:  # this program may not read it
+            reason = "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
+        except OSError as error:
+            reason = error.strerror or str(error)
+        if reason:
+            if not is_own_file(name):
+                self._unlisted.add(os.path.normpath(path), reason)
             return ""
         end = "/" if os.path.isdir(found) else ""
         try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -13,7 +12,7 @@ from starlette.requests import ClientDisconnect
 from starlette.responses import FileResponse
 from starlette.types import Message, Receive, Scope, Send
 
-from zyre.web.media.places import Patch, patched
+from zyre.web.media.places import WithoutPlace
 from zyre.web.media_types import media_type
 
 __all__ = ["FileAnswer"]
@@ -23,17 +22,17 @@ _SHOWN: Final = re.compile(r"(image/(?!svg)|video/|audio/)")
 
 
 class FileAnswer(FileResponse):
-    """A file that never becomes part of the site. ``patches`` replace parts of it."""
+    """A file that never becomes part of the site. With ``cleaned``, it is sent without its place."""
 
     #: Bytes for each read. With several films from one disk, its head then moves only a few times in a second.
     chunk_size = 512 << 10
 
-    def __init__(self, path: Path, patches: Sequence[Patch] = ()) -> None:
+    def __init__(self, path: Path, cleaned: WithoutPlace | None = None) -> None:
         kind, headers = media_type(path), {"Content-Security-Policy": "sandbox; default-src 'none'"}
         if not _SHOWN.match(kind):
             headers["Content-Disposition"] = "attachment"
         super().__init__(path, headers=headers, media_type=kind)
-        self._patches = patches
+        self._cleaned = cleaned
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Send the file until the browser disconnects. A player does so with each jump, and some versions of starlette
@@ -47,8 +46,11 @@ class FileAnswer(FileResponse):
             if message["type"] == "http.response.start":
                 first = re.match(r"bytes (\d+)", Headers(raw=message["headers"]).get("content-range", ""))
                 position = int(first[1]) if first else 0
-            elif body := message.get("body"):
-                message = {**message, "body": patched(body, position, self._patches)}
+            elif self._cleaned and (body := message.get("body")):
+                try:
+                    message = {**message, "body": await asyncio.to_thread(self._cleaned.piece, body, position)}
+                except OSError:  # the browser reports a failed download
+                    raise ClientDisconnect from None
                 position += len(body)
             await send(message)
 
@@ -56,7 +58,7 @@ class FileAnswer(FileResponse):
             while (await receive())["type"] != "http.disconnect":
                 pass
 
-        if self._patches:  # an answer with several ranges has headers between them
+        if self._cleaned:  # an answer with several ranges has headers between them
             kept = [(name, value) for name, value in scope["headers"] if not (name == b"range" and b"," in value)]
             scope = {**scope, "headers": kept, "extensions": {}}
         waiting = asyncio.create_task(wait_for_disconnection())

@@ -29,7 +29,7 @@ FILMS: Final = (
     *(".mpg", ".mpeg", ".ts", ".mts", ".m2ts", ".ogv", ".3gp"),
 )
 #: The errors with which Pillow refuses a file.
-UNREADABLE: Final = (OSError, ValueError, SyntaxError, EOFError, RuntimeError, Image.DecompressionBombError)
+UNREADABLE: Final = (OSError, ValueError, TypeError, SyntaxError, EOFError, RuntimeError, Image.DecompressionBombError)
 #: Pillow would run Ghostscript for some other formats.
 _FORMATS: Final = ("JPEG", "PNG", "GIF", "WEBP", "AVIF", "HEIF", "TIFF", "BMP")
 #: Pixels on the longer side: for a tile, and for a whole screen. A JPEG with twice as many is decoded at half its size.
@@ -41,7 +41,7 @@ _CACHE: Final = 512 << 20
 pi_heif.register_heif_opener()
 
 
-def open_picture(path: Path) -> Image.Image:
+def open_picture(path: Path | io.BytesIO) -> Image.Image:
     """Open a picture. Raises one of ``UNREADABLE``."""
     with warnings.catch_warnings(action="ignore"):  # about photos with over 90 megapixels, and about damaged notes
         return Image.open(path, formats=_FORMATS)

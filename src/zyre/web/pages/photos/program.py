@@ -15,6 +15,7 @@ from starlette.responses import Response, StreamingResponse
 from zyre.files.landing import take_name
 from zyre.support.plain_text import counted
 from zyre.web.media.archive import archive
+from zyre.web.media.places import SIDECAR
 from zyre.web.media.previews import serve_previews
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.page_files import Sharing
@@ -87,8 +88,11 @@ class _Wall:
         """Return all files as an archive."""
         assert self._page.files is not None
         paths = [self._folder / file["name"] for file in self._page.files.files()]
+        # Only the host learns the names of private files and subfolders.
+        sidecars = {name: why for name, why in self._page.files.unlisted.reasons.items() if why == SIDECAR}
+        pieces = archive(paths, sidecars, self._page.files.withheld.add)
         headers = {"Content-Disposition": 'attachment; filename="photos.zip"'}
-        return StreamingResponse(archive(paths), media_type="application/zip", headers=headers)
+        return StreamingResponse(pieces, media_type="application/zip", headers=headers)
 
     def remove(self, guest: Caller, name: str) -> str:
         """Move a file to the trash, and return the text with which it is restored."""

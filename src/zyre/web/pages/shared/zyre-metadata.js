@@ -5,23 +5,56 @@ const ascii = (text) => [...text].map((char) => char.charCodeAt(0));
 const zeros = (size) => new Uint8Array(size);
 
 /** Returns a photo or film without the place where it was taken, and the date of a photo in JPEG, which it keeps.
- * Returns no file if its format is not known. */
+ * Returns no file if its format is not known, but whether it seems to have a place. */
 export async function clean(file) {
   const begin = new Uint8Array(await file.slice(0, 12).arrayBuffer()), about = {};
   const read = async (format) => format(new Uint8Array(await file.arrayBuffer()), about);
   let parts;
+  if (text(begin, 4, 11) === "ftypcrx") return { hasPlace: true }; // a raw file, which needs its notes
   if (begin[0] === 0xff && begin[1] === 0xd8) parts = await read(jpeg);
   else if (text(begin, 1, 4) === "PNG") parts = await read(png);
   else if (text(begin, 0, 4) === "GIF8") parts = await read(gif);
   else if (text(begin, 8, 12) === "WEBP") parts = await read(webp);
-  else if (text(begin, 4, 8) === "ftyp" || (file.type === "video/quicktime" && SHOWS.test(text(begin, 4, 8)))) parts = await film(file);
-  else return {};
+  else if (text(begin, 4, 8) === "ftyp" || ((file.type === "video/quicktime" || !begin[0]) && SHOWS.test(text(begin, 4, 8)))) parts = await film(file);
+  else return { hasPlace: await mayHavePlace(file) };
   return { ...about, file: new File(parts, file.name, { type: file.type, lastModified: file.lastModified }) };
+}
+
+// -- Other files are only searched, with the patterns of zyre/web/media/places.py and place_in_text.py -----------------
+
+const SIDECAR = /\.(xmp|xml|json|ya?ml|aae|plist|pp3|dop|on1|mie|exv|modd|gpx|km[lz]|geojson|tcx|fit|nmea|gps|srt|vtt|ass)$/i;
+const OPAQUE = /^(PK\x03\x04|\x1f\x8b\x08|7z\xbc\xaf|Rar!|BZh\d|\xfd7zXZ|\x28\xb5\x2f\xfd|\xd0\xcf\x11\xe0|SQLite f|.{257}ustar|.{8}\.FIT|II[*+U]\0|MM\0[*+]|IIR[OS]|MMOR|FUJIFILM|8BPS|\0MRM|FOVb|\0\0\0\x0c(JXL |jP  ))/s;
+const IN_FRAMES = /Exif\0\0(II.{1,999}?\x25\x88\x04\0|MM.{1,999}?\x88\x25\0\x04)|MDPM.{1,400}?\xb1[NS]\0|freeGPS /s;
+const HIDDEN = /8BIM\x04\x04|\x05\x04KLVA|strh....(txts|dats)|;base64,|\/9j\/4|\/DCTDecode/s;
+const PLACE = [
+  /latitude|longt?itude|coordinates|gpsposition|<trkpt |freegps|\$g[pn](rmc|gga)/i,
+  /\blocation(?![ a-z.,])|\bcity("?: |":"|=["']|>\w{3})|\x45\xa3.\w*(location|city|gps)/is,
+  /[+-]\d{2,6}\.\d{1,20}[+-]\d{1,7}\.\d/,
+  /\d\.\d{4,20}(\xc2?\xb0)? ?[NS]?[,;/ \t]{1,3}[-+EW]?\d{1,3}\.\d{4}/,
+  /(\d,\d\d?|\d{2})\.\d{3,20}[ ,]?[NSEW]\b/,
+  /\d(\xc2?\xb0| deg) ?\d\d?('|\xe2\x80\xb2) ?\d[\d.]{0,20}("|''|\xe2\x80\xb3)/,
+  /\b(lat|lng|long?|gps)["':=( ]{1,4}[-+NSEW]?\d{1,3}\.\d\d/i,
+];
+const END = 1 << 20; // bytes that are searched at each end
+const CANNOT = "This browser cannot remove the place from such a film.";
+
+const mentionsPlace = (letters) => PLACE.some((pattern) => pattern.test(letters.replaceAll("\0", "")));
+
+async function lettersOf(blob) {
+  const bytes = new Uint8Array(await blob.arrayBuffer());
+  let letters = "";
+  for (let at = 0; at < bytes.length; at += 8192) letters += text(bytes, at, at + 8192);
+  return letters;
+}
+
+async function mayHavePlace(file) {
+  const ends = await lettersOf(new Blob([file.slice(0, END), file.slice(Math.max(END, file.size - END))]));
+  return SIDECAR.test(file.name) || [OPAQUE, IN_FRAMES, HIDDEN].some((pattern) => pattern.test(ends)) || mentionsPlace(ends);
 }
 
 // -- JPEG: segments, each with a marker and a size; then the picture up to the marker "end" ---------------------------
 
-const SHOWS_COLOURS = { 0xe0: "", 0xe2: "ICC_PROFILE", 0xee: "Adobe" }; // the other application segments are notes
+const SHOWS_COLOURS = { 0xe0: "JFIF", 0xe2: "ICC_PROFILE", 0xee: "Adobe" }; // the other application segments are notes
 
 function jpeg(bytes, about) {
   const parts = [bytes.subarray(0, 2)];
@@ -86,13 +119,15 @@ export function exif({ orientation = 1, date = "" }) {
 
 // -- PNG: chunks, each with a size, a name and a checksum -------------------------------------------------------------
 
+const SHOWS_PNG = /^[A-Z]|tRNS|gAMA|cHRM|sRGB|iCCP|cICP|mDC[Vv]|cLL[Ii]|sBIT|bKGD|pHYs|acTL|fcTL|fdAT/;
+
 function png(bytes) {
   const parts = [bytes.subarray(0, 8)], view = new DataView(bytes.buffer);
   for (let at = 8, name = ""; name !== "IEND" && at + 12 <= bytes.length; ) {
     const begin = at;
     name = text(bytes, at + 4, at + 8);
     at += 12 + view.getUint32(at);
-    if (!/eXIf|[tiz][TE]Xt/.test(name)) parts.push(bytes.subarray(begin, at));
+    if (SHOWS_PNG.test(name)) parts.push(bytes.subarray(begin, at));
   }
   return parts;
 }
@@ -135,20 +170,41 @@ const SHOWS = /^(ftyp|mdat|moov|meta|moof|mfra|sidx|styp|free|skip|wide)$/;
 
 async function film(file) {
   const notes = []; // pairs of positions: from, to
+  const outer = new Set();
+  let tables, hasOtherTrack; // the boxes of the present track, by name
   const walk = async (at, end, isOuter) => {
     while (at < end) {
       const view = new DataView(await file.slice(at, at + 16).arrayBuffer());
       const isLong = view.byteLength === 16 && view.getUint32(0) === 1;
       const size = view.byteLength < 8 ? 0 : isLong ? Number(view.getBigUint64(8)) : view.getUint32(0) || end - at;
       const name = size && text(new Uint8Array(view.buffer), 4, 8), inner = at + (isLong ? 16 : 8), next = at + size;
+      if (isOuter && (next <= end || name === "mdat")) outer.add(name);
       if (size < 8 || (next > end && name !== "mdat")) return notes.push([at, end]); // not readable
-      if (name === "moov" || name === "trak") await walk(inner, next);
+      if (name === "moof" && hasOtherTrack) throw new Error(CANNOT);
+      if (name === "trak") {
+        tables = {};
+        await walk(inner, next);
+        if (await mayBeRoute(tables)) {
+          hasOtherTrack = true;
+          for (const chunk of await route(file, tables)) notes.push(chunk);
+        }
+      }
+      else if (/moov|mdia|minf|stbl/.test(name)) await walk(inner, next);
+      else if (tables && /hdlr|sts[dcz]|stco|co64/.test(name)) tables[name] ??= file.slice(inner, next);
+      else if (name === "gps ") { // cameras in cars list the positions of their records
+        const list = await numbersOf(file.slice(inner + 8, next));
+        for (let row = 0; row + 1 < list.length; row += 2) {
+          if ((await file.slice(list[row] + 4, list[row] + 8).text()) === "free") notes.push([list[row] + 8, list[row] + list[row + 1]]);
+        }
+      }
+      else if (/free|skip/.test(name)) notes.push([inner, next]); // editors leave former notes there
       else if (name === "meta" && isOuter) notes.push(...pictureNotes(await file.slice(inner, next).arrayBuffer(), inner));
       else if (isOuter ? !SHOWS.test(name) : /^(udta|meta|uuid)$/.test(name)) notes.push([at + 4, at + 8, "free"], [inner, next]);
       at = next;
     }
   };
   await walk(0, file.size, true);
+  if (outer.has("mdat") && !outer.has("moov") && !outer.has("meta")) throw new Error(CANNOT);
   const parts = [];
   let at = 0;
   for (const [from, to, name] of notes.sort(([one], [other]) => one - other)) {
@@ -157,7 +213,37 @@ async function film(file) {
     parts.push(file.slice(at, from), name || zeros(end - Math.max(at, from)));
     at = end;
   }
-  return [...parts, file.slice(at)];
+  parts.push(file.slice(at));
+  if (IN_FRAMES.test(await lettersOf(new Blob(parts).slice(0, END)))) throw new Error(CANNOT);
+  return parts;
+}
+
+async function numbersOf(blob = new Blob()) {
+  const view = new DataView(await blob.arrayBuffer());
+  return Array.from({ length: view.byteLength >> 2 }, (_, index) => view.getUint32(4 * index));
+}
+
+/** Whether a track is neither picture nor sound, nor one without a place that a Live Photo or motion photo needs. */
+async function mayBeRoute({ hdlr, stsd = new Blob() }) {
+  if (!hdlr || /vide|soun|tmcd|pict|auxv/.test(await hdlr.slice(8, 12).text())) return false;
+  const codec = await lettersOf(stsd);
+  return !/mebx|application\/(microvideo|motionphoto)/.test(codec) || /location|gps/i.test(codec);
+}
+
+/** Returns where such a track has its samples. Subtitles without a place stay. */
+async function route(file, tables) {
+  const [short, long, runs, sizes] = await Promise.all(["stco", "co64", "stsc", "stsz"].map((name) => numbersOf(tables[name])));
+  const starts = short.slice(2), chunks = [];
+  for (let at = 2; at < long.length; at += 2) starts.push(long[at] * 2 ** 32 + long[at + 1]);
+  if (starts.length && !(sizes.length && runs.length)) throw new Error(CANNOT);
+  let run = 2, sample = 3;
+  for (const start of starts) {
+    if (runs[run + 3] === chunks.length + 1) run += 3;
+    const count = runs[run + 1];
+    chunks.push([start, start + (sizes[1] * count || sizes.slice(sample, (sample += count)).reduce((sum, size) => sum + size, 0))]);
+  }
+  const isText = /text|sbtl|subt|clcp|subp/.test(await tables.hdlr.slice(8, 12).text());
+  return isText && !mentionsPlace(await lettersOf(new Blob(chunks.map((chunk) => file.slice(...chunk))))) ? [] : chunks;
 }
 
 /** Returns where a HEIC or AVIF picture has its Exif data and other notes. ``start`` is the position of ``buffer``. */
@@ -171,7 +257,7 @@ function pictureNotes(buffer, start) {
     let count = isWide ? view.getUint32(at) : view.getUint16(at);
     for (at += isWide ? 4 : 2; count--; at += view.getUint32(at)) { // "infe": size, name, version, id, protection, type
       const hasLongId = bytes[at + 8] > 2, type = at + (hasLongId ? 18 : 16);
-      if (/Exif|mime|uri /.test(text(bytes, type, type + 4))) items.add(hasLongId ? view.getUint32(at + 12) : view.getUint16(at + 12));
+      if (/Exif|mime|uri |jumb/.test(text(bytes, type, type + 4))) items.add(hasLongId ? view.getUint32(at + 12) : view.getUint16(at + 12));
     }
     const version = bytes[boxes.iloc], sizes = view.getUint16(boxes.iloc + 4);
     at = boxes.iloc + 6;

@@ -5,7 +5,10 @@ const hasPixels = (file) => /^image\/(?!gif|svg)/.test(file.type);
 
 /** Returns a photo or film in its full size, without the place where it was taken. */
 export async function withoutPlace(file) {
-  return (await clean(file)).file || (hasPixels(file) ? draw(file) : file);
+  const { file: known, hasPlace } = await clean(file);
+  if (known || hasPixels(file)) return known || draw(file);
+  if (hasPlace) throw new Error("This browser cannot remove the place from such a file.");
+  return file;
 }
 
 /** Returns a photo upright, not larger than needed, and without the place where it was taken. */
