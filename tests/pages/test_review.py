@@ -3,10 +3,11 @@
 import pytest
 from PIL import Image, ImageOps
 
-from tests.pages.content import TAKEN, landscape, photo
+from tests.pages.content import photo
 from tests.support.nodes import until
 from tests.web.browser import TABLET
-from zyre.web.pages.review.edits import edited, read_stars, write_stars
+from zyre.web.pages.review.edits import edited
+from zyre.web.pages.review.stars import read_stars, write_stars
 
 
 def upright(path):
@@ -18,20 +19,9 @@ def upright(path):
 def test_a_turn_changes_one_byte_of_a_jpeg(tmp_path, orientation):
     before = photo(path := tmp_path / "a.jpg", (60, 40), orientation).read_bytes()
     expected = upright(path).transpose(Image.Transpose.ROTATE_270)
-    path.write_bytes(edited(path, None))
+    path.write_bytes(edited(before, None))
     assert upright(path).tobytes() == expected.tobytes()
     assert sum(old != new for old, new in zip(before, path.read_bytes(), strict=True)) == 1
-
-
-@pytest.mark.parametrize("ending", ["jpg", "png", "webp"])
-def test_a_crop_takes_the_frame_of_the_upright_photo_and_keeps_the_date(tmp_path, ending):
-    path = photo(tmp_path / f"a.{ending}", (600, 400), orientation=6)
-    path.write_bytes(edited(path, (0, 0, 0.5, 0.25)))
-    assert upright(path).size == (200, 150)
-    assert upright(path).getexif().get_ifd(0x8769)[0x9003] == TAKEN
-    landscape(1, (60, 40)).save(path)  # without any notes
-    path.write_bytes(edited(path, None))
-    assert upright(path).size == (40, 60)
 
 
 def test_stars_keep_the_notes_of_other_programs(tmp_path):

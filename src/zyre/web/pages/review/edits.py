@@ -1,102 +1,115 @@
-"""Turns and crops photos, and keeps their stars in the files that photo programs read."""
+"""Turns and crops photos. New pixels are put into the old file, so that it keeps all notes, also unknown ones. An edit
+that would lose anything else is refused."""
 
 from __future__ import annotations
 
 import io
-import re
-from pathlib import Path
+import zlib
 from typing import Any, Final
 
-from PIL import Image, ImageOps
+from PIL import Image
 
 from zyre.web.media.previews import UNREADABLE, open_picture
+from zyre.web.media.segments import PNG, png_chunks, riff_chunks
+from zyre.web.media.tiff import Tiff
 from zyre.web.page import Refusal
-from zyre.web.results import replace_file
+from zyre.web.pages.review.edit_jpeg import edited_jpeg
+from zyre.web.pages.review.edit_tiff import cropped_tiff, turned_tiff
+from zyre.web.pages.review.orientation import Box, changed, orientation_of, resize_notes
 
-__all__ = ["edited", "read_stars", "write_stars"]
+__all__ = ["edited", "is_readable"]
 
-_ORIENTATION: Final = 0x112
-#: The Exif orientation after a quarter turn to the right, for each orientation before it.
-_TURNED: Final = {1: 6, 6: 3, 3: 8, 8: 1, 2: 7, 7: 4, 4: 5, 5: 2}
-#: The entry for the orientation, in both orders of bytes. The group is the low byte of its value.
-_ENTRY: Final = re.compile(rb"\x01\x12\0\x03\0\0\0\x01\0([\x01-\x08])|\x12\x01\x03\0\x01\0\0\0([\x01-\x08])\0")
-_FORMATS: Final = {"JPEG": "JPEG", "MPO": "JPEG", "PNG": "PNG", "WEBP": "WEBP", "TIFF": "TIFF", "BMP": "BMP"}
-_RATING: Final = re.compile(r"""(xmp:Rating(?:=["']|>))(-?\d)""")
-_NAMESPACE: Final = 'xmlns:xmp="http://ns.adobe.com/xap/1.0/"'
-_EMPTY: Final = """<x:xmpmeta xmlns:x="adobe:ns:meta/">
-<rdf:RDF xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#">
-</rdf:RDF>
-</x:xmpmeta>
-"""
+_LOSS: Final = "A change here would not keep all colours of this picture. Use a photo program."
+#: In a PNG file: the bits of a colour, and the kind of colours. In a BMP file: the bits of a pixel.
+_PNG_DEPTH: Final = slice(24, 26)
+_BMP_DEPTH: Final = 28
+_WEBP_PIXELS: Final = (b"ALPH", b"VP8 ", b"VP8L")
 
 
-def edited(path: Path, box: tuple[float, ...] | None) -> bytes:
-    """Return a photo cropped to ``box``, or without one turned to the right. ``box`` has the left, top, right and
-    bottom edge as parts of the upright picture. The date and the other notes stay. Raises Refusal."""
+def is_readable(data: bytes) -> bool:
+    """Whether all pixels of a picture can be read."""
     try:
-        with open_picture(path) as picture:
-            kind = _FORMATS.get(picture.format or "")
-            if kind is None or (kind != "JPEG" and getattr(picture, "n_frames", 1) > 1):
-                raise Refusal(f"Pictures like this one ({picture.format}) cannot be changed here. Use JPEG.")
-            if box is None and kind == "JPEG" and (turned := _turned_without_loss(path.read_bytes(), picture)):
-                return turned
-            return _encoded(ImageOps.exif_transpose(picture), kind, box)
+        with open_picture(io.BytesIO(data)) as picture:
+            picture.load()
+    except UNREADABLE:
+        return False
+    return True
+
+
+def edited(data: bytes, box: Box | None) -> bytes:
+    """Return a photo cropped to ``box``, or without one turned to the right. Raises Refusal."""
+    try:
+        with open_picture(io.BytesIO(data)) as picture:
+            kind, orientation = picture.format or "", orientation_of(picture)
+            if kind in ("JPEG", "MPO"):
+                return edited_jpeg(data, orientation, box)
+            if kind not in _WRITERS or getattr(picture, "n_frames", 1) > 1:
+                raise Refusal(f"Pictures like this one ({kind}) cannot be changed here. Use JPEG.")
+            picture.load()
+            if kind == "TIFF" and box is None:
+                return turned_tiff(data, orientation)
+            pixels = changed(picture, 1 if kind == "TIFF" else orientation, box)  # Pillow loads a TIFF upright
+        return _verified(_WRITERS[kind](data, pixels), pixels)
     except UNREADABLE:
         raise Refusal("This picture cannot be read. Perhaps the camera still writes it.") from None
 
 
-def _turned_without_loss(data: bytes, picture: Image.Image) -> bytes:
-    """Change the orientation in the Exif data of a JPEG. Returns nothing if it has none."""
-    exif = picture.info.get("exif")
-    if not exif or picture.getexif().get(_ORIENTATION) not in _TURNED or (start := data.find(exif)) < 0:
-        return b""
-    found = _ENTRY.search(data, start, start + len(exif))
-    if found is None:
-        return b""
-    at = found.start(found.lastindex or 0)
-    return data[:at] + bytes([_TURNED[data[at]]]) + data[at + 1 :]
+def _verified(data: bytes, pixels: Image.Image) -> bytes:
+    with open_picture(io.BytesIO(data)) as picture:
+        if picture.size != pixels.size or picture.convert(pixels.mode).tobytes() != pixels.tobytes():
+            raise Refusal(_LOSS)
+    return data
 
 
-def _encoded(upright: Image.Image, kind: str, box: tuple[float, ...] | None) -> bytes:
-    exif = upright.getexif()
-    exif[_ORIENTATION] = 1  # so that the next turn loses nothing
-    notes: dict[str, Any] = {name: upright.info[name] for name in ("icc_profile", "xmp", "dpi") if name in upright.info}
-    if box is None:
-        result = upright.transpose(Image.Transpose.ROTATE_270)
-    else:
-        left, top, right, bottom = (round(part * size) for part, size in zip(box, upright.size * 2, strict=True))
-        result = upright.crop((left, top, max(right, left + 1), max(bottom, top + 1)))
-    data = io.BytesIO()
-    result.save(data, kind, exif=exif, **notes, **({"quality": 95} if kind in ("JPEG", "WEBP") else {}))
-    return data.getvalue()
+def _encoded(pixels: Image.Image, kind: str, **options: Any) -> bytes:
+    pixels.save(result := io.BytesIO(), kind, **options)
+    return result.getvalue()
 
 
-def _sidecar(path: Path) -> Path:
-    return path.with_name(f"{path.name}.xmp")
+def _resized(exif: bytes, size: tuple[int, int]) -> bytes:
+    resize_notes(tiff := Tiff(bytearray(exif), 6 * exif.startswith(b"Exif")), size)
+    return bytes(tiff.data)
 
 
-def _read_sidecar(path: Path) -> str:
-    try:
-        return _sidecar(path).read_bytes().decode("utf-8", "surrogateescape")
-    except FileNotFoundError:
-        return ""
+def _png(data: bytes, pixels: Image.Image) -> bytes:
+    new, chunks = _encoded(pixels, "PNG", bits=data[_PNG_DEPTH][0]), list(png_chunks(data))
+    names = {chunk.name for chunk in chunks}
+    if b"IEND" not in names:
+        raise EOFError
+    if new[_PNG_DEPTH] != data[_PNG_DEPTH] or b"acTL" in names:
+        raise Refusal(_LOSS)
+    replaced = (b"IHDR", b"IDAT", b"iDOT")  # the last one has positions within the pixels
+    fresh = {name: b"".join(new[one.whole] for one in png_chunks(new) if one.name == name) for name in replaced}
+    parts = [PNG]
+    for name, whole, body in chunks:
+        if name == b"eXIf":
+            checked = name + _resized(data[body], pixels.size)
+            parts.append(data[whole][:4] + checked + zlib.crc32(checked).to_bytes(4))
+        else:
+            parts.append(fresh.pop(name, b"") if name in replaced else data[whole])
+    return b"".join(parts) + data[chunks[-1].whole.stop :]
 
 
-def read_stars(path: Path) -> int:
-    """Return the stars of a photo. Raises OSError."""
-    found = _RATING.search(_read_sidecar(path))
-    return max(0, int(found[2])) if found else 0
+def _webp(data: bytes, pixels: Image.Image) -> bytes:
+    new, chunks = _encoded(pixels, "WEBP", lossless=True, exact=True, quality=20), list(riff_chunks(data))
+    fresh, content = b"".join(new[one.whole] for one in riff_chunks(new) if one.name in _WEBP_PIXELS), b"WEBP"
+    for name, whole, _ in chunks:
+        chunk = data[whole]
+        if name in _WEBP_PIXELS:
+            chunk, fresh = fresh, b""
+        elif name == b"VP8X":
+            chunk = chunk[:12] + b"".join((side - 1).to_bytes(3, "little") for side in pixels.size) + chunk[18:]
+        elif name == b"EXIF":
+            chunk = chunk[:8] + _resized(chunk[8:], pixels.size)
+        content += chunk
+    return b"RIFF" + len(content).to_bytes(4, "little") + content + data[chunks[-1].whole.stop :]
 
 
-def write_stars(path: Path, stars: int) -> None:
-    """Write the stars to PHOTO.xmp, and keep what other programs have written there. Raises OSError, Refusal."""
-    text = _read_sidecar(path) or _EMPTY
-    if _RATING.search(text):
-        text = _RATING.sub(rf"\g<1>{stars}", text, count=1)
-    elif "</rdf:RDF>" in text:
-        text = text.replace(
-            "</rdf:RDF>", f'<rdf:Description rdf:about="" {_NAMESPACE} xmp:Rating="{stars}"/>\n</rdf:RDF>', 1
-        )
-    else:
-        raise Refusal(f"The stars cannot be saved: {_sidecar(path).name} belongs to another program.")
-    replace_file(_sidecar(path), text.encode("utf-8", "surrogateescape"))
+def _bmp(data: bytes, pixels: Image.Image) -> bytes:
+    new = _encoded(pixels, "BMP", dpi=pixels.info.get("dpi", (96, 96)))
+    if new[_BMP_DEPTH] < data[_BMP_DEPTH] or data[70:74] in (b"DEBM", b"KNIL"):  # these announce a colour profile
+        raise Refusal(_LOSS)
+    return new
+
+
+_WRITERS: Final = {"PNG": _png, "WEBP": _webp, "TIFF": cropped_tiff, "BMP": _bmp}

@@ -1,34 +1,27 @@
 """Reviews photos while a camera writes them into a folder.
 
-Changes arrive in the folder at once. Until they are confirmed, the originals stay in it, also after a restart:
-
-    .zyre-originals/edited/NAME             the photo before its first change
-    .zyre-originals/deleted/TICKET/NAME     a deleted photo
-
+Changes arrive in the folder at once. Until they are confirmed, the originals stay in it, also after a restart.
 The state has a key for each photo with stars or an original, and ``/deleted`` with the number of deleted ones.
 """
 
 from __future__ import annotations
 
-import os
-import shutil
 import threading
-import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
-from zyre.files.landing import take_name
 from zyre.support.plain_text import counted, safe
 from zyre.web.media.previews import PICTURES, serve_previews
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.page_files import Sharing
-from zyre.web.pages.review.edits import edited, read_stars, write_stars
-from zyre.web.results import home_folder, replace_file
+from zyre.web.pages.review.edits import edited
+from zyre.web.pages.review.originals import Originals
+from zyre.web.pages.review.stars import read_stars, write_stars
+from zyre.web.results import home_folder
 
 __all__ = ["start"]
-
-_ORIGINALS: Final = ".zyre-originals"
 
 
 def start(page: Page, folder: Path | None = None) -> None:
@@ -54,28 +47,24 @@ def start(page: Page, folder: Path | None = None) -> None:
     page.on_end(review.report)
 
 
-def _files_in(folder: Path) -> list[Path]:
-    return [path for path in sorted(folder.rglob("*")) if path.is_file()]
-
-
 class _Review:
     """The changes in one folder. One is made at a time."""
 
     def __init__(self, page: Page, folder: Path) -> None:
         self._page, self._folder, self._state = page, folder, page.state
-        self._edited, self._deleted = folder / _ORIGINALS / "edited", folder / _ORIGINALS / "deleted"
+        self._originals = Originals(folder)
         self._guard = threading.Lock()
 
     def show_all(self, names: list[str]) -> None:
         """Write the marks of photos to the state."""
         for name in names:
             with suppress(OSError):
-                marks = {"stars": read_stars(self._folder / name), "hasOriginal": (self._edited / name).exists()}
+                marks = {"stars": read_stars(self._folder / name), "hasOriginal": self._originals.has(name)}
                 if any(marks.values()) and (self._folder / name).exists():
                     self._state[name] = marks
                 else:
                     self._state.pop(name, None)
-        self._state["/deleted"] = len(_files_in(self._deleted))
+        self._state["/deleted"] = len(self._originals.deleted)
 
     def turn(self, guest: Caller, name: str) -> None:
         """Turn a photo to the right."""
@@ -88,62 +77,57 @@ class _Review:
             raise Refusal("The frame must lie within the photo.")
         self._edit(name, tuple(box))
 
-    def _edit(self, name: str, box: tuple[float, ...] | None) -> None:
+    @contextmanager
+    def _changing(self, name: str) -> Iterator[Path]:
+        """Yield the path of a photo, and then show its marks. A refusal can change them, too."""
         with self._guard:
-            path, original = self._page.file(name), self._edited / name
-            data, about = edited(path, box), path.stat()
-            for target, content in [(original, path.read_bytes())] * (not original.exists()) + [(path, data)]:
-                replace_file(target, content)
-                os.utime(target, ns=(about.st_atime_ns, about.st_mtime_ns))
-            self.show_all([name])
+            path = self._page.file(name)
+            if path != self._folder / name:
+                raise Refusal("This file is not there any more.")
+            try:
+                yield path
+            finally:
+                self.show_all([name])
+
+    def _edit(self, name: str, box: tuple[float, ...] | None) -> None:
+        with self._changing(name):
+            self._originals.edit(name, lambda data: edited(data, box))
 
     def revert(self, guest: Caller, name: str) -> None:
         """Put the original in the place of a changed photo."""
-        with self._guard:
-            path = self._page.file(name)
-            if not (self._edited / name).is_file():
-                raise Refusal("This photo has no earlier version.")
-            (self._edited / name).replace(path)
-            self.show_all([name])
+        with self._changing(name):
+            self._originals.revert(name)
 
     def rate(self, guest: Caller, name: str, stars: int) -> None:
         """Give a photo 0 to 5 stars."""
-        with self._guard:
-            write_stars(self._page.file(name), min(5, max(0, stars)))
-            self.show_all([name])
+        with self._changing(name) as path:
+            write_stars(path, min(5, max(0, stars)))
 
     def delete(self, guest: Caller, name: str) -> str:
         """Take a photo out of the folder, and return the text with which it is restored."""
-        with self._guard:
-            path, ticket = self._page.file(name), f"{time.time_ns():x}"
-            (self._deleted / ticket / name).parent.mkdir(parents=True)
-            shutil.move(path, self._deleted / ticket / name)
-            self.show_all([name])
-            return ticket
+        with self._changing(name):
+            return self._originals.delete(name)
 
     def restore(self, guest: Caller, ticket: str = "") -> list[str]:
         """Bring back a deleted photo, or without a ticket all of them. Returns their names."""
-        names = []
         with self._guard:
-            for path in _files_in(self._deleted):
-                own, *parts = path.relative_to(self._deleted).parts
-                if ticket in ("", own):
-                    (target := self._folder.joinpath(*parts)).parent.mkdir(parents=True, exist_ok=True)
-                    names.append(Path(take_name(str(path), str(target))).relative_to(self._folder).as_posix())
+            names, damaged = self._originals.restore(ticket)
             self.show_all(names)
+        if damaged:
+            raise Refusal(f"Damaged, and kept in {self._originals.root.name}: {', '.join(damaged)}.")
         if not names:
             raise Refusal("Too late: the deletion was confirmed.")
         return names
 
     def confirm(self, guest: Caller) -> None:
-        """Delete all originals."""
+        """Delete the originals."""
         with self._guard:
-            with suppress(FileNotFoundError):
-                shutil.rmtree(self._folder / _ORIGINALS)
+            self._originals.confirm()
             self.show_all([name for name in self._state.copy() if name != "/deleted"])
 
     def report(self) -> None:
         """Say where originals still wait."""
-        if count := len(_files_in(place := self._folder / _ORIGINALS)):
-            sentence = f"Not confirmed: {counted(count, 'original')} kept in {safe(str(place))}"
-            self._page.report("originals", sentence, count=count, path=str(place))
+        if count := len(self._originals.edited + self._originals.deleted):
+            place = str(self._originals.root)
+            sentence = f"Not confirmed: {counted(count, 'original')} kept in {safe(place)}"
+            self._page.report("originals", sentence, count=count, path=place)

@@ -1,0 +1,256 @@
+"""Changes and deletes the photos of a review, and keeps their originals until the changes are confirmed.
+
+    .zyre-originals/edited/NAME             the photo before its first change
+    .zyre-originals/deleted/TICKET/NAME     a deleted photo
+    .zyre-originals/attached/TICKET/        its "original" and its "sidecar", so that its name is free for a new photo
+    .zyre-originals/replaced/TICKET/NAME    a photo that may not be the result of its original
+    .zyre-originals/checks/HASH             the digest of one of these files, and those of the edits of an original
+
+An original belongs to a content, not to a name. Earlier versions wrote no checks, so the edits of their originals are
+unknown. A check is written before its file, so a crash leaves no file without one.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+from zyre.files.names import free_name
+from zyre.support.checked_text import read_or_give_up, write_checked
+from zyre.support.damage import give_up
+from zyre.support.plain_text import safe
+from zyre.support.syncing import sync_folder, write_file
+from zyre.web.page import Refusal
+from zyre.web.pages.review.edits import is_readable
+from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
+from zyre.web.pages.review.stars import sidecar_of
+
+__all__ = ["Originals"]
+
+_TITLE: Final = "zyre original 1"
+_REMEDY: Final = "Take the photo from the camera or a backup"
+
+_log = logging.getLogger("zyre")
+
+
+class Originals:
+    """The originals of the photos in ``folder``. One thread at a time may use it. The methods raise OSError and
+    Refusal."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self.root = folder, folder / ".zyre-originals"
+        self._edited, self._deleted = self.root / "edited", self.root / "deleted"
+        with suppress(OSError):  # a card that is locked can still be viewed
+            self._adopt()
+
+    def _adopt(self) -> None:
+        """Write checks for the files of earlier versions, which also left the original of a deleted photo behind."""
+        for kept in self.edited + self.deleted:
+            if not self._check_of(kept).exists():
+                self._write_check(kept, [_digest(kept.read_bytes())])
+        for kept in reversed(self.deleted):
+            ticket, name = self._ticket_and_name(kept)
+            if not (self._folder / name).exists():
+                self._move(self._edited / name, self._attached(ticket, "original"))
+
+    @property
+    def edited(self) -> list[Path]:
+        """The originals of changed photos."""
+        return _files_in(self._edited)
+
+    @property
+    def deleted(self) -> list[Path]:
+        """The deleted photos."""
+        return _files_in(self._deleted)
+
+    def has(self, name: str) -> bool:
+        """Whether a photo has an original."""
+        return (self._edited / name).is_file()
+
+    # -- changes ------------------------------------------------------------------------------------------------------
+
+    def edit(self, name: str, change: Callable[[bytes], bytes]) -> None:
+        """Replace a photo by the result of ``change``."""
+        path, original = self._folder / name, self._edited / name
+        new = change(old := read_settled(path))
+        try:
+            digest, *edits = self._require_original(name, old)
+        except Refusal:
+            self._write_check(original, [_digest(old), _digest(old), _digest(new)])
+            _duplicate(path, original)
+        else:
+            if edits:  # both, because a crash may prevent the replacement
+                self._write_check(original, [digest, _digest(old), _digest(new)])
+            else:
+                self._keep_replaced(name)
+        try:
+            replace_unchanged(path, old, new)
+        finally:
+            if original.samefile(path):
+                original.unlink()
+
+    def revert(self, name: str) -> None:
+        """Put the original in the place of a changed photo."""
+        path, original = self._folder / name, self._edited / name
+        _, *edits = self._require_original(name, current := read_settled(path))
+        if not edits:
+            text = f"the original of {name} was kept without a checksum; until Confirm, the replaced photo is"
+            _log.warning("%s", safe(f"{text} {self._keep_replaced(name)}"))
+        replace_unchanged(path, current, original.read_bytes())
+        original.unlink()
+        self._check_of(original).unlink(missing_ok=True)
+
+    def delete(self, name: str) -> str:
+        """Take a photo out of the folder, and return the text with which it is restored."""
+        path, ticket = self._folder / name, _new_ticket()
+        current = read_settled(path)
+        with suppress(Refusal):
+            self._require_original(name, current)
+        self._write_check(self._deleted / ticket / name, [_digest(current)])
+        _rename(path, self._deleted / ticket / name)
+        self._move(self._edited / name, self._attached(ticket, "original"))
+        if os.path.isfile(sidecar := sidecar_of(path)) and not sidecar.is_symlink():
+            self._write_check(self._attached(ticket, "sidecar"), [_digest(sidecar.read_bytes())])
+            _rename(sidecar, self._attached(ticket, "sidecar"))
+        return ticket
+
+    def restore(self, wanted: str = "") -> tuple[list[str], list[str]]:
+        """Bring back a deleted photo, or without a ticket all of them. Returns their names, and those of the damaged
+        photos, which are not brought back."""
+        names, damaged = [], []
+        for kept in self.deleted:
+            ticket, name = self._ticket_and_name(kept)
+            if wanted not in ("", ticket):
+                continue
+            original, sidecar = self._attached(ticket, "original"), self._attached(ticket, "sidecar")
+            self._verified(original, f"the changes of {name} cannot be reverted")
+            if not self._verified(kept, f"{name} is not brought back"):
+                damaged.append(name)
+                kept = original  # better than no photo
+                if not original.exists():
+                    continue
+            names.append(name := self._bring_back(kept, self._folder / name))
+            if original.exists() and self.has(name):  # of another photo, which has had this name meanwhile
+                self._release(name)
+            self._move(original, self._edited / name)
+            if self._verified(sidecar, f"{name} is back without its stars and notes"):
+                self._bring_back(sidecar, sidecar_of(self._folder / name))
+        return names, damaged
+
+    def confirm(self) -> None:
+        """Delete the originals. Damaged files stay, and so does an original whose photo has another content now."""
+        for original in self.edited:
+            name = original.relative_to(self._edited).as_posix()
+            with suppress(Refusal, FileNotFoundError, NotADirectoryError):
+                self._require_original(name, (self._folder / name).read_bytes())
+        for path in _files_in(self.root):
+            path.unlink()
+        for folder, _, _ in os.walk(self.root, topdown=False):
+            with suppress(OSError):
+                os.rmdir(folder)
+
+    # -- kept files ---------------------------------------------------------------------------------------------------
+
+    def _require_original(self, name: str, current: bytes) -> list[str]:
+        """Return the check of the original of a photo. If it has no usable one, free that place, and raise Refusal."""
+        original, loss = self._edited / name, f"the changes of {name} cannot be reverted"
+        if not self.has(name):
+            raise Refusal("This photo has no earlier version.")
+        check = self._verified(original, loss)
+        if len(check) == 1 and not is_readable(original.read_bytes()):
+            give_up(original, "it is no whole picture", loss=safe(loss), remedy=_REMEDY)
+            check = []
+        if not check:
+            raise Refusal(f"The original of {name} is damaged, so the photo stays as it is. {_REMEDY}.")
+        if check[1:] and _digest(current) not in check:
+            raise Refusal(f"Another program has changed this photo. The earlier original is now {self._release(name)}.")
+        return check
+
+    def _release(self, name: str) -> str:
+        """Put an original beside the photo that has taken its name, because it may be the only copy."""
+        new = self._bring_back(self._edited / name, self._folder / name)
+        _log.warning(
+            "%s", safe(f"{name} was changed or replaced outside the review; its earlier original is now {new}")
+        )
+        return new
+
+    def _verified(self, kept: Path, loss: str) -> list[str]:
+        """Return the check of a file, or nothing if the file is missing or damaged. A damaged one is set aside."""
+        if not kept.is_file():
+            return []
+        digest = _digest(kept.read_bytes())
+        check = self._read_check(kept) or [digest]
+        if check[0] != digest:
+            give_up(kept, "its checksum is wrong", loss=safe(loss), remedy=_REMEDY)
+            return []
+        return check
+
+    def _keep_replaced(self, name: str) -> Path:
+        _duplicate(self._folder / name, kept := self.root / "replaced" / _new_ticket() / name)
+        return kept
+
+    def _bring_back(self, kept: Path, wanted: Path) -> str:
+        _rename(kept, target := free_name(wanted))
+        self._check_of(kept).unlink(missing_ok=True)
+        return target.relative_to(self._folder).as_posix()
+
+    def _move(self, kept: Path, target: Path) -> None:
+        if kept.is_file() and not target.exists():
+            self._write_check(target, self._read_check(kept))
+            _rename(kept, target)
+            self._check_of(kept).unlink(missing_ok=True)
+
+    def _attached(self, ticket: str, kind: str) -> Path:
+        return self.root / "attached" / ticket / kind
+
+    def _ticket_and_name(self, kept: Path) -> tuple[str, str]:
+        ticket, _, name = kept.relative_to(self._deleted).as_posix().partition("/")
+        return ticket, name or ticket
+
+    def _check_of(self, kept: Path) -> Path:
+        return self.root / "checks" / _digest(os.fsencode(kept.relative_to(self.root).as_posix()))[:32]
+
+    def _read_check(self, kept: Path) -> list[str]:
+        loss, remedy = safe(f"{kept} cannot be checked"), "Look at this photo before you confirm the changes"
+        return (read_or_give_up(self._check_of(kept), _TITLE, loss=loss, remedy=remedy) or "").split()
+
+    def _write_check(self, kept: Path, digests: list[str]) -> None:
+        (self.root / "checks").mkdir(parents=True, exist_ok=True)
+        write_checked(self._check_of(kept), _TITLE, " ".join(digests))
+
+
+def _digest(data: bytes) -> str:
+    return sha256(data).hexdigest()
+
+
+def _new_ticket() -> str:
+    return f"{time.time_ns():x}{os.urandom(2).hex()}"  # the clock of Windows repeats its values
+
+
+def _files_in(folder: Path) -> list[Path]:
+    return [path for path in sorted(folder.rglob("*")) if path.is_file() and not path.suffix.startswith(".damaged")]
+
+
+def _rename(path: Path, target: Path) -> None:
+    target.parent.mkdir(parents=True, exist_ok=True)
+    shutil.move(path, target)
+
+
+def _duplicate(path: Path, target: Path) -> None:
+    """Keep a file under a second name. A link also gets the bytes that an unnoticed writer adds later."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        os.link(path, target)
+    except OSError:  # a memory card, or another disk
+        write_file(target, path.read_bytes(), replace=False)
+        with suppress(OSError):
+            shutil.copystat(path, target)
+    with suppress(OSError):  # some network drives cannot sync folders
+        sync_folder(target.parent)

@@ -1,0 +1,62 @@
+"""Keeps changes away from files that a camera or another program still writes."""
+
+from __future__ import annotations
+
+import glob
+import os
+import shutil
+import stat
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from zyre.support.syncing import write_file
+from zyre.support.textfiles import file_state
+from zyre.web.page import Refusal
+
+__all__ = ["read_settled", "replace_unchanged"]
+
+#: Seconds for which a new file must stay unchanged. This notices writers that the system does not show.
+_SETTLE: Final = 0.3
+_BUSY: Final = "The camera or another program still writes {}. Try again in a moment."
+
+
+def read_settled(path: Path) -> bytes:
+    """Return the content of a file that no program writes. Raises OSError, Refusal."""
+    before, data = file_state(path), path.read_bytes()
+    if 0 <= (age := time.time() - path.stat().st_mtime) < _SETTLE:
+        time.sleep(_SETTLE - age)
+    if _has_writer(path) or file_state(path) != before:
+        raise Refusal(_BUSY.format(path.name))
+    return data
+
+
+def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = True) -> None:
+    """Replace a file that still has the content ``old``. Its owner, permissions and attributes stay. Raises OSError,
+    Refusal."""
+    path = path.resolve()  # a link stays a link
+    draft, about = path.with_name(f".zyre-{os.urandom(6).hex()}.part"), path.stat()
+    try:
+        write_file(draft, new)
+        with suppress(OSError):  # memory cards have times, which are copied first, but no permissions
+            shutil.copystat(path, draft)
+        if not keeps_time:
+            os.utime(draft)
+        with suppress(OSError, AttributeError):  # only root may give files away, and Windows has no such call
+            os.chown(draft, about.st_uid, about.st_gid)
+        if _has_writer(path) or path.read_bytes() != old:
+            raise Refusal(_BUSY.format(path.name))
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+
+
+def _has_writer(path: Path) -> bool:
+    """Whether Linux shows a program that has the file open for writing. Windows refuses to replace such a file."""
+    real = os.path.realpath(path)
+    for link in glob.iglob("/proc/[0-9]*/fd/*"):
+        with suppress(OSError):
+            if os.readlink(link) == real and os.lstat(link).st_mode & stat.S_IWUSR:
+                return True
+    return False
