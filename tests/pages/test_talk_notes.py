@@ -26,6 +26,7 @@ OTHERS = {
     "alone": "Note:\nsecret\n\nsecret",
     "named": "Speaker notes: secret",
     "arrow": "<!-- sales --> secret\n---\nsecret -->",
+    "arrow at the end": "<!--\nsales -->\nsecret\n-->",
     "nested": "<!-- secret <!-- secret -->\nsecret -->",
     "open fence": "```sh\nls\n<!-- secret -->\n```sh\nls\n```",
 }
@@ -65,6 +66,6 @@ def test_a_file_that_is_half_saved_shows_no_note(caplog):
 
 
 def test_text_that_only_resembles_a_note_stays(caplog):
-    (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats\n```\n%% d\ne -->\n```")
+    (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats -->\n```\n%% d\ne -->\n```")
     assert (slide.notes, "line 4: the room sees this line" in caplog.text) == ("a", True)
     assert all(word in slide.html for word in ("A --&gt; B", "5%%", " c ", "coats", "%% d"))

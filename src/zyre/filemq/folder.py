@@ -110,7 +110,7 @@ def read_part(folder: Path, prefix: str, read: Read) -> bytes | None:
         with open(path, "rb", buffering=0) as file:
             file.seek(read.offset)
             data = file.read(read.size)
-            about = stat_of_open(file.fileno(), path, read.file[2])  # after reading, to notice a change meanwhile
+            about = stat_of_open(file.fileno(), path, read.file[2])  # after reading, to notice a change
     except (FileNotFoundError, NotADirectoryError):
         return None
     return data if file_of(about) == read.file else None

@@ -35,7 +35,7 @@ _KNOWN_SEGMENTS: Final = (*_DIVIDED, b"http://ns.adobe.com/xap/", b"JF", b"ICC_P
 _IPTC_TAG: Final = 33723
 _MAKER_NOTE: Final = 0x927C
 _GEOTIFF: Final = (33922, 34264, 34735, 34736, 34737)
-#: Tags with text whose type does not say so: the user's comment, and the fields of Windows.
+#: Tags with text that is stored as bytes: the user's comment, and the fields of Windows.
 _COMMENTS: Final = (0x9286, *range(0x9C9B, 0x9CA0))
 #: Codes and names of the content's location, city, place in the city, state, code and name of the country.
 _IPTC_PLACES: Final = (26, 27, 90, 92, 95, 100, 101)

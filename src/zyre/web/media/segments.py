@@ -41,7 +41,7 @@ def jpeg_end(data: bytes) -> int:
     """Return the position behind the first picture. Raises EOFError."""
     for segment in _all_segments(data, 0):
         if segment.name == b"\xd9":
-            return segment.whole.stop
+            return int(segment.whole.stop)
     raise EOFError
 
 

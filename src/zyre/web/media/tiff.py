@@ -28,7 +28,7 @@ class Entry(NamedTuple):
 
 
 class Tiff:
-    """The structure whose header is at ``start`` in ``data``. Directories are given by their distance from it. Parts
+    """The structure with its header at ``start`` in ``data``. Directories are given by their distance from it. Parts
     that lie beyond the data are read as empty."""
 
     def __init__(self, data: bytearray, start: int = 0) -> None:
@@ -109,5 +109,5 @@ class Tiff:
 
     def append_directory(self, entries: Sequence[bytes | bytearray], following: int = 0) -> int:
         """Add a directory, and return it."""
-        ordered = b"".join(sorted(entries, key=lambda entry: int.from_bytes(entry[:2], self.order)))
-        return self.append(len(entries).to_bytes(2, self.order) + ordered + following.to_bytes(4, self.order))
+        ordered = sorted(entries, key=lambda entry: int.from_bytes(entry[:2], self.order))
+        return self.append(len(entries).to_bytes(2, self.order) + b"".join(ordered) + following.to_bytes(4, self.order))

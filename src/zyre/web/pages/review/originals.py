@@ -137,7 +137,7 @@ class Originals:
                 if not original.exists():
                     continue
             names.append(name := self._bring_back(kept, self._folder / name))
-            if original.exists() and self.has(name):  # of another photo, which has had this name meanwhile
+            if original.exists() and self.has(name):  # of another photo, which has had this name since
                 self._release(name)
             self._move(original, self._edited / name)
             if self._verified(sidecar, f"{name} is back without its stars and notes"):
@@ -145,7 +145,7 @@ class Originals:
         return names, damaged
 
     def confirm(self) -> None:
-        """Delete the originals. Damaged files stay, and so does an original whose photo has another content now."""
+        """Delete the originals. Damaged files stay, and so does an original if its photo has another content now."""
         for original in self.edited:
             name = original.relative_to(self._edited).as_posix()
             with suppress(Refusal, FileNotFoundError, NotADirectoryError):

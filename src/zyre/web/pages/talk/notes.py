@@ -33,7 +33,7 @@ _BLOCKS: Final = {
     "mdx": (r"<notes>", r"</notes>", "(?!)"),
     "jsx": (r"\{/\*", r"\*/\}", "(?!)"),
     "beamer": (r"\\note(?:\[\w+\])?\{", r"\}", r"\{"),
-    "obsidian": (rf"^{_GAP}%%|(?<=\s)%%(?=.*%%)", "%%", "(?!)"),
+    "obsidian": (r"^%%|(?<=\s)%%(?=.*%%)", "%%", "(?!)"),
     "deckset": (r"^\^(?= |\w)", rf"(?=\n{_GAP}(?:$|---|#))|\Z", "(?!)"),
     "reference": (r"\[(?://|comment|note)\]: *(?:#|<>) *\(", r"\)", r"\("),
     "quoted_reference": (r"\[(?://|comment|note)\]: *(?:#|<>)", "$", "(?!)"),
@@ -156,13 +156,17 @@ def _end_of_comment(text: str, at: int) -> re.Match[str] | None:
             depth += 1
         else:
             depth -= 1
-            if depth == 0 or (depth < 0 and mark["last"] is not None and not _is_in_code(text, at, mark.start())):
+            if depth == 0 or (end and _is_real_end(mark, end)):
                 end = mark
     return end or (None if text.endswith("<!--", 0, at) else _ARROW.search(text, at))
 
 
-def _is_in_code(text: str, start: int, at: int) -> bool:
-    return text.count("```", start, at) % 2 == 1
+def _is_real_end(mark: re.Match[str], earlier: re.Match[str]) -> bool:
+    """Whether the earlier of two marks was only an arrow: text follows it, or the later one has a line of its own."""
+    between = mark.string[earlier.end() : mark.start()]
+    if mark["last"] is None or between.count("```") % 2:
+        return False
+    return earlier["last"] is None or not between.rpartition("\n")[2].strip()
 
 
 def _end_of_block(text: str, at: int, kind: str) -> re.Match[str] | None:
