@@ -46,7 +46,7 @@ def test_a_file_cut_at_any_byte_loses_one_line(path):
     """As after a power failure (rosbag2#2133)."""
     record(path, 60)
     whole = path.read_bytes()
-    records = [json.loads(line) for line in whole.decode().split("\n") if line]
+    records = list(Reader(path))
     chance = random.Random(1)
     for _ in range(1000):
         cut = chance.randrange(1, len(whole))

@@ -100,17 +100,16 @@ class SecretFile:
         return DamagedSettings(self._path, why, "its secrets are not used", remedy)
 
     def _read(self) -> tuple[str, ...]:
-        named = f"{SECRET_FILE_VARIABLE} names {self._path!r}"
         try:
             data = read_bytes(self._path) if os.path.isfile(self._path) else _read_pipe(self._path)
         except OSError as error:
-            raise InvalidConfig(f"{named}, which cannot be read: {error}") from None
+            raise InvalidConfig(f"{SECRET_FILE_VARIABLE} names {self._path!r}, which cannot be read: {error}") from None
         self._check(decode_text(data, lenient=True))
         try:
             return self._secrets_in(list(io.StringIO(decode_text(data), newline=None)))
         except UnicodeDecodeError as error:
             number, what = not_utf8(error)
-        raise InvalidConfig(f"{named}, but its line {number} {what}")
+        raise self.damaged(f"its line {number} {what}")
 
     def _check(self, text: str) -> None:
         """Raise InvalidConfig if the text is damaged. A running node also notices that a typed secret was cut off."""
