@@ -66,9 +66,22 @@ def test_peers_and_streams_are_separate(database):
         durable_message(5),
         durable_message(1, peer=2),
         durable_message(1, stream=2),
-        durable_message(9, stream=1),
+        durable_message(4, stream=1),
     ]
     assert [do(database, event) for event in events] == [True, True, True, False]
+
+
+def test_a_new_stream_with_a_lower_number_is_no_duplicate(database):
+    """The sender was restored from a backup, and its clock is behind."""
+    events = [durable_message(1, stream=stream) for stream in (9, 5, 5, 9)]
+    assert [do(database, event) for event in events] == [True, True, False, False]
+
+
+def test_messages_that_an_earlier_version_has_processed_are_duplicates(database):
+    database.execute("CREATE TABLE zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)")
+    database.execute("INSERT INTO zyre_done VALUES (?, 5, 3)", (str(peer_id(1)),))
+    events = [durable_message(7, stream=4), durable_message(3, stream=5), durable_message(4, stream=5)]
+    assert [do(database, event) for event in events] == [False, False, True]
 
 
 def test_failed_work_is_rolled_back_and_can_be_retried(database):

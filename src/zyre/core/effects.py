@@ -429,7 +429,7 @@ class Pressure(NamedTuple):
 class StoredMessage(NamedTuple):
     """A durable message that was read from disk. ``left`` is its remaining time to live in seconds.
 
-    With the number 0, the message had expired according to a wrong clock. It gets a new number."""
+    Journals of earlier versions have messages with the number 0, which get a new number."""
 
     peer: PeerId
     number: int
@@ -441,8 +441,7 @@ class StoredMessage(NamedTuple):
 
 
 class Restored(NamedTuple):
-    """Data about durable messages that earlier runs of this node have stored. Reported before the node starts, and
-    later for messages that were wrongly taken for expired."""
+    """Data about durable messages that earlier runs of this node have stored. Reported before the node starts."""
 
     letters: tuple[StoredMessage, ...]
     """Messages that are not delivered yet. The messages to each peer are in the order in which they must be sent."""
@@ -451,7 +450,8 @@ class Restored(NamedTuple):
     number."""
     taken: tuple[tuple[PeerId, int, int], ...]
     """For each sender of durable messages: its identity, the number of its message stream, and the number of the last
-    message that the application has processed."""
+    message that the application has processed. If the sender had a higher stream before, an entry with that stream
+    comes first."""
 
 
 class Persisted(NamedTuple):

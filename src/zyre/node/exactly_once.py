@@ -19,8 +19,10 @@ if TYPE_CHECKING:
 
 __all__ = ["once"]
 
-_TABLE = """CREATE TABLE IF NOT EXISTS zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL,
-    number INTEGER NOT NULL)"""
+_TABLES = (
+    "zyre_streams (peer TEXT NOT NULL, stream INTEGER NOT NULL, number INTEGER NOT NULL, PRIMARY KEY (peer, stream))",
+    "zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
+)
 
 
 @contextmanager
@@ -34,7 +36,7 @@ def once(connection: sqlite3.Connection, event: DurableWhisper | DurableShout) -
     ``fresh`` is False if the message was already processed. Everything that the block writes to ``connection`` is
     committed together with the message number. An exception in the block rolls back both.
 
-    The numbers are in the table ``zyre_done``, which is created if missing. Use one database for one node only.
+    The numbers are in the table ``zyre_streams``, which is created if missing. Use one database for one node only.
     Uncommitted changes from before the block become part of the transaction. Raises sqlite3.Error, UsageError.
     """
     if not isinstance(event, (DurableWhisper, DurableShout)):
@@ -43,16 +45,26 @@ def once(connection: sqlite3.Connection, event: DurableWhisper | DurableShout) -
     if not connection.in_transaction:
         connection.execute("BEGIN IMMEDIATE")
     try:
-        connection.execute(_TABLE)
-        last = connection.execute("SELECT stream, number FROM zyre_done WHERE peer = ?", (peer,)).fetchone()
-        fresh = last is None or place > tuple(last)
+        for table in _TABLES:
+            connection.execute(f"CREATE TABLE IF NOT EXISTS {table}")
+        fresh = _is_fresh(connection, peer, *place)
         yield fresh
         if fresh:
-            connection.execute("REPLACE INTO zyre_done VALUES (?, ?, ?)", (peer, *place))
+            connection.execute("REPLACE INTO zyre_streams VALUES (?, ?, ?)", (peer, *place))
         _end(connection, "COMMIT")
     except BaseException:
         _end(connection, "ROLLBACK")
         raise
+
+
+def _is_fresh(connection: sqlite3.Connection, peer: str, stream: int, number: int) -> bool:
+    """Numbers are compared within their stream: after a backup was restored on a computer with a wrong clock, a new
+    stream can be lower than an earlier one. ``zyre_done`` has the last message that an earlier version processed."""
+    queries = (
+        "SELECT 1 FROM zyre_streams WHERE peer = ? AND stream = ? AND number >= ?",
+        "SELECT 1 FROM zyre_done WHERE peer = ? AND (stream, number) >= (?, ?)",
+    )
+    return not any(connection.execute(query, (peer, stream, number)).fetchall() for query in queries)
 
 
 def _end(connection: sqlite3.Connection, statement: str) -> None:

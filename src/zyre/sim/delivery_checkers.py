@@ -171,7 +171,8 @@ class DurableDelivery(Checker):
     - A message stays on the sender's disk until the receiver's program has read it, or until it expires.
     - No accepted message is left out while later messages arrive.
 
-    Only numbered messages are checked.
+    A restored backup loses the messages that it lacks, and repeats others with their numbers. New messages still get
+    higher numbers. Only numbered messages are checked.
     """
 
     rule = "durable means durable"
@@ -213,7 +214,7 @@ class DurableDelivery(Checker):
         way, place = (event.peer, node.uuid), (event.stream, event.number)
         last = self._last.get((node, event.peer), (0, 0))
         told = f"{node.name} got {event.content[0]!r} from {event.name}, number {place}"
-        if place <= last:
+        if place <= last and not _may_be_behind(world, event):
             self.fail(world, f"{told}, after {last}")
         self._last[node, event.peer] = place
         if self._contents.setdefault((way, *place), event.content) != event.content:
@@ -262,11 +263,20 @@ class DurableDelivery(Checker):
                 self.fail(world, f"{what}, is reported as {fate.value}, which is impossible for a stored message")
         if taken or over or fate is Fate.REFUSED or not (kept.receipt.stored or node.alive):
             return True
+        if node.host.store is not None and kept.content in node.host.store.overwritten:
+            return True
         if kept.receipt.stored and kept.content not in disk:
             self.fail(world, f"{what}, has disappeared from the disk without being read")
         if kept.receipt.stored and not told and newest is not None and newest > _order(kept.content):
             self.fail(world, f"{what}, was skipped: #{newest} has arrived")
         return False
+
+
+def _may_be_behind(world: World, event: DurableWhisper | DurableShout) -> bool:
+    """Whether a message is from an earlier process of a node with a restored backup."""
+    sender = next(node for node in reversed(world.nodes) if node.uuid == event.peer)
+    store = sender.host.store
+    return store is not None and store.went_back > 0 and all(kept.content != event.content for kept in sender.kept)
 
 
 def check_receipts(world: World) -> None:

@@ -9,6 +9,7 @@ To add a fault, write a class here and add its name to ``VERBS``. Scenario files
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeAlias
@@ -24,6 +25,7 @@ __all__ = [
     "NODE_FIELDS",
     "PRESETS",
     "VERBS",
+    "Backup",
     "BreakDirect",
     "ClockJump",
     "ClockRate",
@@ -38,6 +40,7 @@ __all__ = [
     "PowerOff",
     "Reset",
     "Restart",
+    "Restore",
     "Stall",
     "Stop",
     "Suspend",
@@ -315,6 +318,36 @@ class DiskFull:
                 world.timed_faults.begin(("full", store), self.seconds, partial(setattr, store, "broken", ""))
 
 
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """Copy the node's message store."""
+
+    node: str
+
+    def apply(self, world: World) -> None:
+        for node in nodes_named(world, self.node):
+            if node.host.store is not None:
+                node.host.store.back_up()
+
+
+@dataclass(frozen=True, slots=True)
+class Restore:
+    """Kill the node, replace its message store with the last backup, and start it with a date that is ``behind`` by so
+    many seconds."""
+
+    node: str
+    behind: float = 0.0
+
+    def apply(self, world: World) -> None:
+        for node in nodes_named(world, self.node):
+            if node.host.store is not None and node.host.life is not Life.NEW:
+                world.turn_on(node.box)
+                node.kill()
+                node.host.store.restore_backup()
+                with suppress(AddressInUse):  # as in Restart
+                    world.restart(node, same_identity=True, behind=self.behind)
+
+
 Fault: TypeAlias = (
     Partition
     | OneWay
@@ -333,6 +366,8 @@ Fault: TypeAlias = (
     | ClockRate
     | ClockJump
     | DiskFull
+    | Backup
+    | Restore
     | actions.Action
 )
 
@@ -355,6 +390,8 @@ VERBS: Final[dict[str, type[Fault]]] = {
     "clock_rate": ClockRate,
     "clock_jump": ClockJump,
     "disk_full": DiskFull,
+    "backup": Backup,
+    "restore": Restore,
     "join": actions.Join,
     "leave": actions.Leave,
     "contest": actions.Contest,

@@ -26,6 +26,7 @@ from zyre.sim.actions import (
     Whisper,
 )
 from zyre.sim.faults import (
+    Backup,
     BreakDirect,
     ClockJump,
     ClockRate,
@@ -40,6 +41,7 @@ from zyre.sim.faults import (
     PowerOff,
     Reset,
     Restart,
+    Restore,
     Stall,
     Stop,
     Suspend,
@@ -163,6 +165,7 @@ def random_history(seed: int, *, most_nodes: int = 7, most_seconds: float = 60.0
         (_with_slow_readers, 1 / 5),
         (_with_few_places, 1 / 6),
         (_with_broken_connections, 1 / 4),
+        (_with_backups, 1 / 8),
         (_without_beacons, 1 / 6),
     ):
         dice = _Dice(Random(f"{add.__name__} {seed}"), names, seconds)
@@ -263,6 +266,31 @@ def _with_letters(history: History, dice: _Dice) -> History:
         faults.append(chance.choice((Restart(node, True), Kill(node), DiskFull(node, dice.time()))))
     bounds = (("window_messages", 16), ("durable_messages", 30)) if dice.coin() else ()
     return replace(history, members=members, steps=_more(history, faults, dice), limits=history.limits + bounds)
+
+
+def _with_backups(history: History, dice: _Dice) -> History:
+    """Send more durable messages than the receiver can read, and restore backups of both stores meanwhile, also with a
+    date that is days behind."""
+    chance = dice.chance
+    sender, receiver = pair = dice.two()
+    members = tuple(
+        replace(member, store=True, plain=False, reads=chance.choice((0.002, 0.02, 0.2)))
+        if member.name in pair
+        else member
+        for member in history.members
+    )
+
+    def flood(at: float) -> Step:
+        return Step(at, Keep(sender, receiver, count=chance.choice((3, 20, 70))))
+
+    steps = []
+    for _ in range(chance.choice((1, 2, 3))):
+        node = chance.choice((sender, sender, receiver))
+        copied, between, restored, later = sorted(dice.moment() for _ in range(4))
+        steps += [flood(copied), Step(round(copied + 0.005, 3), Backup(node)), flood(between)]
+        steps += [Step(restored, Restore(node, chance.choice((0.0, 3 * 86400.0)))), flood(restored)]
+        steps.append(Step(later, chance.choice((Restart(sender, True), Restore(node), Stall(receiver, dice.time())))))
+    return replace(history, members=members, steps=_merged(history, steps))
 
 
 def _with_places(history: History, dice: _Dice) -> History:

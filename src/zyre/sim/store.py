@@ -36,6 +36,28 @@ class SimStore:
         self._letters: dict[tuple[PeerId, int], tuple[Keep, float]] = {}
         self._streams: dict[PeerId, tuple[int, int]] = {}
         self._taken: dict[PeerId, tuple[int, int]] = {}
+        self._highest: dict[PeerId, int] = {}
+        self._backup: SimStore | None = None
+        self.went_back = 0
+        """How often the backup was restored."""
+        self.overwritten: set[tuple[bytes, ...]] = set()
+        """Contents of the messages that were lost because the backup replaced them."""
+
+    def back_up(self) -> None:
+        """Copy the committed data."""
+        self._backup = SimStore(self._agenda)
+        self._backup._copy_from(self)
+
+    def restore_backup(self) -> None:
+        """Replace the data of a closed store with the last backup, or with nothing if there is none."""
+        before = self.contents()
+        self._copy_from(self._backup or SimStore(self._agenda))
+        self.overwritten |= before - self.contents()
+        self.went_back += 1
+
+    def _copy_from(self, other: SimStore) -> None:
+        self._letters, self._streams = dict(other._letters), dict(other._streams)
+        self._taken, self._highest = dict(other._taken), dict(other._highest)
 
     def open(self, report: Callable[[Persisted | NotPersisted], object]) -> Restored:
         """Open the store for a new process of the node. Returns what earlier processes left: messages that still wait,
@@ -50,7 +72,8 @@ class SimStore:
         )
         self.restored += len(letters)
         streams = tuple((peer, *place) for peer, place in self._streams.items())
-        return Restored(letters, streams, tuple((peer, *place) for peer, place in self._taken.items()))
+        higher = tuple((peer, stream, 0) for peer, stream in self._highest.items() if stream > self._taken[peer][0])
+        return Restored(letters, streams, higher + tuple((peer, *place) for peer, place in self._taken.items()))
 
     def contents(self) -> frozenset[tuple[bytes, ...]]:
         return frozenset(keep.content for keep, _ in self._letters.values())
@@ -93,9 +116,11 @@ class SimStore:
     def _apply(self, effect: _Written) -> None:
         if isinstance(effect, Keep):
             self._letters[effect.peer, effect.number] = effect, self._agenda.now() + effect.left
-            self._streams[effect.peer] = effect.stream, effect.number + 1
+            _, following = self._streams.get(effect.peer, (0, 0))
+            self._streams[effect.peer] = effect.stream, max(following, effect.number + 1)
         elif isinstance(effect, Mark):
             self._taken[effect.peer] = effect.stream, effect.number
+            self._highest[effect.peer] = max(effect.stream, self._highest.get(effect.peer, 0))
         else:
             gone = [
                 (peer, number)

@@ -183,12 +183,12 @@ class World:
         """A unique number for one start of a node. When it changes, peers notice that the node was restarted."""
         return int((1e6 + self.now()) * 1e9) + len(self.nodes)
 
-    def restart(self, node: SimNode, *, same_identity: bool = False, name: str | None = None) -> SimNode:
+    def restart(self, node: SimNode, *, same_identity: bool = False, name: str | None = None, behind: float = 0.0) -> SimNode:
         """Start a node again after it has stopped or died, on its computer. It also gets its former TCP port, unless
         another node has taken this port.
 
         With ``same_identity``, the node keeps its identity and its stored messages. Otherwise it gets a new identity,
-        and an empty message store if it had one.
+        and an empty message store if it had one. At this start, the computer's date is ``behind`` by so many seconds.
         """
         self.turn_on(node.box)
         profile, port = node.host.profile, node.transport.tcp_port
@@ -203,6 +203,7 @@ class World:
             groups=profile.groups,
             extensions=profile.extensions,
             config=profile.config,
+            incarnation=max(len(self.nodes), self._new_incarnation() - int(behind * 1e9)),
             store=(node.host.store or False) if same_identity else node.host.store is not None,
             start=False,
         )

@@ -11,6 +11,10 @@
 Stream and message numbers stay valid when either process restarts. The first message of a stream has number 1. The
 sender stores a message before it sends it, so that a number never stands for two messages. The last message may exceed
 the limit in bytes.
+
+The number of a stream comes from the sender's clock and store, and both can go back. So the sender offers a stream as
+NEW until its first answer. If the receiver knows a later stream, it answers with TOO_LOW, and the sender takes a higher
+number.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.wire.codec import Number1, Number4, Number8, number
 
-__all__ = ["ANSWER", "ASK", "GAP", "HAVE", "LETTERS", "MESSAGE_NAMES", "OFFER", "Have", "Offer"]
+__all__ = ["ANSWER", "ASK", "GAP", "HAVE", "LETTERS", "MESSAGE_NAMES", "NEW", "OFFER", "TOO_LOW", "Have", "Offer"]
 
 OFFER: Final = 76
 LETTERS: Final = 77
@@ -29,10 +33,14 @@ MESSAGE_NAMES: Final = {OFFER: "OFFER", LETTERS: "LETTERS", HAVE: "HAVE"}
 #: Flag of the message OFFER, which tells the receiver which messages the sender has: the receiver must answer with
 #: HAVE.
 ASK: Final = 1
+#: Flag of OFFER: no message of the stream was sent yet, so its number can still change.
+NEW: Final = 2
 #: Flags of the message HAVE, which tells the sender which messages have arrived. ANSWER: it answers an OFFER. GAP: some
 #: messages before the last received one are missing.
 ANSWER: Final = 1
 GAP: Final = 2
+#: Flag of HAVE, only in the answer to NEW: the stream needs a higher number than the one in the field ``arrived``.
+TOO_LOW: Final = 4
 
 #: Highest stream or message number. SQLite stores signed integers up to 2**63 - 1, so this leaves a wide margin.
 _Number: TypeAlias = Annotated[int, number("Q", 0, 1 << 62)]

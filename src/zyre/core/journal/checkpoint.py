@@ -44,6 +44,10 @@ __all__ = ["ADDED", "RENAMED", "RENAMED_MEMBERS", "freeze", "thaw"]
 #: an object that was stored without it.
 ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.messaging.durable_stream.DurableOutbox.later": lambda stored: deque(),
+    "zyre.core.messaging.durable_stream.DurableOutbox.own_stream": lambda stored: 0,
+    "zyre.core.messaging.durable_stream.DurableOutbox.is_agreed": lambda stored: False,
+    "zyre.core.messaging.durable_stream.DurableOutbox.renumbered": lambda stored: set(),
+    "zyre.core.messaging.durable_stream.DurableInbox.highest": lambda stored: 0,
     "zyre.core.messaging.reliable_stream.IncomingStream.life": lambda stored: 0,
 }
 

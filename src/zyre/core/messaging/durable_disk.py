@@ -51,7 +51,7 @@ class DurableDisk(Part):
         on_marked: Callable[[PendingWrite], None],
         on_refused: Callable[[PendingWrite], None],
         on_done: Callable[[float], None],
-        before_retry: Callable[[], None],
+        before_retry: Callable[[float], None],
     ) -> None:
         super().__init__(shared)
         self.trouble = ""
@@ -134,7 +134,7 @@ class DurableDisk(Part):
 
     def _on_retry(self, timer: _Retry, now: float) -> None:
         self._retry_at = 0.0
-        self._before_retry()
+        self._before_retry(now)
         unconfirmed, self._discards = self._discards, deque()
         for discard in unconfirmed:
             self.discard(*discard[1:])

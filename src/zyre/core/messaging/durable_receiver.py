@@ -21,7 +21,7 @@ from zyre.errors import DecodeError
 from zyre.events import DurableShout, DurableWhisper
 from zyre.identity import PeerId
 from zyre.wire import batch, durable
-from zyre.wire.durable import ANSWER, ASK, GAP, Have
+from zyre.wire.durable import ANSWER, ASK, GAP, NEW, TOO_LOW, Have
 from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["DurableReceiver"]
@@ -57,7 +57,7 @@ class DurableReceiver(Part):
     def restore(self, taken: Iterable[tuple[PeerId, int, int]]) -> None:
         """Load which messages were processed before this node was restarted, as (peer, stream, number)."""
         for peer, stream, number in taken:
-            self._durable_inboxes[peer] = DurableInbox(stream, number)
+            self._durable_inboxes[peer] = DurableInbox(stream, number, self._durable_inboxes.get(peer))
             self._await_entries(self)
 
     def _on_offer(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
@@ -65,12 +65,19 @@ class DurableReceiver(Part):
         if offer.after >= offer.first:
             raise DecodeError("OFFER has an invalid message number")
         durable_inbox = self._durable_inboxes.get(record.peer)
+        if offer.flags & NEW and durable_inbox is not None and durable_inbox.has_passed(offer.stream):
+            refusal = Have(TOO_LOW, offer.stream, durable_inbox.highest, 0, 0, 0)
+            self._delivery.send(record, durable.HAVE, encode_extension(refusal))
+            return
         if durable_inbox is None or durable_inbox.stream != offer.stream:
             if durable_inbox is None:
                 self._present += 1
                 self._make_room()
-            durable_inbox = self._durable_inboxes[record.peer] = DurableInbox(offer.stream)
+            durable_inbox = self._durable_inboxes[record.peer] = DurableInbox(offer.stream, 0, durable_inbox)
             self._await_entries(self)
+        if offer.flags & ASK and not durable_inbox.waiting:
+            # A store from a backup can have messages again that its node had told this one to skip.
+            durable_inbox.arrived = durable_inbox.taken
         if durable_inbox.arrived >= offer.after:
             durable_inbox.arrived = max(durable_inbox.arrived, offer.first - 1)
         if offer.flags & ASK:

@@ -28,7 +28,7 @@ from zyre.errors import DecodeError
 from zyre.fates import Fate, Fates
 from zyre.identity import PeerId
 from zyre.wire import batch, durable
-from zyre.wire.durable import ANSWER, ASK, GAP, Offer
+from zyre.wire.durable import ANSWER, ASK, GAP, NEW, TOO_LOW, Offer
 from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["DurableSender"]
@@ -36,6 +36,11 @@ __all__ = ["DurableSender"]
 EXTENSION: Final = "durable"
 #: Minimum time in seconds between two searches for expired messages. Each search looks at all stored messages.
 _SWEEP: Final = 0.5
+#: Largest distance between a stream and the one that is derived from it. Two starts from the same backup must not take
+#: the same number, so the distance depends on the start.
+_STREAM_STEP: Final = 1 << 30
+#: No stream is derived from a higher one than this, so that a peer cannot use up the numbers.
+_HIGHEST_STREAM: Final = 3 << 60
 
 
 class _Due(Enum):
@@ -107,7 +112,8 @@ class DurableSender(Part):
         for peer, stream, number in report.streams:
             self._outboxes[peer] = DurableOutbox(peer, earliest.get(peer) or stream, number)
             self._await_entries(self)
-            self._life = max(self._life, stream + 1)  # the clock may have been set back
+            if stream >= self._life:  # the clock was set back
+                self._life = self._stream_after(stream)
         for kept in report.letters:
             if not kept.number:
                 self._accept(kept.peer, 0, kept.group, kept.content, kept.left, now)
@@ -119,6 +125,9 @@ class DurableSender(Part):
             self._count(octets)
         self._receiver.restore(report.taken)
         self._sweep(now)  # delete messages that have expired while this node was not running
+
+    def _stream_after(self, stream: int) -> int:
+        return stream + 1 + self._life % _STREAM_STEP
 
     def _count(self, octets: int) -> None:
         self._ledger.keep()
@@ -158,11 +167,13 @@ class DurableSender(Part):
         if outbox is None:
             outbox = self._outboxes[peer] = DurableOutbox(peer, self._life)
             self._await_entries(self)
-        outbox.begin(self._life, outbox.next)
+        if not outbox.own_stream:
+            outbox.own_stream = self._life
+            outbox.begin(self._life, outbox.next)
         octets = sum(map(len, content))
         number = outbox.accept(DurableMessage(group, content, octets, now + ttl, ticket))
         self._count(octets)
-        self._disk.keep(peer, self._life, number, group, content, ttl)
+        self._disk.keep(peer, outbox.own_stream, number, group, content, ttl)
         self._sweep_by(now + ttl, now)
         if outbox.probed is None and not outbox.open and (connected := self._connected(peer)) is not None:
             self._ask_progress(connected, outbox, now)
@@ -181,19 +192,31 @@ class DurableSender(Part):
     def _on_marked(self, writing: PendingWrite) -> None:
         self._receiver.on_marked(writing)
 
-    def _before_retry(self) -> None:
+    def _before_retry(self, now: float) -> None:
         self._receiver.mark_again()
+        for outbox in self._outboxes.values():
+            self._keep_renumbered(outbox, now)
+
+    def _keep_renumbered(self, outbox: DurableOutbox, now: float) -> None:
+        for number in sorted(outbox.renumbered):
+            message = outbox.letters[number]
+            self._disk.keep(outbox.peer, outbox.stream, number, message.group, message.content, message.until - now)
 
     def _on_kept(self, writing: PendingWrite) -> None:
         outbox = self._outboxes[writing.peer]
-        outbox.saved = writing.number
+        outbox.saved = max(outbox.saved, writing.number)
+        if writing.stream == outbox.own_stream:
+            outbox.renumbered.discard(writing.number)
         durable_message = outbox.letters.get(writing.number)
         if durable_message is not None and durable_message.ticket:
             self._settled.append((durable_message.ticket, None))
         self._written[writing.peer] = None
 
     def _on_not_kept(self, writing: PendingWrite) -> None:
-        durable_message = self._outboxes[writing.peer].refuse(writing.number)
+        outbox = self._outboxes[writing.peer]
+        if writing.number in outbox.renumbered or writing.number <= outbox.saved:
+            return  # it may be on disk from an earlier write, and is written again if necessary
+        durable_message = outbox.refuse(writing.number)
         if durable_message is not None:
             self._settle([durable_message], Fate.REFUSED)
 
@@ -217,7 +240,7 @@ class DurableSender(Part):
         outbox.probe_wait = longer_wait(outbox.probe_wait, self._timing.resend)
         outbox.probe_at = now + outbox.probe_wait
         first = next(iter(outbox.letters), outbox.sent + 1)  # ``outbox.next`` may be too low after a restart
-        self._offer(record, Offer(ASK, outbox.stream, 0, first))
+        self._offer(record, Offer(ASK | NEW if outbox.is_new else ASK, outbox.stream, 0, first))
         self._schedule_check(now)
 
     def _offer(self, record: PeerRecord, offer: Offer) -> None:
@@ -278,16 +301,21 @@ class DurableSender(Part):
         outbox = self._outboxes.get(record.peer)
         if outbox is None or have.stream != outbox.stream:
             return
+        if have.flags & TOO_LOW:
+            self._renumber(record, outbox, have.arrived, now)
+            return
         # In a stream from before a restart, the peer may have more: this node's store may be an older copy.
-        if have.arrived >= outbox.next and outbox.stream == self._life:
+        if have.arrived >= outbox.next and outbox.stream == outbox.own_stream:
             self._counters.violations[Violation.ACK_WRONG] += 1
             return
+        outbox.is_agreed = outbox.stream == outbox.own_stream
         outbox.window, outbox.window_octets = have.messages, have.octets
         freed = outbox.acknowledge(have.taken)
         if freed:
             self.delivered += len(freed)
             self._settle(freed, Fate.DELIVERED)
-            self._disk.discard(record.peer, have.taken + 1)
+            # The numbers above ``last`` belong to later streams, even if the peer has taken as many in this one.
+            self._disk.discard(record.peer, min(have.taken, outbox.last) + 1)
             outbox.probe_wait = 0.0
             outbox.probe_at = now + self._timing.resend
         if have.flags & ANSWER and outbox.probed is not None:
@@ -297,6 +325,18 @@ class DurableSender(Part):
         elif have.flags & GAP and have.arrived < outbox.sent and not record.carrying:
             outbox.rewind(have.arrived)
         self._flush(outbox, now)
+
+    def _renumber(self, record: PeerRecord, outbox: DurableOutbox, highest: int, now: float) -> None:
+        """Move the messages of this run to a stream above the highest one that the peer knows."""
+        if not outbox.is_new:
+            return
+        if outbox.stream <= highest <= _HIGHEST_STREAM:
+            outbox.stream = outbox.own_stream = self._stream_after(highest)
+            outbox.renumbered = set(outbox.letters)
+            self._keep_renumbered(outbox, now)
+        else:
+            outbox.is_agreed = True
+        self._ask_progress(record, outbox, now)
 
     # -- new and lost connections, and timers --------------------------------------------------------------------
 

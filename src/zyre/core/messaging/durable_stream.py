@@ -58,15 +58,18 @@ class DurableOutbox:
         "alone",
         "delivered",
         "expired",
+        "is_agreed",
         "letters",
         "next",
         "offered",
         "open",
+        "own_stream",
         "peer",
         "probe_at",
         "probe_wait",
         "probed",
         "refused",
+        "renumbered",
         "saved",
         "sent",
         "stream",
@@ -84,6 +87,12 @@ class DurableOutbox:
         self.later: deque[tuple[int, int]] = deque()
         """The streams that follow, each with its first number. All streams to one peer share one sequence of numbers.
         """
+        self.own_stream = 0
+        """The stream of the messages of this run; 0 until there is one."""
+        self.is_agreed = False
+        """Whether the peer has accepted the number of ``own_stream``."""
+        self.renumbered: set[int] = set()
+        """Messages that are not on disk yet with the new number of their stream. Nothing is sent until they are."""
         self.next = number
         self.saved = number - 1
         """All messages up to this number are on disk, or were given up."""
@@ -125,6 +134,11 @@ class DurableOutbox:
         return is_new
 
     @property
+    def is_new(self) -> bool:
+        """Whether the peer cannot have a message of the present stream, so that its number can still change."""
+        return self.stream == self.own_stream and not self.is_agreed
+
+    @property
     def has_unsent(self) -> bool:
         return bool(self.letters) and next(reversed(self.letters)) > self.sent
 
@@ -144,7 +158,7 @@ class DurableOutbox:
     def take_run(self) -> MessageRun | None:
         """Return the next messages to send together, and count them as sent. They are on disk, and the receiver has
         room for them. Returns None if there are no such messages."""
-        if not self.open or not self.letters:
+        if not self.open or not self.letters or self.renumbered:
             return None
         number = max(self.sent + 1, next(iter(self.letters)))
         last = min(self.saved, self.last)
@@ -206,6 +220,7 @@ class DurableOutbox:
 
     def _pop(self, number: int) -> DurableMessage:
         durable_message = self.letters.pop(number)
+        self.renumbered.discard(number)
         if number <= self.sent:
             self.in_flight -= 1
             self.in_flight_octets -= durable_message.octets
@@ -229,10 +244,12 @@ class DurableOutbox:
 class DurableInbox:
     """Which durable messages of one peer have arrived, and which of them the program has processed."""
 
-    __slots__ = ("arrived", "gap_told", "octets", "saved", "stream", "taken", "waiting")
+    __slots__ = ("arrived", "gap_told", "highest", "octets", "saved", "stream", "taken", "waiting")
 
-    def __init__(self, stream: int, taken: int = 0) -> None:
+    def __init__(self, stream: int, taken: int = 0, former: DurableInbox | None = None) -> None:
         self.stream = stream
+        self.highest: int = stream if former is None else max(stream, former.highest)
+        """The highest stream of this peer so far. A store from a backup repeats lower ones."""
         self.arrived = self.taken = self.saved = taken
         """Numbers of three messages: the last that has arrived, the last that the program has processed, and the last
         that is stored on disk as processed."""
@@ -240,6 +257,11 @@ class DurableInbox:
         """Number and size in bytes of each message that the program has not processed yet."""
         self.octets = 0
         self.gap_told = -1
+
+    def has_passed(self, stream: int) -> bool:
+        """Whether the messages of a new stream with this number would look like earlier ones."""
+        is_unused = stream == self.stream and not self.taken and not self.waiting
+        return stream < self.highest or (stream == self.highest and not is_unused)
 
     def put(self, octets: int) -> int:
         """Record that the next message has arrived, and return its number."""

@@ -79,4 +79,5 @@ def new_incarnation(last: int = 0) -> int:
     may be set back between two starts, keep the identity in a file, which also stores the latest number.
     """
     now = time.time_ns() >> _CHANCE << _CHANCE | int.from_bytes(os.urandom(2), "big") % (1 << _CHANCE)
-    return max(now, last + 1)
+    # Two starts from the same backup have the same ``last``, and must not get the same number.
+    return now if now > last else last + 1 + int.from_bytes(os.urandom(3), "big")
