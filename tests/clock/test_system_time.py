@@ -145,7 +145,7 @@ def test_the_answer_of_linux_is_read_as_its_manual_says(monkeypatch, result, sta
         timex._obj.status, timex._obj.maxerror = status, 500_000
         return result
 
-    monkeypatch.setattr("zyre.clock.system_time.sys", SimpleNamespace(platform="linux"))
+    monkeypatch.setattr("zyre.support.kernel_clock.sys", SimpleNamespace(platform="linux"))
     monkeypatch.setattr("ctypes.CDLL", lambda name: SimpleNamespace(adjtimex=adjtimex))
     assert read_kernel() == kernel
 

@@ -133,6 +133,16 @@ def test_discarded_messages_keep_their_numbers(cabinet):
     assert {peer: number for peer, _, number in found.streams} == {ONE: 10, OTHER: 2}
 
 
+def test_a_message_can_get_another_stream_and_the_highest_stream_of_a_sender_is_kept(cabinet):
+    cabinet.open()
+    cabinet.write(keep(1, ONE, 1), keep(2, ONE, 2), keep(3, ONE, 1)._replace(stream=8))
+    cabinet.write(Mark(4, OTHER, 9, 3), Mark(5, OTHER, 5, 4))
+    cabinet.wait()
+    found = cabinet.reopened()
+    assert [(letter.stream, letter.number) for letter in found.letters] == [(8, 1), (7, 2)]
+    assert (found.streams, found.taken) == (((ONE, 8, 3),), ((OTHER, 9, 0), (OTHER, 5, 4)))
+
+
 def test_messages_expire_while_the_node_is_stopped(cabinet):
     cabinet.open()
     cabinet.write(keep(1, ONE, 1, b"long", left=1000.0), keep(2, ONE, 2, b"short", left=0.2))

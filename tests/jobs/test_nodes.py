@@ -460,11 +460,9 @@ def test_jobs_of_two_groups_may_wait_for_each_other():
 
 @pytest.mark.parametrize("waits", [True, False])
 def test_a_damaged_job_does_not_end_its_worker(pair, waits):
-    """A bit on the issuer's disk has changed. Each worker that got the job ended with a DecodeError."""
+    """Issuers of earlier versions send damaged jobs. Each worker that got the job ended with a DecodeError."""
     issuer, worker = pair
-    book = issuer._group.service.book
-    tickets = [issuer.put("a"), issuer.put("b"), issuer.put("c")]
-    book._change("UPDATE contents SET content = x'00000007' WHERE number IN (1, 2)", ())
+    tickets = [*(issuer._group.put(b"\0\0\0\7", 0, 3) for _ in range(2)), issuer.put("c")]
     if waits:
         job = worker.get(PATIENCE)
     else:

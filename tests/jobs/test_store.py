@@ -14,10 +14,11 @@ from pathlib import Path
 import pytest
 
 import zyre
-from tests.support.nodes import maker, until, unused_port
+from tests.support.nodes import maker, unused_port
 from tests.support.patience import PATIENCE
 from zyre.jobs import JobFailed
 from zyre.jobs.store import Book, State
+from zyre.jobs.tables import LOST
 from zyre.jobs.wire import pack_content
 
 VERSION_1 = Path(__file__).parent / "version-1.jobs"
@@ -85,42 +86,22 @@ def test_a_restored_backup_never_gives_an_old_number_to_a_new_job(tmp_path):
 
 def test_the_numbers_of_jobs_do_not_run_out(tmp_path, monkeypatch):
     path = tmp_path / "old.jobs"
-    Book(str(path)).close()
     for last in ((1 << 62) - (1 << 30), (1 << 62) - 1000):
-        change(path, "INSERT INTO jobs VALUES (?, 'RENDER', 0, 0, 3, 0, 0, 0, 0, zeroblob(16), '', '', '')", (last,))
+        shutil.copyfile(VERSION_1, path)
+        change(path, "INSERT INTO contents VALUES (?, zeroblob(4))", (last,))
+        change(path, "INSERT INTO jobs VALUES (?, 'RENDER', 0, 0, 3, 0, 0, 0, 0, zeroblob(16), '', '', x'')", (last,))
         stored = Book(str(path))
         assert last < stored.put("RENDER", pack_content(()), 0, 3, 0.0) < 1 << 62
         stored.close()
 
 
-def _jobs_with_a_damaged_page(path: Path) -> None:
-    stored = Book(str(path))
-    for number in range(100):
-        stored.put("RENDER", pack_content((b"%d" % number * 1000,)), 0, 3, 0.0)
-    stored.commit()
-    stored.close()
-    data = bytearray(path.read_bytes())
-    data[20 * 4096 : 21 * 4096] = bytes(4096)
-    path.write_bytes(data)
-
-
-@pytest.mark.parametrize("damage", ["text", "page", "no number"])
-def test_a_damaged_file_is_kept_beside_a_new_one(tmp_path, caplog, damage):
+def test_a_file_without_any_job_is_kept_beside_a_new_one(tmp_path, caplog):
     path = tmp_path / "farm.db.jobs"
     for name in ("farm.db.jobs.damaged", "farm.db.jobs.damaged-2"):
-        if damage == "text":
-            path.write_text("scene 1\n" * 1000)
-        elif damage == "page":
-            _jobs_with_a_damaged_page(path)
-        else:
-            Book(str(path)).close()
-            change(path, "DELETE FROM about WHERE key != 'format'")
-        data = path.read_bytes()
-        stored = Book(str(path))
-        assert stored.put("RENDER", pack_content((b"new",)), 0, 3, 0.0) == 1
-        stored.close()
-        assert (tmp_path / name).read_bytes() == data
-        assert f"{path} are damaged" in caplog.messages[-1]
+        path.write_text(name * 1000)
+        Book(str(path)).close()
+        assert (tmp_path / name).read_text() == name * 1000
+        assert f"{path} is damaged" in caplog.messages[-1]
         assert name in caplog.messages[-1]
 
 
@@ -272,12 +253,26 @@ def test_a_page_of_a_long_list_is_found_without_reading_all_jobs():
     stored.close()
 
 
-def test_damage_that_is_found_later_is_reported(tmp_path, monkeypatch, caplog):
-    """Large files are not checked at the start. Their jobs then waited, and no message told why."""
-    monkeypatch.setattr("zyre.jobs.store._MOST_CHECKED", 0)
-    _jobs_with_a_damaged_page(tmp_path / "farm.db.jobs")
+@pytest.mark.parametrize("place", ["content", "row", "tail", "all"])
+def test_damage_while_the_node_runs_ends_the_lost_jobs_and_blocks_no_other(tmp_path, caplog, place):
+    path, texts = tmp_path / "farm.db.jobs", [f"begin {number:02} {'x' * 6000} end {number:02}" for number in range(20)]
     with maker() as new:
         jobs = new("alone", store=tmp_path / "farm.db").jobs("RENDER")
-        threading.Thread(target=jobs.work, args=(lambda job: None,), daemon=True).start()
-        until(lambda: "rename" in caplog.text)
-        assert f"{tmp_path}/farm.db.jobs cannot be used: database disk image is malformed" in caplog.text
+        tickets = [jobs.put(text) for text in texts]
+        with jobs._group.service.runner.use():  # empty all caches, as many more jobs would
+            book = jobs._group.service.book
+            book.undo()
+            book._database.executescript("PRAGMA wal_checkpoint(TRUNCATE); PRAGMA shrink_memory")
+            data = path.read_bytes()
+            changed = {"content": data.replace(b"end 07", b"end 97"), "row": data.replace(b"begin 07", b"begin 97")}
+            path.write_bytes({**changed, "tail": data[:-4096], "all": b""}[place])
+        threading.Thread(target=jobs.work, args=(lambda job: job.text,), daemon=True).start()
+        lost = []
+        for ticket, text in zip(tickets, texts, strict=True):
+            try:
+                assert ticket.result(PATIENCE).text == text
+            except JobFailed as error:
+                lost.append((error.reason, ticket.retry()))
+        assert lost == [(LOST, False)] * (20 if place == "all" else 1)
+        assert f"{path} is damaged" in caplog.text
+        assert jobs.put("new").result(PATIENCE).text == "new"

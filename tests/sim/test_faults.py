@@ -12,6 +12,7 @@ from zyre.sim import LOSSY_WIFI, WIFI, Power, World, all_checkers
 from zyre.sim.actions import Burst, Connect, Contest, Join, Keep, Leave, Post, RemoveHeader, SetHeader, Shout, Whisper
 from zyre.sim.faults import (
     VERBS,
+    Backup,
     BreakDirect,
     ClockJump,
     ClockRate,
@@ -25,6 +26,7 @@ from zyre.sim.faults import (
     PowerOff,
     Reset,
     Restart,
+    Restore,
     Stall,
     Stop,
     Suspend,
@@ -53,6 +55,8 @@ ONE_OF_EACH = (
     ClockRate("a", 1.02),
     ClockJump("a", 3.0),
     DiskFull("b", 5.0),
+    Backup("b"),
+    Restore("b", behind=86400.0),
     Join("b", "G"),
     Leave("b", "G"),
     Contest("a", "G"),

@@ -219,6 +219,19 @@ class _Waiting:
         except zyre.RecvTimeout:
             forget_events(self._node)
             self._report_no_worker()
+            self._take_lost()
+
+    def _take_lost(self) -> None:
+        """Stop waiting for jobs that damage to the store has cost. A warning has named the damage."""
+        if any(self._queue.count(state) for state in ("waiting", "retrying", "running")):
+            return
+        for id in list(self.open):
+            ticket = self._queue.ticket(id)
+            if ticket is not None and (info := ticket.info) is not None:
+                self._take(info)
+            else:
+                self.open.discard(id)
+                self._failed += 1
 
     def _take(self, info: JobInfo) -> None:
         """Print a job if it has ended."""

@@ -176,9 +176,10 @@ class Issuer:
         return cancelled
 
     def retry(self, number: int, now: float) -> bool:
-        """Let a failed job wait for a worker again, as if it had never failed. Returns False if it has not failed."""
+        """Let a failed job wait for a worker again, as if it had never failed. Returns False if it has not failed, or
+        if its content is lost."""
         kept = self._find(number)
-        if kept is None or kept.state != State.FAILED:
+        if kept is None or kept.state != State.FAILED or self._book.assignment(number) is None:
             return False
         self._release(number, State.FAILED, State.WAITING, -kept.failures, -kept.losses)
         self._announce(now)

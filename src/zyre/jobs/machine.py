@@ -104,8 +104,8 @@ class JobsMachine(GroupMachine[Section]):
         self._names: dict[PeerId, str] = {}
         self._to_self: deque[Frames] = deque()
         self._retry = NEVER
-        self._is_undone = True
-        """Whether the jobs in memory are those that are stored. False if these could not even be read."""
+        self._unreadable: sqlite3.Error | None = None
+        """The error due to which the jobs in memory may differ from the stored ones."""
 
     # -- the program's side ------------------------------------------------------------------------------------------
 
@@ -114,7 +114,7 @@ class JobsMachine(GroupMachine[Section]):
         section = self.groups.get(group)
         if section is None:
             self.admit(group, now)
-            issuer = Issuer(group, self._book, self._send, self._clock, now)
+            issuer = self.read(lambda: Issuer(group, self._book, self._send, self._clock, now), now)
             worker = Worker(group, self._book.queue, self._send)
             survey = Survey(group, self._book, issuer, self._send)
             section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys())
@@ -144,13 +144,24 @@ class JobsMachine(GroupMachine[Section]):
 
     def _store(self, change: Callable[[], T], now: float) -> T:
         """Make a change of the jobs, and store it before this method returns. Raises StoreError."""
-        try:
+
+        def write() -> T:
             result = change()
             self._book.commit()
-        except sqlite3.Error as error:
-            self._undo(error, now)
-            raise StoreError(f"the jobs cannot be stored: {error}") from error
-        return result
+            return result
+
+        return self.read(write, now, "stored")
+
+    def read(self, question: Callable[[], T], now: float, verb: str = "read") -> T:
+        """Call a function that uses the stored jobs, and again if their file had to be repaired. Raises StoreError."""
+        while True:
+            try:
+                return question()
+            except sqlite3.Error as error:
+                repairs = self._book.repairs
+                self._undo(error, now)
+                if self._book.repairs == repairs:
+                    raise StoreError(f"the jobs cannot be {verb}: {self.failure}") from error
 
     def _send(self, peer: PeerId, frames: Frames) -> None:
         if peer == self._own:
@@ -177,15 +188,17 @@ class JobsMachine(GroupMachine[Section]):
         self.outbox.clear()
         self._to_self.clear()
         self._retry = now + _RETRY
+        self._unreadable, repairs = None, self._book.repairs
         try:
-            self._book.undo()
+            self._book.undo(error)
             for section in self.groups.values():
                 section.issuer.restore(now)
-        except sqlite3.Error as worse:
+        except (sqlite3.Error, StoreError) as worse:
             self.failure = str(worse)
-            self._is_undone = False
+            self._unreadable = worse if isinstance(worse, sqlite3.Error) else error
         else:
-            self._is_undone = True
+            if self._book.repairs != repairs:
+                self.failure, self._retry = "", now
 
     @contextmanager
     def _storing(self, now: float) -> Iterator[None]:
@@ -207,8 +220,8 @@ class JobsMachine(GroupMachine[Section]):
         with self._storing(now):
             if self._retry <= now:
                 self._retry = NEVER
-                if not self._is_undone:
-                    raise sqlite3.OperationalError(self.failure)
+                if self._unreadable is not None:
+                    raise self._unreadable.with_traceback(None)
                 for group, section in self.groups.items():
                     for peer in (self._own, *self.members(group)):
                         section.greet(peer, now)

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import logging
-import sqlite3
 import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.core.host import Life, why_not
 from zyre.engine.node_host import NodeHost
@@ -18,6 +17,7 @@ from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
 from zyre.errors import NodeNotStarted, NodeStopped, StoreError, WouldBlock
 from zyre.jobs.machine import JobsMachine, Section
 from zyre.jobs.store import MOST_IN_MEMORY, Book, State, Syncing
+from zyre.jobs.tables import LOST
 from zyre.jobs.ticket import Ticket
 from zyre.jobs.values import JobInfo, Result, info_of
 from zyre.jobs.waiting import wait_in_thread
@@ -36,6 +36,8 @@ if TYPE_CHECKING:
     from zyre.node.base import BaseNode
 
 __all__ = ["GroupJobs", "JobsService"]
+
+T = TypeVar("T")
 
 _log = logging.getLogger("zyre")
 
@@ -62,6 +64,7 @@ class JobsService:
         self.book = Book(path)
         self._groups: dict[str, GroupJobs] = {}
         self._is_closed = False
+        self._repairs = self.book.repairs
         self._reported: set[str] = set()
         """Errors of the file with the jobs that were logged."""
         self._is_checking = False
@@ -124,10 +127,11 @@ class JobsService:
         """Log an error of the file with the jobs, once for each kind."""
         self._reported.add(failure)
         if failure:
-            remedy = (
-                f"; to begin a new file, stop this node, and rename {self.book.path}" if "malformed" in failure else ""
-            )
-            _log.warning("the jobs in %s cannot be used: %s. Trying again%s", self.book.path, failure, remedy)
+            _log.warning("the jobs in %s cannot be used: %s. Trying again", self.book.path, failure)
+
+    def read(self, question: Callable[[Book], T]) -> T:
+        """Ask about the stored jobs, under the lock of the state machine. Raises StoreError."""
+        return self._machine.read(lambda: question(self.book), self.host.unadjusted_time())
 
     def _after(self, now: float) -> None:
         """Pass changes to the program. Called each time after the state machine has run, under its lock."""
@@ -136,6 +140,10 @@ class JobsService:
         for group in list(self._groups.values()):
             if group.tell(self.runner.over) and self._syncing is not None:
                 self._syncing.note()
+        while self._repairs != self.book.repairs:
+            self._repairs = self.book.repairs
+            for group in self._groups.values():
+                group.tell_losses()
         self.book.untold.clear()
         if self._machine.failure not in self._reported:
             self._report(self._machine.failure)
@@ -210,6 +218,13 @@ class GroupJobs:
             self.finished.ring()
         return bool(changed)
 
+    def tell_losses(self) -> None:
+        """After a repair of the file, end the waits for jobs that are lost."""
+        for ticket in list(self._tickets.values()):
+            if not ticket.finished:
+                self._settle(ticket, None)
+        self.finished.ring()
+
     def watch(self) -> Feed[JobInfo]:
         """Return a feed of the future changes of this node's jobs."""
         self.check_running("jobs")
@@ -217,13 +232,14 @@ class GroupJobs:
 
     def _settle(self, ticket: Ticket, progress: bytes | None) -> None:
         """Store the outcome of a job in its ticket, and its latest progress report if there is one."""
-        book = self.service.book
         try:
-            outcome = book.outcome(ticket.number)
-        except sqlite3.Error:
+            outcome = self.service.read(lambda book: book.outcome(ticket.number))
+        except StoreError:
             return  # tried again after the next change of the job
-        if outcome is not None:
-            if progress is not None:
+        if outcome is None:
+            ticket.settle(State.FAILED, b"", b"", "", LOST)
+        else:
+            if progress is not None and outcome[2]:
                 _, _, peer, name, _ = outcome
                 ticket.progress = Result(unpack_content(progress), type(self.service.own).parse(peer), name)
             ticket.settle(*outcome)
@@ -238,17 +254,17 @@ class GroupJobs:
         try:
             with self._runner.use() as machine:
                 yield machine
-        except sqlite3.Error as error:
+        except StoreError:
             self.check_running("jobs")  # the book is closed when the node stops
-            raise StoreError(f"the jobs of {self.group!r} cannot be read: {error}") from error
+            raise
 
     def put(self, content: bytes, priority: int, tries: int) -> Ticket:
         """Add a job. Raises StoreError, WouldBlock, UsageError, NodeStopped."""
-        with self._use() as machine:
+        self.check_running("jobs")
+        with self._runner.use() as machine:
+            self.check_running("jobs")  # the node may have stopped, and closed the book, before the lock was free
             machine.require_room(self.group)
-            if self.service.book.is_full:
-                self.service.book.make_room()
-            if self.service.book.is_full:
+            if self.service.book.is_full and not self.service.book.make_room():
                 raise WouldBlock(
                     f"{MOST_IN_MEMORY >> 20} MiB of jobs wait in memory: let workers finish some, or create the node "
                     "with store=, which keeps them on disk"
@@ -261,7 +277,7 @@ class GroupJobs:
         """Return the ticket of a job, or None if the job is not in the list."""
         with self._use():
             ticket = self._tickets.get(number)
-            if ticket is None and self.service.book.outcome(number) is not None:
+            if ticket is None and self.service.read(lambda book: book.find(number)) is not None:
                 ticket = self._tickets[number] = Ticket(self, number)
                 self._settle(ticket, None)
         return ticket
@@ -325,19 +341,20 @@ class GroupJobs:
     def infos(self, state: int | None, after: int, count: int) -> list[JobInfo]:
         """Return up to ``count`` jobs of this node with numbers above ``after``."""
         with self._use():
-            rows = list(self.service.book.rows(self.group, after, count, state))
+            rows = self.service.read(lambda book: list(book.rows(self.group, after, count, state)))
         return [info_of(self.service.own, self.queue, row) for row in rows]
 
     def info(self, number: int) -> JobInfo | None:
         """Return one job of this node."""
         with self._use():
-            row = self.service.book.row(self.group, number)
+            row = self.service.read(lambda book: book.row(self.group, number))
         return None if row is None else info_of(self.service.own, self.queue, row)
 
     def take_changes(self, watcher: Watcher) -> list[JobInfo]:
         """Return the next changed jobs for a reader. Jobs that are not in the list any more are left out."""
         with self._use():
-            rows = [self.service.book.row(self.group, number) for number in watcher.take()]
+            numbers = watcher.take()
+            rows = self.service.read(lambda book: [book.row(self.group, number) for number in numbers])
         return [info_of(self.service.own, self.queue, row) for row in rows if row is not None]
 
     def count(self, state: int) -> int:

@@ -1,9 +1,8 @@
 """Stores the jobs that a node has put, in an SQLite file or in memory.
 
 The file lies beside the node's store, the file for its durable messages, and has the same name with the suffix
-``.jobs``. Its table ``about`` has the format, "zyre jobs", and the version, 1. Waiting jobs are kept only in the file.
-So they take no memory, and even many of them hardly delay the start of a node. Contents have their own table, because
-SQLite writes a whole row again when one of its columns changes. When a job is done, its result replaces its content.
+``.jobs``. Waiting jobs are kept only in the file, so they take no memory. When a job is done, its result replaces
+its content.
 
 ``commit`` writes all changes since the last commit. They then survive the end of the process. ``Syncing`` syncs them to
 the disk soon after, so a power failure can undo the changes of the last second. The file is locked while it is open,
@@ -16,33 +15,31 @@ lost one, whose result a worker may still have.
 
 from __future__ import annotations
 
-import logging
 import os
 import sqlite3
 import threading
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
-from contextlib import suppress
-from pathlib import Path
+from itertools import islice
 from secrets import randbelow
 from typing import Any, Final, NamedTuple
 from weakref import WeakSet
 
-from zyre.errors import StoreError
+from zyre.engine.storage.sqlite_file import SqliteFile
+from zyre.engine.storage.sqlite_rows import PAGE, Damaged
+from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.identity import PeerId
-from zyre.jobs.wire import QUEUE_BYTES, Assignment, Row
-from zyre.support.damage import set_aside
+from zyre.jobs.tables import CONTENTS, FORMAT, JOBS, LARGEST_INLINE, Column, Kind, State
+from zyre.jobs.wire import Assignment, Row
 
 __all__ = ["Book", "Kept", "State", "Syncing"]
 
-_VERSION: Final = "1"
 #: Largest number of finished jobs of each state in the list of a group. The oldest are removed first.
 MOST_FINISHED: Final = 10_000
 #: Largest number of finished jobs that are removed at once to free memory, so that no job is delayed for long.
 _MOST_REMOVED: Final = 1000
 #: Largest total size in bytes of the jobs in memory, if the node has no store.
 MOST_IN_MEMORY: Final = 256 << 20
-_PAGE: Final = 4096
 #: Bytes of a job's content that a list shows.
 _PREVIEW: Final = 256
 #: Seconds to wait for the file, if an earlier node of this program is still closing it.
@@ -52,45 +49,12 @@ _END_OF_NUMBERS: Final = 1 << 62
 #: When a file is opened again, up to this part of the remaining numbers is skipped: 2**40 at first. Then it is
 #: improbable that the numbers of 100,000 lost jobs return, and millions of restarts have enough numbers.
 _SKIPPED: Final = 1 << 22
-#: Largest file in bytes that is checked for damage when it is opened. This takes a second at most, on most disks.
-_MOST_CHECKED: Final = 256 << 20
-#: SQLite's codes for a damaged file, and for a file that is no database.
-_DAMAGE: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
-
-_log = logging.getLogger("zyre")
-
-_PRAGMAS: Final = (
-    "locking_mode=EXCLUSIVE",
-    f"page_size={_PAGE}",
-    "journal_mode=WAL",
-    "synchronous=NORMAL",
-    "fullfsync=ON",
-    "checkpoint_fullfsync=ON",
-)
-#: The columns of a job for lists, in the order of ``Row``.
-_COLUMNS: Final = "number, state, priority, failures, losses, put_at, changed_at, worker, reason, preview"
-_TABLES: Final = """
-CREATE TABLE IF NOT EXISTS about (key TEXT PRIMARY KEY, value TEXT NOT NULL);
-CREATE TABLE IF NOT EXISTS jobs (number INTEGER PRIMARY KEY, groupname TEXT NOT NULL,
-    state INTEGER NOT NULL, priority INTEGER NOT NULL, tries INTEGER NOT NULL, failures INTEGER NOT NULL,
-    losses INTEGER NOT NULL, put_at REAL NOT NULL, changed_at REAL NOT NULL, peer BLOB NOT NULL, worker TEXT NOT NULL,
-    reason TEXT NOT NULL, preview BLOB NOT NULL);
-CREATE INDEX IF NOT EXISTS turns ON jobs (groupname, state, priority DESC, number);
-CREATE TABLE IF NOT EXISTS contents (number INTEGER PRIMARY KEY, content BLOB NOT NULL);
-"""
-
-
-class State:
-    """States of a job. The states from DONE on are final."""
-
-    WAITING: Final = 0
-    RETRYING: Final = 1
-    """Waits for another try after a failure."""
-    RUNNING: Final = 2
-    """Assigned to a worker."""
-    DONE: Final = 3
-    FAILED: Final = 4
-    CANCELLED: Final = 5
+#: Largest number of cached jobs, and total size in bytes of the cached large contents. Most jobs are read again soon
+#: after they were written, and the caches save the query and the checksum.
+_MOST_CACHED: Final = 1024
+_MOST_CACHED_BYTES: Final = 4 << 20
+#: With more waiting jobs than this, a new one would leave the cache before its turn.
+_SHORT_QUEUE: Final = _MOST_CACHED // 2
 
 
 class Kept(NamedTuple):
@@ -110,22 +74,20 @@ class Book:
     They raise sqlite3.Error if the file cannot be used."""
 
     def __init__(self, path: str | None = None) -> None:
-        """Raises StoreError. A damaged file is renamed, and replaced by a new one."""
+        """Raises StoreError. A damaged file is repaired, with a warning."""
         self.path = path
         self._process = os.getpid()
-        try:
-            try:
-                self._begin()
-            except (_Damaged, sqlite3.DatabaseError) as error:
-                if path is None or not _is_damage(error):
-                    raise
-                kept = _put_aside(path)
-                self._begin()
-                _log.warning(
-                    "the jobs in %s are damaged (%s): that file is now %s, and a new one was begun", path, error, kept
-                )
-        except (OSError, sqlite3.Error) as error:
-            raise StoreError(f"the jobs in {path} cannot be opened: {error}") from error
+        self._file = None if path is None else SqliteFile(FORMAT, path, timeout=_LOCK_TIMEOUT)
+        self._tables = self._file or _in_memory()
+        self.queue = self._tables.mark
+        """The random number that identifies the file."""
+        self._last = self._tables.last_id(JOBS)
+        """The number of the latest job."""
+        if self._file is not None and not self._file.is_new:
+            self._last += randbelow(max(1, (_END_OF_NUMBERS - self._last) // _SKIPPED))
+        self._jobs: dict[int, list[Any]] = {}
+        self._contents: dict[int, Sequence[Any]] = {}
+        self._cached_bytes = 0
         self.counts: Counter[tuple[str, int]] = Counter()
         """Number of jobs for each group and state."""
         self.untold: set[int] = set()
@@ -135,72 +97,35 @@ class Book:
         outcomes yet."""
         self.reload()
 
-    def _begin(self) -> None:
-        self._database = self._open()
-        try:
-            self.queue, is_new = self._identify()
-            ((last,),) = self._database.execute("SELECT coalesce(max(number), 0) FROM jobs")
-            self._last: int = last if is_new else last + randbelow(max(1, (_END_OF_NUMBERS - last) // _SKIPPED))
-            """The number of the latest job."""
-        except BaseException:
-            self._database.close()
-            raise
+    @property
+    def _database(self) -> sqlite3.Connection:
+        return self._tables.connection
 
-    def _open(self) -> sqlite3.Connection:
-        if self.path is not None:
-            try:  # readable only for this user, like the store
-                os.close(os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600))
-            except FileExistsError:
-                pass
-        return sqlite3.connect(
-            self.path or ":memory:", timeout=_LOCK_TIMEOUT, isolation_level=None, check_same_thread=False
-        )
-
-    def _identify(self) -> tuple[bytes, bool]:
-        """Create the tables of a new file. Returns the random number that identifies the file, and whether it is
-        new."""
-        for pragma in _PRAGMAS:
-            self._database.execute(f"PRAGMA {pragma}")
-        self._database.executescript(f"BEGIN IMMEDIATE; {_TABLES} COMMIT;")
-        about = dict(self._database.execute("SELECT key, value FROM about"))
-        is_new = not about
-        if is_new:
-            about = {"format": "zyre jobs", "version": _VERSION, "queue": os.urandom(QUEUE_BYTES).hex()}
-            # One statement, because a kill between two would leave a file that no version can open.
-            self._database.execute("INSERT INTO about VALUES (?, ?), (?, ?), (?, ?)", sum(about.items(), ()))
-        if "version" in about and (about.get("format") != "zyre jobs" or about["version"] != _VERSION):
-            raise StoreError(f"{self.path} was made by another version of zyre ({about['version']})")
-        try:
-            queue = bytes.fromhex(about["queue"])
-        except (KeyError, ValueError) as error:
-            raise _Damaged("it does not say which jobs it has") from error
-        if self.path is not None and os.path.getsize(self.path) <= _MOST_CHECKED:
-            ((found,),) = self._database.execute("PRAGMA quick_check(1)")
-            if found != "ok":
-                raise _Damaged(" ".join(found.split()))
-        return queue, is_new
+    @property
+    def repairs(self) -> int:
+        """How often the file was repaired. Each time, jobs may have failed or vanished."""
+        return 0 if self._file is None else self._file.repairs
 
     # -- transactions ------------------------------------------------------------------------------------------------
 
-    def _change(self, statement: str, values: Sequence[Any]) -> sqlite3.Cursor:
-        if not self._database.in_transaction:
-            self._database.execute("BEGIN IMMEDIATE")
-        return self._database.execute(statement, values)
-
     def commit(self) -> None:
         """Write all changes."""
-        if self._database.in_transaction:
-            self._database.execute("COMMIT")
+        self._tables.commit()
 
-    def undo(self) -> None:
-        """Drop the changes since the last commit, because one of them has failed."""
-        if self._database.in_transaction:
-            self._database.execute("ROLLBACK")
+    def undo(self, error: sqlite3.Error | None = None) -> None:
+        """Drop the changes since the last commit, and repair the file if the error shows damage. Raises StoreError if
+        the repair fails."""
+        self._jobs.clear()
+        self._contents.clear()
+        if self._file is None or error is None:
+            self._tables.rollback()
+        else:
+            self._file.recover(error)
         self.reload()
 
     def reload(self) -> None:
         """Count the jobs in the file."""
-        rows = self._database.execute("SELECT groupname, state, COUNT(*) FROM jobs GROUP BY groupname, state")
+        rows = self._tables.ask("SELECT groupname, state, COUNT(*) FROM jobs GROUP BY groupname, state")
         self.counts = Counter({(group, state): count for group, state, count in rows})
 
     def close(self) -> None:
@@ -209,75 +134,102 @@ class Book:
         # it. Garbage collection in the forked process does not close it either, because the copied stack of a parent's
         # thread still refers to it.
         if os.getpid() == self._process:
-            self._database.close()
+            (self._file or self._database).close()
 
     # -- changes -----------------------------------------------------------------------------------------------------
 
     def put(self, group: str, content: bytes, priority: int, tries: int, time: float) -> int:
         """Add a job, and return its number."""
         number = self._last = self._last + 1
-        self._change(
-            "INSERT INTO jobs (number, groupname, state, priority, tries, failures, losses, put_at, changed_at, peer, "
-            "worker, reason, preview) VALUES (?, ?, 0, ?, ?, 0, 0, ?, ?, x'', '', '', ?)",
-            (number, group, priority, tries, time, time, _preview(content)),
-        )
-        self._change("INSERT INTO contents VALUES (?, ?)", (number, content))
+        job = [
+            number,
+            None,
+            State.WAITING,
+            priority,
+            tries,
+            0,
+            0,
+            time,
+            time,
+            group,
+            "",
+            "",
+            b"",
+            _preview(content),
+            content,
+        ]
+        if len(content) > LARGEST_INLINE:
+            self._set_content(job, Kind.TASK, content)
+        self._tables.write(JOBS, job)
+        if self.counts[group, State.WAITING] < _SHORT_QUEUE:
+            self._cache(job)
         self.counts[group, State.WAITING] += 1
         return number
 
     def next(self, group: str, count: int, most_bytes: int) -> list[Assignment]:
         """Return the next waiting jobs: up to ``count``, with up to ``most_bytes`` in total. The first one may be
         larger."""
+        count = min(count, self.counts[group, State.WAITING])
+        if count <= 0:
+            return []
+        clauses = "WHERE groupname = ? AND state = 0 ORDER BY priority DESC, id LIMIT ?"
+        if self.counts[group, State.WAITING] < _SHORT_QUEUE:
+            numbers = [number for (number,) in self._tables.ask(f"SELECT id FROM jobs {clauses}", group, count)]
+        else:
+            numbers = [self._cache(list(row))[0] for row in self._tables.read(JOBS, clauses, group, count)]
+        if len(set(numbers)) < count:
+            raise Damaged("waiting jobs are missing")
         found: list[Assignment] = []
-        rows = self._database.execute(
-            "SELECT number, failures + losses, content FROM jobs JOIN contents USING (number) WHERE groupname = ? "
-            "AND state = 0 ORDER BY priority DESC, number LIMIT ?",
-            (group, count),
-        )
-        for number, tries, content in rows:
-            most_bytes -= len(content)
+        for number in numbers:
+            assignment = self._assignment(self._require(group, number, State.WAITING))
+            most_bytes -= len(assignment.content)
             if found and most_bytes < 0:
                 break
-            found.append(Assignment(number, tries, content))
-        rows.close()
+            found.append(assignment)
         return found
 
     def assignment(self, number: int) -> Assignment | None:
-        """Return one job as its worker gets it."""
-        row = self._database.execute(
-            "SELECT number, failures + losses, content FROM jobs JOIN contents USING (number) WHERE number = ?",
-            (number,),
-        ).fetchone()
-        return None if row is None else Assignment(*row)
+        """Return one job as its worker gets it. None if its content is gone."""
+        job = self._job(number)
+        if job is None or job[Column.STATE] == State.DONE:
+            return None
+        if not job[Column.CONTENT] and self._tables.require(CONTENTS, number)[2] == Kind.LOST:
+            return None
+        return self._assignment(job)
+
+    def _assignment(self, job: list[Any]) -> Assignment:
+        return Assignment(job[0], job[Column.FAILURES] + job[Column.LOSSES], self._content(job, Kind.TASK))
 
     def assign(self, group: str, number: int, before: int, peer: PeerId, name: str, time: float) -> None:
         """Store that a job now belongs to a worker. ``before`` is the former state of the job."""
-        self._change(
-            "UPDATE jobs SET state = 2, peer = ?, worker = ?, changed_at = ? WHERE number = ?",
-            (peer.octets, name, time, number),
-        )
-        self._count(group, number, before, State.RUNNING)
+        job = self._require(group, number, before)
+        job[Column.PEER], job[Column.WORKER] = peer.octets, name
+        self._move(job, State.RUNNING, time)
 
     def release(
         self, group: str, number: int, before: int, state: int, time: float, failures: int = 0, losses: int = 0,
         reason: str | None = None,
     ) -> None:  # fmt: skip
         """Change the state of a job that has no result, and increase its numbers of ``failures`` and ``losses``."""
-        self._change(
-            "UPDATE jobs SET state = ?, failures = failures + ?, losses = losses + ?, reason = coalesce(?, reason), "
-            "changed_at = ? WHERE number = ?",
-            (state, failures, losses, reason, time, number),
-        )
-        self._count(group, number, before, state)
+        job = self._require(group, number, before)
+        job[Column.FAILURES] += failures
+        job[Column.LOSSES] += losses
+        if reason is not None:
+            job[Column.REASON] = reason
+        self._move(job, state, time)
 
     def finish(self, group: str, number: int, before: int, result: bytes, peer: PeerId, name: str, time: float) -> None:
         """Store the result of a job."""
-        self._change(
-            "UPDATE jobs SET state = 3, peer = ?, worker = ?, reason = '', changed_at = ? WHERE number = ?",
-            (peer.octets, name, time, number),
-        )
-        self._change("UPDATE contents SET content = ? WHERE number = ?", (result, number))
-        self._count(group, number, before, State.DONE)
+        job = self._require(group, number, before)
+        job[Column.PEER], job[Column.WORKER], job[Column.REASON] = peer.octets, name, ""
+        self._set_content(job, Kind.RESULT, result)
+        self._move(job, State.DONE, time)
+
+    def _move(self, job: list[Any], state: int, time: float) -> None:
+        before = job[Column.STATE]
+        job[Column.STATE], job[Column.CHANGED_AT] = state, time
+        self._tables.write(JOBS, job)
+        self._count(job[Column.GROUP], job[0], before, state)
 
     def _count(self, group: str, number: int, before: int, after: int) -> None:
         self.counts[group, before] -= 1
@@ -290,23 +242,71 @@ class Book:
             elif self.is_full:
                 self._trim(group, after, min(finished // 2, _MOST_REMOVED))
 
-    def make_room(self) -> None:
-        """Remove finished jobs of all groups, because the jobs in memory have reached their limit."""
+    def make_room(self) -> bool:
+        """Remove finished jobs of all groups, because the jobs in memory have reached their limit. Returns whether
+        there is room now."""
         for (group, state), count in list(self.counts.items()):
             if state >= State.DONE:
                 self._trim(group, state, count // 2)
+        return not self.is_full
 
     def _trim(self, group: str, state: int, count: int) -> None:
         """Remove the ``count`` oldest jobs of a final state, except those with outcomes that the program has not read
         yet."""
-        found = self._database.execute(
-            "SELECT number FROM jobs WHERE groupname = ? AND state = ? ORDER BY number LIMIT ?", (group, state, count)
-        )
+        found = self._tables.select(JOBS, "groupname = ? AND state = ?", group, state, limit=count)
         needed = (self.untold, *self.readers)
-        rows = [(number,) for (number,) in found.fetchall() if not any(number in numbers for numbers in needed)]
-        for table in ("jobs", "contents"):
-            self._database.executemany(f"DELETE FROM {table} WHERE number = ?", rows)
-        self.counts[group, state] -= len(rows)
+        jobs = [job for job in found if not any(job[0] in numbers for numbers in needed)]
+        for job in jobs:
+            self._jobs.pop(job[0], None)
+        for table in (JOBS, CONTENTS):
+            self._tables.delete(table, jobs)
+        self.counts[group, state] -= len(jobs)
+
+    # -- rows --------------------------------------------------------------------------------------------------------
+
+    def _job(self, number: int) -> list[Any] | None:
+        job = self._jobs.get(number)
+        if job is None and (row := self._tables.find(JOBS, number)) is not None:
+            job = self._cache(list(row))
+        return job
+
+    def _require(self, group: str, number: int, state: int) -> list[Any]:
+        job = self._job(number)
+        if job is None or job[Column.GROUP] != group or job[Column.STATE] != state:
+            raise Damaged("a job is missing, or in a wrong place")
+        return job
+
+    def _cache(self, job: list[Any]) -> list[Any]:
+        if len(self._jobs) >= _MOST_CACHED:
+            self._jobs = dict(islice(self._jobs.items(), _MOST_CACHED // 2, None))
+        self._jobs[job[0]] = job
+        return job
+
+    def _content(self, job: list[Any], kind: int) -> bytes:
+        if job[Column.CONTENT]:
+            return bytes(job[Column.CONTENT])
+        _, _, found, content = self._contents.pop(job[0], None) or self._tables.require(CONTENTS, job[0])
+        if found != kind:
+            raise Damaged("a job does not fit its content")
+        return bytes(content)
+
+    def _set_content(self, job: list[Any], kind: int, content: bytes) -> None:
+        """Replace the content of a job. The caller writes the row of the job."""
+        had_row = not job[Column.CONTENT]
+        self._contents.pop(job[0], None)
+        if len(content) <= LARGEST_INLINE:
+            job[Column.CONTENT] = content
+            if had_row:
+                self._tables.delete(CONTENTS, [job])
+            return
+        job[Column.CONTENT] = b""
+        row = [job[0], job[1] if had_row else None, kind, content]
+        self._tables.write(CONTENTS, row)
+        self._cached_bytes += len(content)
+        if self._cached_bytes > _MOST_CACHED_BYTES:
+            self._contents.clear()
+            self._cached_bytes = len(content)
+        self._contents[job[0]] = row
 
     # -- questions ---------------------------------------------------------------------------------------------------
 
@@ -316,55 +316,57 @@ class Book:
         if self.path is not None:
             return False
         ((pages,),) = self._database.execute("PRAGMA page_count")
+        if pages * PAGE <= MOST_IN_MEMORY:
+            return False
         ((free,),) = self._database.execute("PRAGMA freelist_count")
-        return int(pages - free) * _PAGE > MOST_IN_MEMORY
+        return int(pages - free) * PAGE > MOST_IN_MEMORY
 
     def find(self, number: int) -> Kept | None:
         """Return the state of a job, or None if it is not in the list any more."""
-        row = self._database.execute(
-            "SELECT groupname, state, tries, failures, losses FROM jobs WHERE number = ?", (number,)
-        ).fetchone()
-        return None if row is None else Kept(*row)
+        job = self._job(number)
+        return None if job is None else Kept(job[Column.GROUP], job[Column.STATE], *job[Column.TRIES : Column.PUT_AT])
 
     def outcome(self, number: int) -> tuple[int, bytes, bytes, str, str] | None:
-        """Return a job's state, content, worker, the worker's name and the reason of a failure. If the job is done, the
-        content is its result."""
-        row: tuple[int, bytes, bytes, str, str] | None = self._database.execute(
-            "SELECT state, content, peer, worker, reason FROM jobs JOIN contents USING (number) WHERE number = ?",
-            (number,),
-        ).fetchone()
-        return row
+        """Return a job's state, its result if it is done, its worker, the worker's name and the reason of a failure."""
+        job = self._job(number)
+        if job is None:
+            return None
+        result = self._content(job, Kind.RESULT) if job[Column.STATE] == State.DONE else b""
+        return job[Column.STATE], result, job[Column.PEER], job[Column.WORKER], job[Column.REASON]
 
     def unfinished(self, group: str, state: int) -> Iterable[tuple[int, PeerId]]:
         """Iterate over the jobs of a state, with the workers to which they belong or belonged."""
-        rows = self._database.execute(
-            "SELECT number, peer FROM jobs WHERE groupname = ? AND state = ? ORDER BY number", (group, state)
-        )
-        return [(number, PeerId.parse(peer)) for number, peer in rows]
+        jobs = list(self._tables.read(JOBS, "WHERE groupname = ? AND state = ?", group, state))
+        if len(jobs) != self.counts[group, state]:
+            raise Damaged("jobs are missing")
+        return sorted((job[0], PeerId.parse(job[Column.PEER])) for job in jobs)
 
     def rows(self, group: str, after: int, count: int, state: int | None = None) -> Iterator[Row]:
         """Iterate over up to ``count`` jobs with numbers above ``after``, of one or all states."""
         # Without an index, SQLite reads the jobs in order, from ``after`` on. With the index "turns", it would first
         # sort all jobs of the group.
-        rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM jobs NOT INDEXED WHERE number > ? AND groupname = ? "
-            "AND (? IS NULL OR state = ?) ORDER BY number LIMIT ?",
-            (after, group, state, state, count),
-        )
-        return map(_row, rows)
+        clauses = "NOT INDEXED WHERE id > ? AND groupname = ? AND (? IS NULL OR state = ?) ORDER BY id LIMIT ?"
+        return map(_row, self._tables.read(JOBS, clauses, after, group, state, state, count))
 
     def row(self, group: str, number: int) -> Row | None:
         """Return one job of a group, or None if it is not in the list any more."""
-        found = self._database.execute(
-            f"SELECT {_COLUMNS} FROM jobs WHERE number = ? AND groupname = ?", (number, group)
-        ).fetchone()
-        return None if found is None else _row(found)
+        job = self._job(number)
+        return None if job is None or job[Column.GROUP] != group else _row(job)
 
 
-def _row(found: Sequence[Any]) -> Row:
-    """Convert the columns ``_COLUMNS`` of a job."""
-    *numbers, put_at, changed_at, worker, reason, preview = found
-    return Row._make((*numbers, int(put_at * 1e6), int(changed_at * 1e6), worker, reason, preview))
+def _in_memory() -> SealedTables:
+    tables = SealedTables(FORMAT)
+    tables.connect(":memory:")
+    tables.create({})
+    tables.commit()
+    return tables
+
+
+def _row(job: Sequence[Any]) -> Row:
+    number, _, state, priority, _, failures, losses, put_at, changed_at, _, worker, reason, _, preview, _ = job
+    return Row(
+        number, state, priority, failures, losses, int(put_at * 1e6), int(changed_at * 1e6), worker, reason, preview
+    )
 
 
 def _preview(content: bytes) -> bytes:
@@ -373,24 +375,6 @@ def _preview(content: bytes) -> bytes:
     size = int.from_bytes(content[4:8], "big") if frames else 0
     start = 4 * (frames + 1)
     return content[start : start + min(size, _PREVIEW)]
-
-
-class _Damaged(sqlite3.DatabaseError):
-    """Raised if a file with jobs can be read, but its content is wrong."""
-
-
-def _is_damage(error: Exception) -> bool:
-    """Whether an error is due to the content of the file. Other errors, such as a full disk, can pass."""
-    return isinstance(error, _Damaged) or getattr(error, "sqlite_errorcode", 0) & 0xFF in _DAMAGE
-
-
-def _put_aside(path: str) -> str:
-    """Rename a damaged file, and SQLite's log beside it, which may have later jobs. Returns the new name."""
-    kept = str(set_aside(Path(path)))
-    for suffix in ("-wal", "-shm"):
-        with suppress(FileNotFoundError):
-            os.rename(path + suffix, kept + suffix)
-    return kept
 
 
 class Syncing:

@@ -54,6 +54,7 @@ __all__ = [
     "check_no_events",
     "check_leaders",
     "is_large",
+    "may_be_from_backup",
     "tell_news",
 ]
 
@@ -217,9 +218,20 @@ class SenderOrder(Checker):
                 continue
             large = is_large(node, event) and not isinstance(event, KEPT)  # small messages may overtake a large one
             key = (node, event.peer, getattr(event, "group", ""), type(event), large)
+            if may_be_from_backup(world, event):
+                continue
             if number <= self._last.get(key, -1) and not _has_two_links(world, node, event.peer):
                 self.fail(world, f"{node.name} got #{number} after #{self._last[key]} from {event.name}")
             self._last[key] = number
+
+
+def may_be_from_backup(world: World, event: Whisper | Shout) -> bool:
+    """Whether a durable message is from an earlier process of a node with a restored backup. It can repeat."""
+    if event.mode != "durable":
+        return False
+    sender = next(node for node in reversed(world.nodes) if node.uuid == event.peer)
+    store = sender.host.store
+    return store is not None and store.went_back > 0 and all(kept.content != event.content for kept in sender.kept)
 
 
 def _has_two_links(world: World, node: SimNode, peer: PeerId) -> bool:

@@ -11,7 +11,7 @@ from zyre.core.effects import Restored, Taken
 from zyre.events import DurableShout, DurableWhisper, Event, ReliableShout, ReliableWhisper, Shout, Whisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
-from zyre.sim.checkers import KEPT, Checker, CheckFailed, is_large
+from zyre.sim.checkers import KEPT, Checker, CheckFailed, is_large, may_be_from_backup
 from zyre.sim.node import Kept, Posted, Receipt
 from zyre.sim.numbered_messages import number_of
 from zyre.wire.bundle import Content
@@ -214,7 +214,7 @@ class DurableDelivery(Checker):
         way, place = (event.peer, node.uuid), (event.stream, event.number)
         last = self._last.get((node, event.peer), (0, 0))
         told = f"{node.name} got {event.content[0]!r} from {event.name}, number {place}"
-        if place <= last and not _may_be_behind(world, event):
+        if place <= last and not may_be_from_backup(world, event):
             self.fail(world, f"{told}, after {last}")
         self._last[node, event.peer] = place
         if self._contents.setdefault((way, *place), event.content) != event.content:
@@ -270,13 +270,6 @@ class DurableDelivery(Checker):
         if kept.receipt.stored and not told and newest is not None and newest > _order(kept.content):
             self.fail(world, f"{what}, was skipped: #{newest} has arrived")
         return False
-
-
-def _may_be_behind(world: World, event: DurableWhisper | DurableShout) -> bool:
-    """Whether a message is from an earlier process of a node with a restored backup."""
-    sender = next(node for node in reversed(world.nodes) if node.uuid == event.peer)
-    store = sender.host.store
-    return store is not None and store.went_back > 0 and all(kept.content != event.content for kept in sender.kept)
 
 
 def check_receipts(world: World) -> None:

@@ -183,7 +183,9 @@ class World:
         """A unique number for one start of a node. When it changes, peers notice that the node was restarted."""
         return int((1e6 + self.now()) * 1e9) + len(self.nodes)
 
-    def restart(self, node: SimNode, *, same_identity: bool = False, name: str | None = None, behind: float = 0.0) -> SimNode:
+    def restart(
+        self, node: SimNode, *, same_identity: bool = False, name: str | None = None, behind: float = 0.0
+    ) -> SimNode:
         """Start a node again after it has stopped or died, on its computer. It also gets its former TCP port, unless
         another node has taken this port.
 

@@ -306,20 +306,73 @@ def test_new_messages_of_a_restored_older_store_are_not_taken_for_former_ones(se
     world, alice, bob, program = pair(reads=False)
     alice.keep(bob, b"0")
     world.run_for(1)
-    backup = {name: dict(getattr(disk(alice), name)) for name in ("_letters", "_streams", "_taken")}
+    disk(alice).back_up()
     program.reads = True
     for number in range(1, 20):
         alice.keep(bob, b"%d" % number)
     world.run_until(lambda: fates(alice).delivered == 20, 60)
     bob.stop()
     alice.stop()
-    vars(disk(alice)).update(backup)
+    disk(alice).restore_backup()
     alice = world.restart(alice, same_identity=True)
     receipts = [alice.keep(bob.uuid, b"%d" % number) for number in range(20, 20 + sent_before_meeting)]
     program.node = world.restart(bob, same_identity=True)
     world.run_until(lambda: all(receipt.fate for receipt in receipts), 60)
     assert program.done == numbers(0, 20 + sent_before_meeting)
     assert {receipt.fate for receipt in receipts} == {Fate.DELIVERED}
+
+
+def from_backup(world, node, behind=0.0):
+    node.kill()
+    disk(node).restore_backup()
+    return world.restart(node, same_identity=True, behind=behind)
+
+
+def test_the_confirmation_of_a_restored_stream_deletes_no_new_message():
+    """Regression test: the receiver had taken 69 more messages than the backup knew. As many new ones were deleted from
+    the disk, and lost if the sender ended before the busy receiver had read them."""
+    world, alice, bob, program = pair(reads=False)
+    alice.keep(bob, b"0")
+    world.run_for(1)
+    disk(alice).back_up()
+    program.reads = True
+    for content in numbers(1, 70):
+        alice.keep(bob, content)
+    world.run_until(lambda: fates(alice).delivered == 70, 60)
+    program.reads = False
+    alice = from_backup(world, alice)
+    for content in numbers(70, 170):
+        alice.keep(bob.uuid, content)
+    world.run_until(lambda: fates(alice).delivered == 1, 60)
+    world.run_for(1)
+    assert len(disk(alice).contents()) == 100
+
+
+@pytest.mark.parametrize("trouble", ["", "the disk is full"])
+def test_numbers_rise_after_a_backup_was_restored_with_a_date_in_the_past(trouble):
+    world, alice, bob, program = pair()
+    alice.keep(bob, b"0")
+    world.run_for(1)
+    bob.stop()
+    alice = from_backup(world, alice, behind=3 * 86400)
+    receipt = alice.keep(bob.uuid, b"1")
+    world.run_for(1)
+    disk(alice).broken = trouble
+    program.node = world.restart(bob, same_identity=True)
+    world.run_for(5)
+    assert program.done == numbers(0, 1 if trouble else 2), "the new number has to be on disk first"
+    disk(alice).broken = ""
+    world.run_until(lambda: receipt.fate is Fate.DELIVERED, 60)
+    assert program.done == numbers(0, 2)
+
+
+def test_messages_that_the_receiver_has_skipped_can_be_offered_again(rig):
+    """Regression test: they came back with a backup, were never confirmed, and blocked all later ones."""
+    peer = entered(rig)
+    for first in (9, 2):
+        peer.send(durable.OFFER, encode_extension(durable.Offer(durable.ASK, STREAM, 0, first)))
+    peer.send(durable.LETTERS, *letters(2, 2))
+    assert [event.number for event in rig.events()] == [2, 3]
 
 
 def test_messages_of_several_starts_arrive_in_order():

@@ -11,10 +11,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from zyre.core.effects import Discard, Keep, Mark, Restored, StoredMessage
+from zyre.core.effects import Keep
 from zyre.engine.storage import durable_messages as store_module
+from zyre.engine.storage.downtime import Moment
 from zyre.engine.storage.durable_messages import SqliteStore
 from zyre.errors import StoreError
 from zyre.identity import PeerId
@@ -109,7 +109,7 @@ def test_files_of_other_versions_are_not_changed(store, tmp_path):
         "letters SET frames = x'000000ff'",
         "letters SET frames = x'0000000100000002ff'",
         "letters SET frames = 'text'",
-        "letters SET until = 'text'",
+        "letters SET ttl = 'text'",
         "letters SET number = 'text'",
         "letters SET groupname = x'00'",
         "letters SET peer = 7",
@@ -117,120 +117,67 @@ def test_files_of_other_versions_are_not_changed(store, tmp_path):
         "streams SET stream = -1",
     ],
 )
-def test_a_damaged_store_is_refused(store, tmp_path, damage):
+def test_a_value_of_a_wrong_type_is_damage(store, caplog, damage):
     """SQLite keeps values of any type in any column. One of the wrong type once let open() wait forever."""
     store.open()
     store.write(Keep(1, OTHER, 7, 1, "", (b"x",), 60.0))
     assert store.flush(PATIENCE)
     close(store)
     execute(store, f"UPDATE {damage}")
-    with pytest.raises(StoreError, match="cannot be read"):
-        SqliteStore(tmp_path / "store.db", OWN).open()
-
-
-@pytest.mark.parametrize("later", [[], [Mark(2, OTHER, 7, 1)]], ids=["regular stop", "killed after a commit"])
-def test_messages_do_not_expire_when_the_clock_is_set(store, monkeypatch, later):
-    """Regression test: small computers start with a wrong time, and get the right one from the network. After the next
-    start of the node, messages from before that were decades old."""
-    time_of_day = 0.0
-    monkeypatch.setattr(store_module, "time", SimpleNamespace(time=lambda: time_of_day))
-    store.open()
-    store.write(Keep(1, OTHER, 7, 1, "", (b"x",), 3600.0))
-    assert store.flush(PATIENCE)
-    time_of_day = 1.8e9
-    for change in later:
-        store.write(change)
-    assert store.flush(PATIENCE)
-    if later:
-        monkeypatch.setattr(store, "_follow_clock", lambda connection: 0.0)  # the process ends without closing the file
+    restored = store.open()
     close(store)
-    (message,) = store.open().letters
-    close(store)
-    assert message.left > 3600 - PATIENCE
+    assert (len(restored.letters), restored.streams) == (damage.startswith("streams"), ((OTHER, 7, 2),))
+    assert "store.db is damaged" in caplog.text
 
 
-class Clocks:
-    """The time of day and the monotonic clock, as the store reads them."""
-
-    def __init__(self, monkeypatch):
-        self.day, self.lived = 1.8e9, 1000.0
-        monkeypatch.setattr(store_module, "time", SimpleNamespace(time=lambda: self.day))
-        monkeypatch.setattr(store_module, "clock", SimpleNamespace(now=lambda: self.lived))
-        monkeypatch.setattr(store_module, "_RETURN_INTERVAL", 0.01)
-
-    def pass_time(self, seconds):
-        self.day += seconds
-        self.lived += seconds
+DAY, TODAY = 86400.0, 1.8e9
 
 
 @pytest.fixture
-def clocks(monkeypatch):
-    return Clocks(monkeypatch)
+def run(store, monkeypatch):
+    """Opens the store at a moment, makes changes, and returns the remaining times that it had."""
+
+    def run(moment, *changes, seconds=0.0):
+        monkeypatch.setattr(store_module, "this_moment", lambda: moment)
+        monkeypatch.setattr(store_module, "clock", SimpleNamespace(now=lambda: moment.uptime))
+        found = store.open().letters
+        for change in changes:
+            store.write(change)
+        assert store.flush(PATIENCE)
+        moment = moment._replace(uptime=moment.uptime + seconds)
+        close(store)
+        return [letter.left for letter in found]
+
+    return run
 
 
-def run(store, *changes):
-    """Open the store as a node does, which discards what has expired, make changes, and close it."""
-    found = store.open().letters
-    late = tuple(letter.number for letter in found if letter.left == 0)
-    for change in (*((Discard(1, OTHER, 0, late),) if late else ()), *changes):
-        store.write(change)
-    assert store.flush(PATIENCE)
-    close(store)
-    return tuple(letter for letter in found if letter.left > 0)
+@pytest.mark.parametrize("boots", ["aa", "ab", ("", "")], ids=["same boot", "restarted computer", "unknown boot"])
+@pytest.mark.parametrize("wrong", [-TODAY, -3 * DAY, 40 * DAY])
+@pytest.mark.parametrize("is_first_wrong", [True, False])
+def test_a_wrong_date_lets_no_message_expire(run, boots, wrong, is_first_wrong):
+    dates = [(False, TODAY + wrong), (True, TODAY)][:: 1 if is_first_wrong else -1]
+    run(Moment(*dates[0], 50.0, boots[0]), Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
+    (left,) = run(Moment(*dates[1], 60.0, boots[1]))
+    assert DAY - 60 <= left <= DAY
 
 
-DAY = 86400.0
+@pytest.mark.parametrize(
+    "later",
+    [
+        Moment(False, 0.0, 2 * DAY, "a"),
+        Moment(True, TODAY + 2 * DAY, 9.0, "b"),
+        Moment(False, TODAY + 2 * DAY, DAY, "b"),
+    ],
+)
+def test_messages_expire_by_time_that_has_certainly_passed(run, later, caplog):
+    run(Moment(True, TODAY, 50.0, "a"), Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
+    assert run(later) == [0.0]
+    assert "have expired since the last run (1)" in caplog.text
 
 
-def test_a_start_with_a_wrong_clock_loses_no_message(store, clocks):
-    """Regression test: one start with a clock that was 40 days ahead deleted all messages as expired."""
-    run(store, Keep(1, OTHER, 7, 1, "G", (b"x",), DAY))
-    clocks.day += 40 * DAY
-    assert run(store) == ()
-    clocks.day -= 40 * DAY
-    (message,) = run(store)
-    assert (message.number, message.group, message.content) == (0, "G", (b"x",)), "it gets a new number"
-    assert run(store, Keep(2, OTHER, 8, 2, "G", (b"x",), DAY)) == (message,), "it returns until it is stored again"
-    assert [letter.number for letter in run(store)] == [2]
-
-
-def test_a_message_returns_when_the_clock_is_set_while_the_node_runs(store, clocks):
-    run(store, Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
-    clocks.day += 40 * DAY
-    store.open()
-    reports = []
-    store.on_report = reports.append
-    store.write(Discard(1, OTHER, 0, (1,)))
-    assert store.flush(PATIENCE)
-    clocks.day -= 40 * DAY
-    until(lambda: len(reports) > 1)
-    assert reports[1] == Restored((StoredMessage(OTHER, 0, "", (b"x",), DAY),), (), ())
-    close(store)
-
-
-@pytest.mark.parametrize("ever_right", [False, True])
-def test_messages_from_a_start_in_the_past_do_not_expire_with_the_right_time(tmp_path, clocks, ever_right):
-    """The clock of a computer without a battery begins in 1970, or at the time of its last shutdown."""
-    store, right = SqliteStore(tmp_path / "store.db", OWN), clocks.day
-    if ever_right:
-        run(store)
-    clocks.day = right - 3 * DAY if ever_right else 0.0
-    run(store, Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
-    clocks.day = right
-    assert [letter.left for letter in run(store)] == [DAY]
-    clocks.pass_time(DAY / 2)
-    assert [letter.left for letter in run(store)] == [DAY / 2]
-
-
-def test_expired_messages_are_deleted_when_the_node_has_run_for_their_time_to_live(store, clocks):
-    run(store, Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
-    clocks.day += 40 * DAY
-    run(store)
-    store.open()
-    clocks.pass_time(DAY)
-    close(store)
-    clocks.day -= 40 * DAY
-    assert run(store) == ()
+def test_messages_expire_on_a_computer_that_always_starts_in_1970(run):
+    run(Moment(False, 0.0, 0.0, "a"), Keep(1, OTHER, 7, 1, "", (b"x",), DAY))
+    assert [run(Moment(False, 0.0, 0.0, boot), seconds=DAY / 2) for boot in "bcd"] == [[DAY], [DAY / 2], [0.0]]
 
 
 def test_many_changes_need_few_commits(store):

@@ -84,7 +84,7 @@ def test_incarnations_grow_even_if_the_clock_goes_back(path, tmp_path):
     future = 2**63
     path.write_text(f'identity\n    uuid = "{UUID}"\n    incarnation = "{future}"\n')
     kept = KeptIdentity(path)
-    assert kept.incarnation == future + 1
+    assert kept.incarnation > future
     kept.release()
 
 

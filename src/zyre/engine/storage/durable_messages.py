@@ -5,82 +5,44 @@ A separate thread writes the file. The thread commits all changes in its queue t
 commits, and not to a slow node. Commits survive a power failure (``synchronous=FULL``). The file is locked while it is
 open, and contains the identity of the node to which it belongs.
 
-The remaining time of a message is counted by the monotonic clock while the node runs. Between two runs only the time of
-day is known, and it may be wrong: small computers start in the past, or with a time that is weeks ahead. So a message
-that has expired between two runs is not sent, but stays in the table ``expired`` until the node has run for its time to
-live once more. If the clock turns out to have been wrong, the message returns.
+Messages expire by the age of the store: the time for which its node has run, and the time that has certainly passed
+between the runs. So a wrong date lets no message expire early.
 """
 
 from __future__ import annotations
 
-import math
+import logging
 import os
 import sqlite3
-import struct
 import threading
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from queue import Empty, SimpleQueue
-from typing import Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias
 
 from zyre.core.effects import Discard, Keep, Mark, NotPersisted, Persisted, Restored, StoredMessage
 from zyre.engine import clock
-from zyre.engine.clock import EARLIEST
-from zyre.engine.storage.identity_file import REMEDY
+from zyre.engine.storage.downtime import Moment, downtime, this_moment
+from zyre.engine.storage.message_tables import CLOCKS, FORMAT, LETTERS, STREAMS, TAKEN, pack_frames, unpack_frames
+from zyre.engine.storage.sqlite_file import SqliteFile
+from zyre.engine.storage.sqlite_rows import Table
 from zyre.errors import StoreError
 from zyre.identity import PeerId
 
 __all__ = ["SqliteStore"]
 
 _Written: TypeAlias = Keep | Discard | Mark
-_Value = TypeVar("_Value")
 
-_VERSION: Final = "2"
-#: The version of files without the column ``letters.stream``.
-_WITHOUT_STREAMS: Final = "1"
 #: Largest number of changes in one commit. Later changes wait for the next commit.
 _MOST_CHANGES: Final = 4096
 #: Seconds to wait for a locked file, because a process that is about to end may still hold the lock.
 _LOCK_TIMEOUT: Final = 1.0
-
-#: Smallest change of the computer's clock in seconds after which the stored times are corrected.
-_CLOCK_CHANGE: Final = 1.0
-#: Seconds between two checks whether expired messages return because the clock was set.
-_RETURN_INTERVAL: Final = 5.0
-#: Seconds of running after which the remaining times of expired messages are written.
-_AGE_INTERVAL: Final = 3600.0
+#: Seconds between two notes of the store's age while messages wait. After a power failure, this time may not count.
+_AGE_INTERVAL: Final = 600.0
 
 _NO_WAITER: Final = threading.Event()
 
-#: On macOS, fsync() leaves data in the disk's cache. With the two options "fullfsync", SQLite uses F_FULLFSYNC instead.
-#: Other systems ignore these options.
-_PRAGMAS: Final = (
-    "locking_mode=EXCLUSIVE",
-    "fullfsync=ON",
-    "checkpoint_fullfsync=ON",
-    "journal_mode=WAL",
-    "synchronous=FULL",
-)
-
-_ADD_STREAMS: Final = """
-BEGIN IMMEDIATE;
-ALTER TABLE letters ADD COLUMN stream INTEGER NOT NULL DEFAULT 0;
-UPDATE letters SET stream = (SELECT stream FROM streams WHERE streams.peer = letters.peer);
-UPDATE about SET value = '2' WHERE key = 'version';
-COMMIT;
-"""
-
-_TABLES: Final = """
-CREATE TABLE IF NOT EXISTS about (key TEXT PRIMARY KEY, value TEXT NOT NULL);
-CREATE TABLE IF NOT EXISTS letters (peer BLOB NOT NULL, number INTEGER NOT NULL, groupname TEXT NOT NULL,
-    frames BLOB NOT NULL, until REAL NOT NULL, ttl REAL NOT NULL, stream INTEGER NOT NULL DEFAULT 0,
-    PRIMARY KEY (peer, number));
-CREATE TABLE IF NOT EXISTS expired (peer BLOB NOT NULL, groupname TEXT NOT NULL, frames BLOB NOT NULL,
-    until REAL NOT NULL, ttl REAL NOT NULL, left REAL NOT NULL);
-CREATE TABLE IF NOT EXISTS streams (peer BLOB PRIMARY KEY, stream INTEGER NOT NULL, next INTEGER NOT NULL);
-CREATE TABLE IF NOT EXISTS taken (peer BLOB PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL);
-"""
+_log = logging.getLogger("zyre")
 
 
 class SqliteStore:
@@ -92,23 +54,11 @@ class SqliteStore:
 
     def __init__(self, path: str | os.PathLike[str], owner: PeerId) -> None:
         self.path = os.path.abspath(os.fspath(path))
-        self.on_report: Callable[[Persisted | NotPersisted | Restored], object] = lambda report: None
+        self.on_report: Callable[[Persisted | NotPersisted], object] = lambda report: None
         self._owner = owner
         self._queue: SimpleQueue[_Written | threading.Event | None] = SimpleQueue()
         self._thread: threading.Thread | None = None
         self._opened: SimpleQueue[Restored | StoreError] = SimpleQueue()
-        self._clock_offset = 0.0
-        """Time of day minus monotonic clock, when the stored times were last correct."""
-        self._opened_at = self._aged_at = 0.0
-        self._is_undated = False
-        """Whether the time of day was wrong at the start of this run or at the end of the former one. Then it does not
-        tell later when the messages of this run expire."""
-        self._stream = 0
-        """The stream of the messages that were stored in this run."""
-        self._has_expired = False
-        """Whether the table ``expired`` may contain messages."""
-        self._returned: set[int] = set()
-        """Row numbers of expired messages that were reported, but not stored again yet."""
 
     def open(self) -> Restored:
         """Open the database file, and return its messages. Raises StoreError, after which the caller can try again."""
@@ -158,278 +108,175 @@ class SqliteStore:
     # -- in the store's thread ---------------------------------------------------------------------------------------
 
     def _run(self) -> None:
-        self._opened_at = self._aged_at = clock.now()
-        self._clock_offset = time.time() - self._opened_at
-        self._stream = 0
-        self._returned.clear()
         try:
-            connection = self._connect()
+            file = SqliteFile(FORMAT, self.path, timeout=_LOCK_TIMEOUT, owner=str(self._owner))
             try:
-                self._date(connection)
-                restored = _read(connection)
-                restored = restored._replace(letters=restored.letters + self._returning(connection))
+                content = _Content(file)
+                restored = content.restore()
             except BaseException:
-                connection.close()
+                file.close()
                 raise
         except StoreError as error:
             self._opened.put(error)
             return
-        except Exception as error:  # ``open`` waits for an answer, so report any damage
+        except Exception as error:  # ``open`` waits for an answer
             self._opened.put(StoreError(f"the store {self.path} cannot be read: {error}"))
             return
+        if late := sum(not letter.left for letter in restored.letters):
+            _log.warning(
+                "durable messages in %s have expired since the last run (%d): a longer ttl= keeps them", self.path, late
+            )
         self._opened.put(restored)
         try:
-            waiting: threading.Event | None = _NO_WAITER
-            while waiting is not None:
-                try:
-                    effects, waiting = self._take()
-                except Empty:
-                    self._return_expired(connection)
-                    continue
-                if effects:
-                    self._commit(connection, effects)
-                if waiting is not None:
-                    waiting.set()
-            with suppress(sqlite3.Error):
-                self._follow_clock(connection)
-                self._age(connection)
-                _note_time(connection)
+            self._serve(content)
         finally:
-            connection.close()
+            file.close()
 
-    def _connect(self) -> sqlite3.Connection:
-        try:
-            self._create()
-            connection = sqlite3.connect(self.path, timeout=_LOCK_TIMEOUT, isolation_level=None)
-        except (OSError, sqlite3.Error) as error:
-            why = "it is a folder" if os.path.isdir(self.path) else error
-            raise StoreError(f"the store {self.path} cannot be opened: {why}; {REMEDY}") from error
-        try:
-            for pragma in _PRAGMAS:
-                connection.execute(f"PRAGMA {pragma}")
-            connection.executescript(f"BEGIN IMMEDIATE; {_TABLES} COMMIT;")
-            self._check_owner(connection)
-        except sqlite3.Error as error:
-            connection.close()
-            if "locked" in str(error):
-                raise StoreError(f"the store {self.path} is in use by another node: each needs its own") from error
-            raise StoreError(f"the store {self.path} cannot be written: {error}") from error
-        except StoreError:
-            connection.close()
-            raise
-        return connection
+    def _serve(self, content: _Content) -> None:
+        content.note_age()
+        waiting: threading.Event | None = _NO_WAITER
+        while waiting is not None:
+            try:
+                effects, waiting = self._take(_AGE_INTERVAL if content.has_letters else None)
+            except Empty:
+                content.note_age()
+                continue
+            if effects:
+                self._commit(content, effects)
+            if waiting is not None:
+                waiting.set()
+        content.note_age()
 
-    def _create(self) -> None:
-        """Create the database file, readable only for this user. Existing files must not be opened here: closing a file
-        releases all locks that this process has on it, including the locks of SQLite.
-        """
-        try:
-            os.close(os.open(os.path.realpath(self.path), os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600))
-        except FileExistsError:
-            pass
-
-    def _check_owner(self, connection: sqlite3.Connection) -> None:
-        wanted = {"version": _VERSION, "owner": str(self._owner)}
-        found = dict(connection.execute("SELECT key, value FROM about"))
-        if "owner" not in found:  # insert both rows at once, because the process may be killed between two statements
-            connection.execute(
-                "INSERT OR REPLACE INTO about VALUES ('version', ?), ('owner', ?)", (_VERSION, wanted["owner"])
-            )
-        elif found.get("owner") != wanted["owner"]:
-            raise StoreError(
-                f"the store {self.path} belongs to the node {found.get('owner')}, not to {self._owner}: give "
-                "this node the identity= or uuid= that it had before, or another store="
-            )
-        elif found.get("version") == _WITHOUT_STREAMS:
-            connection.executescript(_ADD_STREAMS)
-        elif found.get("version") != _VERSION:
-            raise StoreError(f"the store {self.path} was made by another version of zyre ({found.get('version')})")
-
-    def _take(self) -> tuple[list[_Written], threading.Event | None]:
+    def _take(self, timeout: float | None) -> tuple[list[_Written], threading.Event | None]:
         """Return the changes to commit next, and an event to set after the commit. If the event is None, the file must
-        be closed afterwards. Raises Empty if it is time to look at the expired messages.
+        be closed afterwards. Raises Empty after the timeout.
         """
         effects: list[_Written] = []
         while True:
-            item = self._queue.get(timeout=_RETURN_INTERVAL if self._has_expired else None)
+            item = self._queue.get(timeout=timeout)
             if not isinstance(item, tuple):
                 return effects, item
             effects.append(item)
             if len(effects) >= _MOST_CHANGES or self._queue.empty():
                 return effects, _NO_WAITER
 
-    def _commit(self, connection: sqlite3.Connection, effects: Sequence[_Written]) -> None:
+    def _commit(self, content: _Content, effects: Sequence[_Written]) -> None:
         serial = effects[-1].serial
         try:
-            connection.execute("BEGIN IMMEDIATE")
-            clock_offset = self._follow_clock(connection)
-            for effect in effects:
-                self._apply(connection, effect, time.time())
-            connection.execute("COMMIT")
+            content.commit(effects)
         except Exception as error:  # report every error, because the node waits for a report of each change
-            if connection.in_transaction:
-                try:
-                    connection.execute("ROLLBACK")
-                except sqlite3.Error:  # SQLite has already rolled back
-                    pass
             self.on_report(NotPersisted(serial, f"the store {self.path} cannot be written: {error}"))
         else:
-            self._clock_offset = clock_offset
             self.on_report(Persisted(serial))
 
-    def _follow_clock(self, connection: sqlite3.Connection) -> float:
-        """If the computer's clock was set, correct the times at which messages expire. Some computers start with a
-        wrong time, and get the right one from the network. Returns the new ``_clock_offset``.
-        """
-        offset = time.time() - clock.now()
-        if abs(offset - self._clock_offset) < _CLOCK_CHANGE:
-            return self._clock_offset
-        change = offset - self._clock_offset
-        connection.execute("UPDATE letters SET until = until + ? WHERE stream = ?", (change, self._stream))
-        return offset
 
-    def _date(self, connection: sqlite3.Connection) -> None:
-        """Compare the time of day with the one at the end of the former run, and limit the remaining times."""
-        now = time.time()
-        former = connection.execute("SELECT value FROM about WHERE key = 'time'").fetchone()
-        self._is_undated = now < max(EARLIEST, 0.0 if former is None else float(former[0]) - _CLOCK_CHANGE)
-        with suppress(sqlite3.Error):  # a full disk must not keep the node from sending what fills it
-            if not self._is_undated:
-                connection.execute(
-                    "UPDATE letters SET until = ? + ttl WHERE until > ? + ttl AND typeof(until) = 'real'", (now, now)
-                )
-            _note_time(connection)
+class _Content:
+    """The rows of an open store."""
 
-    # -- expired messages --------------------------------------------------------------------------------------------
+    def __init__(self, file: SqliteFile) -> None:
+        self._file = file
+        self._last_id = max(map(file.last_id, (LETTERS, STREAMS, TAKEN)))
+        self._places: dict[Table, dict[bytes, list[Any]]] = {}
+        """The rows of STREAMS and TAKEN by peer, if they were read since the last error."""
+        self._changed: dict[tuple[Table, bytes], list[Any]] = {}
+        self._born = 0.0
+        """Time of the monotonic clock at which the store had the age 0."""
+        self._note_at = 0.0
 
-    def _returning(self, connection: sqlite3.Connection) -> tuple[StoredMessage, ...]:
-        """Messages that have not expired after all, according to the present time of day."""
-        now = time.time()
-        self._has_expired = connection.execute("SELECT 1 FROM expired").fetchone() is not None
-        if not self._has_expired or now < EARLIEST:
-            return ()
-        rows = connection.execute(
-            "SELECT rowid, peer, 0, groupname, frames, until, ttl, 0 FROM expired WHERE until > ? ORDER BY rowid",
-            (now,),
-        ).fetchall()
-        found = tuple(_message(row[1:], now) for row in rows if row[0] not in self._returned)
-        self._returned.update(row[0] for row in rows)
-        return found
+    @property
+    def has_letters(self) -> bool:
+        return self._file.records > 0
 
-    def _return_expired(self, connection: sqlite3.Connection) -> None:
-        with suppress(sqlite3.Error):  # tried again at the next look
-            if clock.now() >= self._aged_at + _AGE_INTERVAL:
-                self._age(connection)
-            if letters := self._returning(connection):
-                self.on_report(Restored(letters, (), ()))
-
-    def _age(self, connection: sqlite3.Connection) -> None:
-        """Delete the expired messages for which the node has run for their time to live once more."""
-        if self._has_expired:
-            now = clock.now()
-            connection.execute("UPDATE expired SET left = left - ?", (now - self._aged_at,))
-            connection.execute("DELETE FROM expired WHERE left <= 0")
-            self._aged_at = now
-
-    def _apply(self, connection: sqlite3.Connection, effect: _Written, now: float) -> None:
-        peer = effect.peer.octets
-        if isinstance(effect, Keep):
-            self._stream = effect.stream
-            until, frames = math.inf if self._is_undated else now + effect.left, _pack(effect.content)
-            connection.execute(
-                "INSERT OR REPLACE INTO letters VALUES (?, ?, ?, ?, ?, ?, ?)",
-                (peer, effect.number, effect.group, frames, until, effect.left, effect.stream),
+    def restore(self) -> Restored:
+        """Read what earlier runs have left. After damage, any row can be missing."""
+        rows = list(self._file.read(LETTERS, "ORDER BY peer, number, stream"))
+        now, age = this_moment(), max((row[4] for row in rows), default=0.0)
+        for _, _, is_synchronised, noted, date, uptime, boot in self._file.read(CLOCKS):
+            age = max(age, noted + downtime(Moment(is_synchronised, date, uptime, boot), now))
+        self._born = now.uptime - age
+        streams = {peer: (stream, following) for _, _, stream, following, peer in self._file.read(STREAMS)}
+        letters = {}
+        for _, _, stream, number, stored_at, ttl, group, peer, frames in rows:
+            left = max(0.0, stored_at + ttl - age)
+            letters[peer, number] = StoredMessage(
+                PeerId.parse(peer), number, group, unpack_frames(frames), left, stream
             )
-            place = (peer, effect.stream, effect.number + 1)
-            connection.execute("INSERT OR REPLACE INTO streams VALUES (?, ?, ?)", place)
-            if self._returned:
-                self._forget_returned(connection, (peer, effect.group, frames))
-        elif isinstance(effect, Mark):
-            connection.execute("INSERT OR REPLACE INTO taken VALUES (?, ?, ?)", (peer, effect.stream, effect.number))
-        else:
-            connection.execute("DELETE FROM letters WHERE peer = ? AND number < ?", (peer, effect.below))
-            for number in effect.numbers:
-                self._expire(connection, peer, number)
+            latest, following = streams.get(peer, (0, 0))
+            streams[peer] = max(latest, stream), max(following, number + 1)
+        taken = []
+        for _, _, stream, number, highest, peer in self._file.read(TAKEN):
+            if highest > stream:
+                taken.append((PeerId.parse(peer), highest, 0))
+            taken.append((PeerId.parse(peer), stream, number))
+        places = tuple((PeerId.parse(peer), *place) for peer, place in streams.items())
+        return Restored(tuple(letters.values()), places, tuple(taken))
 
-    def _forget_returned(self, connection: sqlite3.Connection, message: tuple[bytes, str, bytes]) -> None:
-        """Delete an expired message that has returned, in the transaction that stores it again."""
-        query = "SELECT rowid FROM expired WHERE peer = ? AND groupname = ? AND frames = ?"
-        for (row,) in connection.execute(query, message).fetchall():
-            if row in self._returned:
-                connection.execute("DELETE FROM expired WHERE rowid = ?", (row,))
-                self._returned.discard(row)
+    def note_age(self) -> None:
+        """Write the age of the store. A full disk must not keep the node from sending the messages that fill it."""
+        if self.has_letters:
+            self._note_at = 0.0
+            with suppress(sqlite3.Error, StoreError):
+                self.commit(())
+
+    def commit(self, effects: Sequence[_Written]) -> None:
+        """Write changes, after a repair if one is necessary. The number of repairs is limited."""
+        while True:
+            try:
+                self._write(effects)
                 return
+            except Exception as error:
+                self._places.clear()
+                self._changed.clear()
+                self._note_at = 0.0
+                if not self._file.recover(error):
+                    raise
 
-    def _expire(self, connection: sqlite3.Connection, peer: bytes, number: int) -> None:
-        """Delete a message. If the node has not run for its whole time to live, keep a copy: its age was computed with
-        the time of day, which may be wrong.
-        """
+    def _write(self, effects: Sequence[_Written]) -> None:
         now = clock.now()
-        copied = connection.execute(
-            "INSERT INTO expired SELECT peer, groupname, frames, until, ttl, ttl + ? FROM letters "
-            "WHERE peer = ? AND number = ? AND stream != ? AND ttl > ?",
-            (now - self._aged_at, peer, number, self._stream, now - self._opened_at),
-        )
-        self._has_expired |= copied.rowcount > 0
-        connection.execute("DELETE FROM letters WHERE peer = ? AND number = ?", (peer, number))
+        for effect in effects:
+            if isinstance(effect, Keep):
+                self._keep(effect, now - self._born)
+            elif isinstance(effect, Mark):
+                row = self._place(TAKEN, effect.peer.octets)
+                row[2:5] = effect.stream, effect.number, max(row[4], effect.stream)
+            else:
+                self._delete(effect.peer.octets, 0, effect.below)
+                for number in effect.numbers:
+                    self._delete(effect.peer.octets, number, number + 1)
+        for (table, _), row in self._changed.items():
+            self._file.write(table, row)
+        self._changed.clear()
+        if now >= self._note_at:
+            self._note_at = now + _AGE_INTERVAL
+            moment, former = this_moment(), self._file.find(CLOCKS, 1)
+            self._file.write(
+                CLOCKS, [1, former and former[1], moment.is_synchronised, moment.uptime - self._born, *moment[1:]]
+            )
+        self._file.commit()
 
+    def _keep(self, keep: Keep, age: float) -> None:
+        peer = keep.peer.octets
+        place = self._place(STREAMS, peer)
+        if keep.number < place[3]:  # the message has got another stream
+            self._delete(peer, keep.number, keep.number + 1)
+        place[2:4] = keep.stream, max(place[3], keep.number + 1)
+        values = keep.stream, keep.number, age, keep.left, keep.group, peer, pack_frames(keep.content)
+        self._file.write(LETTERS, [self._new_id(), None, *values])
 
-def _note_time(connection: sqlite3.Connection) -> None:
-    connection.execute("INSERT OR REPLACE INTO about VALUES ('time', ?)", (str(time.time()),))
+    def _delete(self, peer: bytes, first: int, end: int) -> None:
+        rows = self._file.select(LETTERS, "peer = ? AND number >= ? AND number < ?", peer, first, end)
+        self._file.delete(LETTERS, rows)
 
+    def _place(self, table: Table, peer: bytes) -> list[Any]:
+        """Return the row of a peer, which is written at the end of the commit."""
+        if table not in self._places:
+            self._places[table] = {row[-1]: list(row) for row in self._file.read(table)}
+        rows = self._places[table]
+        if peer not in rows:
+            rows[peer] = [self._new_id(), None, *[0] * (table.width - 3), peer]
+        self._changed[table, peer] = rows[peer]
+        return rows[peer]
 
-def _read(connection: sqlite3.Connection) -> Restored:
-    now = time.time()
-    rows = connection.execute(
-        "SELECT peer, number, groupname, frames, until, ttl, stream FROM letters ORDER BY peer, number"
-    )
-    letters = tuple(_message(row, now) for row in rows)
-    return Restored(letters, _places(connection, "streams"), _places(connection, "taken"))
-
-
-def _message(row: Sequence[object], now: float) -> StoredMessage:
-    peer, number, group, frames, until, ttl, stream = row
-    return StoredMessage(
-        PeerId.parse(peer),
-        _number(number),
-        _checked(group, str),
-        _unpack(_checked(frames, bytes)),
-        # limited to the full time to live of the message, because the clock may have been set back
-        max(0.0, min(_checked(until, float) - now, _checked(ttl, float))),
-        _number(stream),
-    )
-
-
-def _places(connection: sqlite3.Connection, table: str) -> tuple[tuple[PeerId, int, int], ...]:
-    rows = connection.execute(f"SELECT * FROM {table}")
-    return tuple((PeerId.parse(peer), _number(stream), _number(number)) for peer, stream, number in rows)
-
-
-def _checked(value: object, kind: type[_Value]) -> _Value:
-    """Return a value from the file if it has the expected type. SQLite accepts values of any type in any column, so a
-    damaged file may contain wrong ones.
-    """
-    if not isinstance(value, kind):
-        raise ValueError(f"{value!r} is damaged")
-    return value
-
-
-def _number(value: object) -> int:
-    if (number := _checked(value, int)) < 0:
-        raise ValueError(f"{number} is damaged")
-    return number
-
-
-def _pack(content: Sequence[bytes]) -> bytes:
-    return struct.pack(f">{len(content) + 1}I", len(content), *map(len, content)) + b"".join(content)
-
-
-def _unpack(data: bytes) -> tuple[bytes, ...]:
-    (count,) = struct.unpack_from(">I", data)
-    position, frames = 4 * (count + 1), []
-    for size in struct.unpack_from(f">{count}I", data, 4):
-        frames.append(data[position : position + size])
-        position += size
-    if position != len(data):
-        raise ValueError("the frames of a message are damaged")
-    return tuple(frames)
+    def _new_id(self) -> int:
+        self._last_id += 1
+        return self._last_id

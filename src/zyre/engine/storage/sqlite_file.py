@@ -1,0 +1,279 @@
+"""An SQLite file that notices damage and repairs itself: the base of the stores for durable messages and for jobs.
+
+The file is checked when it is opened, and each row again when it is read. A repair copies the whole rows to
+``FILE-repair``, keeps the damaged file, renames the copy to ``FILE-repaired``, and moves it into place. After a crash,
+the next start repeats the repair or does the last step. A file of an earlier version is converted in one transaction.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.engine.storage.identity_file import REMEDY
+from zyre.engine.storage.sqlite_format import Format
+from zyre.engine.storage.sqlite_log import TallyFile, has_lost_commits, read_frames
+from zyre.engine.storage.sqlite_rows import MARK_BYTES, PAGE, Damaged, is_damage
+from zyre.engine.storage.sqlite_salvage import Salvage
+from zyre.engine.storage.sqlite_tables import SealedTables
+from zyre.errors import StoreError
+from zyre.support.damage import damage_error, keep_copy, report_damage, set_aside
+from zyre.support.syncing import create_private, sync_folder
+
+__all__ = ["SqliteFile"]
+
+#: Largest file in bytes in which bulky tables are checked at the start, which takes some seconds.
+_MOST_CHECKED: Final = 256 << 20
+#: Largest number of repairs in one run. Each keeps a copy, so a failing disk would be filled.
+_MOST_REPAIRS: Final = 10
+
+
+class SqliteFile(SealedTables):
+    """An open and locked file, which is created if it is missing. Raises StoreError.
+
+    ``owner`` is the identity of the only node that may use it. ``timeout`` is the time in seconds to wait for the lock.
+    """
+
+    def __init__(self, format: Format, path: str, *, timeout: float, owner: str | None = None) -> None:
+        super().__init__(format)
+        self.repairs = 0
+        self._name = path
+        self._path = Path(os.path.realpath(path))
+        self._log = self._beside("wal")
+        self._tally = TallyFile(self._beside("commits"))
+        self._timeout = timeout
+        self._about = {} if owner is None else {"owner": owner}
+        self.connection = sqlite3.connect(":memory:")  # so that there always is one to close
+        try:
+            self._install_repaired()
+            self.is_new = self._create()
+            try:
+                self._open(may_be_empty=self.is_new)
+            except (sqlite3.Error, UnicodeDecodeError) as error:
+                if not self.recover(error):
+                    raise
+        except BaseException as error:
+            self.connection.close()
+            self._tally.close()
+            if isinstance(error, (OSError, sqlite3.Error)) and not isinstance(error, StoreError):
+                raise self._obstacle(error) from error
+            raise
+
+    def commit(self) -> None:
+        if self._stamp:
+            super().commit()
+            self._tally.write(self.mark, self.commits, *self._committed)
+
+    def close(self) -> None:
+        """Close the file. Changes since the last commit are dropped."""
+        self.rollback()
+        if self._tallied != self.commits:
+            with suppress(sqlite3.Error):  # on a full disk, the next start checks the rows without a tally
+                self.begin()
+                self.commit()
+        self.connection.close()
+        self._tally.close()
+        if not self._log.exists():
+            self._tally.remove()
+
+    def _beside(self, suffix: str) -> Path:
+        return Path(f"{self._path}-{suffix}")
+
+    # -- opening -----------------------------------------------------------------------------------------------------
+
+    def _create(self) -> bool:
+        """An existing file must not be opened here: closing it releases the locks of this process's other nodes."""
+        try:
+            os.close(create_private(self._path))
+        except FileExistsError:
+            return False
+        return True
+
+    def _open(self, *, may_be_empty: bool = False) -> None:
+        size = self._path.stat().st_size
+        if size <= 1 and not may_be_empty:  # SQLite would take it for a new file, and delete the log
+            raise Damaged("it is empty")
+        self.connection.close()
+        self.connect(self._path, self._timeout)
+        ask = self.connection.execute
+        ask(f"PRAGMA synchronous={self.format.synchronous}")
+        tables = {name for (name,) in ask("SELECT name FROM sqlite_master WHERE type = 'table'")}
+        if has_lost_commits(frames := read_frames(self._log)):
+            raise Damaged(f"{self._log.name} has a wrong checksum")
+        if "tally" in tables:
+            self._require_version(dict(ask("SELECT key, value FROM about")))
+            self.check(with_bulky=size <= _MOST_CHECKED)
+            self.compare(self._tally.read(self.mark))
+            self._require_owner(dict(ask("SELECT key, value FROM about")))
+        if self._tally.read(self.mark if "tally" in tables else None).commit > self.commits and not may_be_empty:
+            why = f"its last changes are missing from {self._log.name}, or it is an older copy"
+            if "tally" in tables or not tables or frames:
+                raise Damaged(why)
+            # This is a whole file of an earlier version, which a repair could only make worse.
+            report_damage(self._name, why, loss=f"later {self.format.noun} are lost", remedy=self.format.remedy)
+        if not tables and not may_be_empty and size != PAGE:  # one page is left of a crash during the creation
+            raise Damaged("it has no tables")
+        if tables and "tally" not in tables:
+            self._upgrade(tables)
+        ask("PRAGMA journal_mode=WAL")
+        self.begin()  # proves that the file can be written, and needs no room on the disk
+        if tables:
+            self.rollback()
+        else:
+            self.create(self._about)
+            self.commit()
+
+    def _require_version(self, about: Mapping[str, str]) -> None:
+        found = re.fullmatch(r"([0-9]+)|v([0-9]+) v\2", str(about.get("version")))
+        if found and found[0] not in (self.format.version_text, *map(str, range(1, self.format.version))):
+            raise StoreError(
+                f"the store {self._name} was made by another version of zyre ({found[1] or found[2]}): upgrade zyre, "
+                "or give this node another store="
+            )
+
+    def _require_owner(self, about: Mapping[str, str]) -> None:
+        found, own = str(about.get("owner")), self._about.get("owner")
+        if own is not None and found != own and re.fullmatch("[0-9A-F]{32}", found):
+            raise StoreError(
+                f"the store {self._name} belongs to the node {found}, not to {own}: give "
+                "this node the identity= or uuid= that it had before, or another store="
+            )
+
+    def _take_former_mark(self, about: Mapping[str, str]) -> bool:
+        """Earlier files of jobs have their mark as a fact. Returns False if it is damaged."""
+        queue = str(about.get("queue", self.mark.hex() if self._about else ""))
+        if is_whole := bool(re.fullmatch("[0-9a-f]{2}" * MARK_BYTES, queue)):
+            self.mark = bytes.fromhex(queue)
+        return is_whole
+
+    def _upgrade(self, tables: set[str]) -> None:
+        ask, former = self.connection.execute, tables & self.format.former_tables.keys()
+
+        def rows(name: str) -> Iterator[Sequence[Any]]:
+            for row in ask(f"SELECT * FROM former_{name}") if name in former else ():
+                if not self.format.fits_former(name, row):
+                    raise Damaged("a row has wrong types")
+                yield row
+
+        self.check_structure()
+        schema = " ".join(str(statement) for (statement,) in ask("SELECT sql FROM sqlite_master"))
+        if "about" not in former and self.format.sign.decode() not in schema:
+            raise self._foreign()
+        about = dict(ask("SELECT key, value FROM about"))
+        self._require_version(about)
+        if self.format.records.name not in former or (about and not self._take_former_mark(about)):
+            raise Damaged("it does not say what it has")
+        self._require_owner(about)
+        self.begin()
+        for name in former:
+            ask(f"ALTER TABLE {name} RENAME TO former_{name}")
+        ask("DROP INDEX IF EXISTS turns")
+        self.create(self._about)
+        self.format.upgrade(rows, self)
+        if self.ask(self.format.mismatches).fetchall():
+            raise Damaged("rows are missing")
+        for name in former:
+            ask(f"DROP TABLE former_{name}")
+        self.commit()
+
+    def _foreign(self) -> StoreError:
+        return StoreError(
+            f"the store {self._name} cannot be read: it is another kind of file, or nothing of it is left; "
+            "rename it, or give this node another store="
+        )
+
+    def _obstacle(self, error: Exception) -> StoreError:
+        if "locked" in str(error):
+            return StoreError(f"the store {self._name} is locked, and in use by another node: each needs its own")
+        why = "it is a folder" if self._path.is_dir() else error
+        return StoreError(f"the store {self._name} cannot be opened: {why}; {REMEDY}")
+
+    # -- repairs -----------------------------------------------------------------------------------------------------
+
+    def recover(self, error: BaseException) -> bool:
+        """Drop the changes since the last commit. If the error shows damage, repair the file, and return True. Raises
+        StoreError if the repair fails."""
+        self.rollback()
+        if not is_damage(error) and not self._is_marked_read_only(error):
+            return False
+        why = error if isinstance(error, Damaged) else "SQLite cannot read it"  # SQLite's words may quote the file
+        loss = f"its {self.format.noun} cannot be used"
+        if self.repairs >= _MOST_REPAIRS:
+            raise damage_error(self._name, why, loss=loss, remedy="Replace the disk, and start the node again")
+        try:
+            self._repair(why)
+            self.repairs += 1
+            self._open()
+        except StoreError:
+            raise
+        except (OSError, sqlite3.Error) as obstacle:
+            remedy = f"Make room for a repaired copy in its folder ({obstacle})"
+            raise damage_error(self._name, why, loss=loss, remedy=remedy) from obstacle
+        finally:
+            with suppress(OSError):
+                self._beside("repair").unlink()
+        return True
+
+    def _is_marked_read_only(self, error: BaseException) -> bool:
+        """One wrong byte in the header makes SQLite refuse all changes."""
+        if getattr(error, "sqlite_errorcode", None) != sqlite3.SQLITE_READONLY:
+            return False
+        return all(os.access(path, os.W_OK) for path in (self._path, self._log, self._path.parent) if path.exists())
+
+    def _repair(self, why: object) -> None:
+        """The connection stays open until the files are copied, because closing it moves the log into the file."""
+        with self._path.open("rb") as file:
+            loss = self._write_draft(Salvage(self.format, file, read_frames(self._log)))
+        kept = log = None
+        with suppress(OSError):  # no room, or an unreadable sector: the file itself is kept instead
+            log = keep_copy(self._log) if self._log.exists() and self._log.stat().st_size else None
+            kept = keep_copy(self._path)
+        self._beside("repair").replace(self._beside("repaired"))
+        self._sync_folder()
+        self.connection.close()
+        kept = kept or set_aside(self._path)
+        if log is not None:
+            log.replace(f"{kept}-wal")
+            why = why if self._log.name in str(why) else f"{why}, here or in {self._log.name}"
+        remedy = "Check the disk" if loss is None else self.format.remedy
+        report_damage(self._name, why, loss=loss or "nothing is lost", remedy=remedy, kept=kept)
+        self._install_repaired()
+
+    def _write_draft(self, salvage: Salvage) -> str | None:
+        """Copy the whole rows to a new file, and return the clause about the loss."""
+        if not self.format.owns_name and not self.commits and salvage.is_foreign():
+            raise self._foreign()
+        about = salvage.about()
+        self._require_version(about)
+        self._require_owner(about)
+        self._take_former_mark(about)
+        path, draft = self._beside("repair"), SealedTables(self.format, is_draft=True)
+        draft.mark = salvage.mark or self.mark
+        path.unlink(missing_ok=True)
+        os.close(create_private(path))
+        with suppress(OSError, AttributeError):  # a repair with sudo must not lock the owner out
+            os.chown(path, self._path.stat().st_uid, -1)
+        draft.connect(path)
+        with closing(draft.connection):
+            draft.connection.execute("PRAGMA journal_mode=MEMORY")
+            draft.create(self._about)
+            loss = salvage.copy_to(draft, self._tally.read(draft.mark))
+            draft.commit()
+        return loss
+
+    def _install_repaired(self) -> None:
+        if self._beside("repaired").exists():
+            self._tally.remove()
+            self._log.unlink(missing_ok=True)
+            self._sync_folder()
+            self._beside("repaired").replace(self._path)
+            self._sync_folder()
+
+    def _sync_folder(self) -> None:
+        with suppress(OSError):  # some network drives cannot sync folders
+            sync_folder(self._path.parent)

@@ -1,0 +1,122 @@
+"""Notices damage to SQLite's write-ahead log, ``FILE-wal``, which has the latest commits after a crash.
+
+SQLite takes the first wrong byte for the end of the log, and drops all later commits without a word. ``read_frames``
+reads on. A log that was cut looks whole, so ``TallyFile`` keeps the tally of the last commit outside of it.
+"""
+
+from __future__ import annotations
+
+import os
+import struct
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+from zlib import crc32
+
+from zyre.engine.storage.sqlite_rows import MARK_BYTES, PAGE, Tally
+from zyre.support.syncing import create_private
+
+__all__ = ["Frame", "TallyFile", "has_lost_commits", "read_frames"]
+
+_HEADER: Final = 32
+#: The beginning of a frame: number of its page, size of the file if a commit ends here, two salts, and the checksum.
+_FRAME: Final = struct.Struct(">II4s4s8s")
+_TALLY: Final = struct.Struct(f">{MARK_BYTES}sqqq")
+
+
+class Frame(NamedTuple):
+    """One version of a page."""
+
+    number: int
+    page: bytes
+    is_whole: bool
+    ends_commit: bool
+
+
+def read_frames(path: Path) -> list[Frame]:
+    """Return the frames of a log, including damaged ones. Raises OSError."""
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return []
+    size = _FRAME.size + PAGE
+    starts = range(_HEADER, len(data) - _FRAME.size, size)
+    salts, before = data[16:24], data[24:32]
+    if not starts:
+        return []
+    if not any(salts) or not _has_checksum(data[:24], bytes(8), before):
+        salts = next(filter(any, (data[start + 8 : start + 16] for start in starts)), b"")
+        before = bytes(8)
+    # SQLite uses the log again from its beginning, with new salts. So its end can have older frames.
+    heads = [_FRAME.unpack_from(data, start) for start in starts]
+    while heads and heads[-1][2] != salts[:4] and heads[-1][3] != salts[4:]:
+        heads.pop()
+    frames = []
+    for start, (number, pages, salt, other_salt, checksum) in zip(starts, heads, strict=False):
+        page = data[start + _FRAME.size : start + size].ljust(PAGE, b"\0")
+        is_whole = salt + other_salt == salts and _has_checksum(data[start : start + 8] + page, before, checksum)
+        frames.append(Frame(number, page, is_whole, pages > 0))
+        before = checksum
+    return frames
+
+
+def has_lost_commits(frames: list[Frame]) -> bool:
+    """Whether a whole commit follows a damaged frame. A crash leaves only the last commit incomplete."""
+    first = next((place for place, frame in enumerate(frames) if not frame.is_whole), len(frames))
+    return sum(frame.ends_commit for frame in frames[first:]) > 1
+
+
+def _has_checksum(data: bytes, before: bytes, checksum: bytes) -> bool:
+    """Each checksum continues the one ``before``, in the byte order of the computer that wrote the log."""
+    for order in ("<II", ">II"):
+        one, two = struct.unpack(">II", before)
+        for first, second in struct.iter_unpack(order, data):
+            one = (one + first + two) & 0xFFFFFFFF
+            two = (two + second + one) & 0xFFFFFFFF
+        if struct.pack(">II", one, two) == checksum:
+            return True
+    return False
+
+
+class TallyFile:
+    """The file ``FILE-commits``, which exists as long as the log. It is never synced, and its errors are ignored: a
+    tally that is outdated or missing gives no false alarm."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._descriptor: int | None = None
+
+    def read(self, mark: bytes | None) -> Tally:
+        """Return the last tally of the file with this mark, or of any file. Its commit is 0 if it is unknown."""
+        with suppress(OSError, struct.error):
+            data = self._path.read_bytes()
+            found, *tally = _TALLY.unpack(data[:-4])
+            if mark in (None, found) and crc32(data[:-4]).to_bytes(4) == data[-4:]:
+                return Tally(*tally)
+        return Tally()
+
+    def write(self, mark: bytes, commit: int, records: int, checksums: int) -> None:
+        """Note a commit that has succeeded."""
+        data = _TALLY.pack(mark, commit, records, checksums)
+        data += crc32(data).to_bytes(4)
+        try:
+            if self._descriptor is None:
+                self.remove()
+                self._descriptor = create_private(self._path)
+            if hasattr(os, "pwrite"):
+                os.pwrite(self._descriptor, data, 0)
+            else:
+                os.lseek(self._descriptor, 0, os.SEEK_SET)
+                os.write(self._descriptor, data)
+        except OSError:
+            pass
+
+    def close(self) -> None:
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
+
+    def remove(self) -> None:
+        self.close()
+        with suppress(OSError):
+            self._path.unlink()

@@ -1,0 +1,118 @@
+"""The tables in the file of jobs, and the conversion of its version 1."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from zyre.engine.storage.sqlite_format import Format, FormerRows
+from zyre.engine.storage.sqlite_rows import Damaged, Table
+from zyre.engine.storage.sqlite_tables import SealedTables
+from zyre.errors import DecodeError
+from zyre.jobs.wire import pack_content, unpack_content
+
+__all__ = ["CONTENTS", "FORMAT", "JOBS", "LARGEST_INLINE", "LOST", "Column", "Kind", "State"]
+
+_NAME: Final = "zyre jobs"
+#: The reason of a job that has failed through damage.
+LOST: Final = "it was lost through damage to the file of jobs; put it again"
+
+#: Largest content in bytes that is kept in the row of its job. Larger ones have their own table, because a row is
+#: written again with each change of its state.
+LARGEST_INLINE: Final = 4096
+
+#: In both tables, the id is the number of the job. An empty ``content`` stands for a row in CONTENTS.
+JOBS: Final = Table(
+    _NAME,
+    "jobs",
+    integers="state priority tries failures losses",
+    reals="put_at changed_at",
+    texts="groupname worker reason",
+    blobs="peer preview content",
+)
+CONTENTS: Final = Table(_NAME, "contents", integers="kind", blobs="content", is_bulky=True)
+
+
+class Column:
+    """Positions in a row of ``JOBS``."""
+
+    STATE, PRIORITY, TRIES, FAILURES, LOSSES, PUT_AT, CHANGED_AT = range(2, 9)
+    GROUP, WORKER, REASON, PEER, PREVIEW, CONTENT = range(9, 15)
+
+
+class State:
+    """States of a job. The states from DONE on are final."""
+
+    WAITING: Final = 0
+    RETRYING: Final = 1
+    """Waits for another try after a failure."""
+    RUNNING: Final = 2
+    """Assigned to a worker."""
+    DONE: Final = 3
+    FAILED: Final = 4
+    CANCELLED: Final = 5
+
+
+class Kind:
+    """Kinds of contents. After damage, a job can be older than its content, and must not take a result for its task."""
+
+    TASK: Final = 0
+    RESULT: Final = 1
+    LOST: Final = 2
+
+
+_MISMATCHES: Final = f"""SELECT id FROM jobs LEFT JOIN contents USING (id) WHERE jobs.content = x'' AND (kind IS NULL
+    OR (kind = {Kind.RESULT}) != (state = {State.DONE}) OR (kind = {Kind.LOST} AND state < {State.FAILED}))"""
+
+
+def _reconcile(tables: SealedTables) -> int:
+    """List the jobs without their content as failed, so that the program can tell which ones to put again."""
+    ask = tables.ask
+    tables.delete(
+        CONTENTS, ask("SELECT id FROM contents WHERE id NOT IN (SELECT id FROM jobs WHERE content = x'')").fetchall()
+    )
+    numbers = [number for (number,) in ask(_MISMATCHES)]
+    for number in numbers:
+        job = list(tables.require(JOBS, number))
+        if job[Column.STATE] != State.CANCELLED:
+            job[Column.STATE], job[Column.REASON] = State.FAILED, LOST
+            tables.write(JOBS, job)
+        tables.write(CONTENTS, [number, None, Kind.LOST, pack_content(())])
+    return len(numbers)
+
+
+def _upgrade(former: FormerRows, tables: SealedTables) -> None:
+    states: dict[int, int] = {}
+    for number, group, state, priority, *counts, put_at, changed_at, peer, worker, reason, preview in former("jobs"):
+        has_worker = len(peer) == 16 or state in (State.WAITING, State.FAILED, State.CANCELLED)
+        in_range = all(0 <= value < 1 << 36 for value in (*counts, put_at, changed_at)) and 0 < number < 1 << 62
+        if has_worker and in_range and State.WAITING <= state <= State.CANCELLED and number not in states:
+            states[number] = state
+            values = state, priority, *counts, put_at, changed_at, group, worker, reason, peer, preview
+            tables.write(JOBS, [number, None, *values, b""])
+        elif not tables.is_draft:
+            raise Damaged("a row has impossible values")
+    for number, content in former("contents"):
+        with suppress(DecodeError, KeyError):  # a job without its content is a mismatch
+            unpack_content(content)
+            tables.write(
+                CONTENTS, [number, None, Kind.RESULT if states.pop(number) == State.DONE else Kind.TASK, content]
+            )
+
+
+FORMAT: Final = Format(
+    name=_NAME,
+    version=2,
+    records=JOBS,
+    others=(CONTENTS,),
+    index="CREATE INDEX turns ON jobs (groupname, state, priority DESC, id)",
+    synchronous="NORMAL",
+    noun="jobs",
+    remedy="Put the jobs again that are missing or listed as failed, and check the disk",
+    former_tables={"about": ("tt",), "jobs": ("itiiiiirrbttb",), "contents": ("ib",)},
+    sign=b"CREATE INDEX turns ON jobs",
+    upgrade=_upgrade,
+    mismatches=_MISMATCHES,
+    reconcile=_reconcile,
+    owns_name=True,
+)
