@@ -1,6 +1,6 @@
 """Hearts in two stands of a stadium count once: python examples/wishes/vote.py
 
-Each stand runs ``zyre web photos --hearts`` for its phones. While the cable between them is cut, both go on voting.
+Each stand runs ``zyre web photos --hearts --group CUP``. While the cable between them is cut, both go on voting.
 Later all hearts are there, each once. The cable is real, so this example needs Linux.
 """
 
@@ -19,7 +19,7 @@ def main():
         folders = demo.new_folder("north"), demo.new_folder("south")
         for text in ("Kick-off", "The save", "Goal", "The cup"):
             scene(text, (600, 600)).save(folders[0] / f"{text}.jpg")  # the south stand gets them from the north
-        stands = [demo.zyre("web", "photos", folder, "--hearts") for folder in folders]
+        stands = [demo.zyre("web", "photos", folder, "--hearts", "--group", "CUP") for folder in folders]
         north, south = phones = [demo.open(stand.url) for stand in stands]
         for phone in phones:
             phone.until(f"{HEARTS}.length === 4")

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 from urllib.parse import urljoin
 
 import httpx
+from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
 
 from tests.cli.command import Command
@@ -98,6 +99,20 @@ class Guest(ExitStack):
         write = {"section": section and f"={section}", "values": [*map(list, values.items())], "at": 0}
         self.send("write", store=store, page="1", id=self._batches, writes=[write])
         return self.frame("written")["failures"]
+
+
+def opens(url, page=""):
+    """Whether a guest can join with a link."""
+    try:
+        with Guest(url, page):
+            return True
+    except ConnectionClosed:
+        return False
+
+
+def at(host, url):
+    """Return a link with the address of another computer."""
+    return f"{host.url.partition('#')[0]}#{url.partition('#')[2]}"
 
 
 def enter(browser, url, name, **options):

@@ -9,12 +9,9 @@ from click.testing import CliRunner
 from websockets.exceptions import ConnectionClosed
 
 from tests.cli.command import run
-from tests.pages.host import Guest, below
+from tests.pages.host import below, opens
 from tests.support.nodes import until
 from zyre.cli import READY_PAGES, cli
-from zyre.web.invitation import Invitation, hidden
-from zyre.web.other_gateways import ServedSite
-from zyre.web.sessions import NotAdmitted, Sessions
 
 MANUAL = Path(__file__).parents[2] / "docs" / "own-pages.md"
 PROGRAM = """
@@ -51,7 +48,7 @@ def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     wrong = ("{}", "[1]", "{", '{"number":"2"}', '{"number":true}', '{"number":1,"x":1}', '{"number":1,"factor":NaN}')
     for body in (*wrong, '{"number":1,"note":"\\ud83e"}', '{"number":1,"guest":1}', "[" * 100_000):
         assert mia.http.post(mia.address("add"), content=body).status_code == 400, body[:40]
-    assert mia.http.post(mia.address("add").replace("-0-", "-1-"), json={"number": 1}).status_code == 403
+    assert mia.http.post(mia.address("add").replace(mia.uuid, "0" * 32), json={"number": 1}).status_code == 403
     assert [mia.post("missing").status_code, mia.http.get(f"{mia.base}program.py").status_code] == [404, 404]
     assert httpx.get(mia.base.rstrip("/"), follow_redirects=True, trust_env=False).status_code == 200
     assert host.stop() == ""
@@ -83,41 +80,18 @@ def test_a_folder_with_the_name_of_a_ready_page_is_still_served(tmp_path, monkey
     assert (result.exit_code, result.output == "ready\n") == (0, is_ready), result.output
 
 
-def test_other_nodes_neither_learn_nor_make_keys_for_private_pages():
-    groups, sessions = frozenset({"CHAT", "DOOR 1"}), Sessions([])
-    site = ServedSite("home", ["http://a"], {"secret": Invitation("secret", groups)})
-    other = ServedSite("home", ["http://b"], sessions.invitations)
-    site.private, other.private = frozenset({"DOOR 1"}), frozenset({"DOOR 2"})
-    assert "secret" not in repr(site.announced())
-    other.add("A" * 32, site.places, [*site.announced(), Invitation("forged", frozenset({"*", "DOOR 2"}))])
-    assert [sessions.invited(key, 0).groups for key in ("secret", "forged")] == [{"CHAT"}, set()]
-    with pytest.raises(NotAdmitted):
-        sessions.invited(hidden("secret"), 0)
-
-
-def test_other_nodes_never_learn_the_key_of_a_host():
-    site = ServedSite("photos", [], {"guests": Invitation("guests"), "host": Invitation("host", is_host=True)})
-    assert [one.key for one in site.announced()] == ["guests", hidden("host")]
-
-
 @pytest.mark.slow
-def test_a_second_computer_takes_over_all_but_its_private_pages(web, guest):
-    first, second = web("--only", "photos,door"), web("--only", "photos,door")
+def test_a_tied_computer_takes_over_all_but_its_private_pages(web, guest):
+    first, second = (web("--only", "photos,door", "--cluster", "family") for _ in range(2))
     link = first.host_url.replace(f":{first.http}/", f":{second.http}/")
-
-    def is_admitted():
-        try:
-            with Guest(link, "photos"):
-                return True
-        except ConnectionClosed:
-            return False
-
-    until(is_admitted)
+    until(lambda: opens(link, "photos"))
     guest(second.url, "photos").upload("a.jpg", b"picture")
     assert guest(link, "photos").post("remove", name="a.jpg").status_code == 409
-    assert httpx.post(link.partition("#")[0] + "zyre.qr", content=link, trust_env=False).json()["url"] == second.url
-    with pytest.raises(ConnectionClosed, match="does not open this page"):
-        guest(link, "door")
+    code = httpx.post(link.partition("#")[0] + "zyre.qr", content=link, trust_env=False).json()["url"]
+    assert not guest(code, "photos").welcome["page"]["isHost"]
+    for url in (link, code):
+        with pytest.raises(ConnectionClosed, match="does not open this page"):
+            guest(url, "door")
 
 
 @pytest.mark.slow

@@ -144,5 +144,5 @@ def test_the_links_of_an_earlier_run_are_read(tmp_path):
     (tmp_path / "zyre-data").mkdir()
     (tmp_path / "mine.state").write_text("")
     with open_site_store("game", "game.html", str(tmp_path), is_fresh=True) as store:
-        assert store == (tmp_path / "zyre-data", "w7hq3mzk", "a7u9yesb")
+        assert store[:3] == (tmp_path / "zyre-data", "w7hq3mzk", "a7u9yesb")
     assert ((tmp_path / "zyre-data").exists(), (tmp_path / "mine.state").exists()) == (False, True)

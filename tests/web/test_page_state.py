@@ -172,7 +172,7 @@ def test_no_place_is_given_twice_by_several_gateways(browser, node, site, page, 
     with ExitStack() as stack:
         others = [stack.enter_context(zyre.Node(name, interface="lo", port=port)) for name in ("second", "third")]
         sites = [site, *(stack.enter_context(serve(other, page)) for other in others)]
-        until(lambda: all(len(one._app.gateway.site.others) == 2 for one in sites))
+        until(lambda: all(len(one._app.gateway.access.site.others) == 2 for one in sites))
         phones = [open_phone(browser, one.url, f"P{number}") for number, one in enumerate(sites * 2)]
         for phone in phones:
             phone.run(take)

@@ -40,7 +40,7 @@ _OPTIONS: Final = (
         "--guests", type=click.IntRange(1), default=250, show_default=True, help="Most guests at the same time."
     ),
     click.option("--http", type=click.IntRange(0, 65535), metavar="PORT", help="TCP port.  [default: from 8080]"),
-    click.option("--key", metavar="TEXT", help="Secret text in the link, so that it stays valid after a restart."),
+    click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart, and ties computers."),
     click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
     click.option("--tls", type=_FILE, metavar="PEM", help="Certificate that browsers trust, to encrypt the pages."),
@@ -71,10 +71,8 @@ class SiteSettings:
     events: bool
 
     def keeps_link(self, default: bool) -> bool:
-        """Whether the keys of the last start are used."""
-        if self.keep_link is None:
-            return self.key is not None or (default and self.seconds is None)
-        return self.keep_link
+        """Whether the stored keys are used. ``--new-link`` has replaced them before."""
+        return bool(self.keep_link) or self.key is not None or (default and self.seconds is None)
 
     @contextmanager
     def network(self) -> Iterator[Wifi | None]:

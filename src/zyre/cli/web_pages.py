@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from click.core import ParameterSource
 
 from zyre.cli.command_list import READY_PAGES
 from zyre.cli.output import make_output, safe
@@ -26,10 +27,12 @@ class _Place(click.Path):
         return path
 
 
-def _run(site: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = ()) -> None:
+def _run(
+    site: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = (), is_named: bool = False
+) -> None:
     from zyre.cli.web_run import run_pages  # help and completion work without the extra
 
-    run_pages(site, ready, own)
+    run_pages(site, ready, own, is_named)
 
 
 _FOLDER: Final = _Place(exists=True, file_okay=False)
@@ -41,7 +44,7 @@ _out_option = click.option(
     "--out", type=_NEW_FILE, metavar="CSV", help="File for the result.  [default: in ~/Zyre/Results]"
 )
 _hearts_option = click.option(
-    "--hearts", is_flag=True, help="Let guests vote on the photos, and share them with computers that do the same."
+    "--hearts", is_flag=True, help="Let guests vote on the photos, and share them with tied computers."
 )
 _silent_option = click.option("--silent", is_flag=True, help="Never play music on this computer, only on pages.")
 
@@ -162,7 +165,13 @@ def camera(site: SiteSettings, source: str, format: str) -> None:
 
 @click.command()
 @click.argument("folder", type=_NEW_FOLDER, required=False)
-@click.option("--group", default="PHOTOS", show_default=True, metavar="GROUP", help="Group of the guests.")
+@click.option(
+    "--group",
+    default="PHOTOS",
+    show_default=True,
+    metavar="GROUP",
+    help="Group of the guests. If you name one, all computers in it share the wall.",
+)
 @_hearts_option
 @_out_option
 @site_options
@@ -171,7 +180,8 @@ def photos(site: SiteSettings, folder: Path | None, group: str, hearts: bool, ou
 
     Photos keep their size and their date. The place where they were taken is removed from all that phones get or add.
     """
-    _run(site, {"photos": {"folder": folder, "group": group, "hearts": hearts, "out": out}})
+    is_named = click.get_current_context().get_parameter_source("group") is not ParameterSource.DEFAULT
+    _run(site, {"photos": {"folder": folder, "group": group, "hearts": hearts, "out": out}}, is_named=is_named)
 
 
 @click.command()

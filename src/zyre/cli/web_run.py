@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import shutil
 import tempfile
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import zyre
 from zyre.cli.command_list import READY_PAGES
-from zyre.cli.site_store import open_site_store
+from zyre.cli.site_store import SiteStore, open_site_store
 from zyre.cli.waiting import deadline_after, handled_events
 from zyre.cli.web_options import SiteSettings
 from zyre.cli.web_screen import Code, Screen, side_by_side
 from zyre.support.plain_text import counted, safe
+from zyre.web.link_history import LinkHistory, links_in_use
 from zyre.web.page import Page, Surroundings
 from zyre.web.page_site import own_page, ready_page, serve_pages, start_program
 from zyre.web.page_sources import PAGE_TYPES
-from zyre.web.server import Site, new_invitation, new_key, serve
+from zyre.web.server import Site, folder_ties, new_invitation, new_key, serve_folder
+from zyre.web.ties import ties_of
 from zyre.web.wifi import Wifi
 
 __all__ = ["run_folder", "run_pages"]
@@ -40,6 +43,8 @@ _FOR_HOST: Final = {
     "photos": "Only for you, to remove any",
     "door": "Only for you, the guest list",
 }
+
+_log = logging.getLogger("zyre")
 
 
 class HostLink(NamedTuple):
@@ -89,6 +94,7 @@ def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, p
     try:
         with site:
             while deadline is None or time.monotonic() < deadline:
+                screen.show_notices()
                 phones = counted(site.guests, "phone") if site.guests else "No phone yet"
                 screen.live(", ".join(filter(None, (phones, pages[0].status() if pages else ""))) + ". Ctrl-C ends it.")
                 for event in handled_events(node, min(time.monotonic() + _LIVE, deadline or math.inf), on_event):
@@ -97,6 +103,16 @@ def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, p
         with suppress(zyre.WouldBlock):
             for _ in range(_MOST_UNREAD):
                 on_event(node.recv_nowait())
+
+
+def _links(
+    settings: SiteSettings, store: SiteStore, keys: tuple[str, str], has_files: bool
+) -> AbstractContextManager[LinkHistory]:
+    """Make ``keys``, for guests and for the host, the links of a site; see ``links_in_use``."""
+    if settings.key is not None and settings.keep_link is False:
+        _log.warning("--new-link keeps the text of --key valid; to end that link, give all computers another text")
+    is_wanted = settings.keep_link is not None or keys[0] in (settings.key, store.guest_key)
+    return links_in_use(store.history, keys, store.replaced, is_passing=not (is_wanted or has_files))
 
 
 def run_folder(
@@ -111,41 +127,42 @@ def run_folder(
     if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
         hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
         raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
-    path, develop = Path(folder).resolve(), not options.pop("no_reload")
-    with (
-        Screen(settings.as_json, settings.events) as screen,
-        open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False) as (
-            data,
-            guest_key,
-            host_key,
-            _,
-        ),
-        settings.network() as wifi,
-        settings.node("web", groups, None if data is None else str(data / "node.db")) as node,
-    ):
-        key = guest_key if settings.key is None and settings.keeps_link(path.is_file()) else settings.key
-        options |= {
-            "seconds": settings.seconds,
-            "guests": settings.guests,
-            "key": key,
-            "store": data,
-            "develop": develop,
-        }
-        with serve(node, folder, groups=groups, **settings.listening(wifi)._asdict(), **options) as site:
-            site.show_wifi(shown := None if settings.no_wifi else wifi)
-            host = None
-            if options["rights"] != "all":
-                link = site.invite(groups, documents=options["documents"], key=host_key, private=True)
-                host = HostLink("Only for you, with all rights", link.url)
-            if develop:
-                screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
-            show_codes(screen, site, shown, host)
-            follow(node, site, screen, settings.seconds)
+    path, develop, files = Path(folder).resolve(), not options.pop("no_reload"), options.pop("files")
+    with ExitStack() as stack:
+        screen = stack.enter_context(Screen(settings.as_json, settings.events))
+        kept = stack.enter_context(open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False))
+        is_kept = settings.keeps_link(path.is_file())
+        key = settings.key if settings.key is not None else kept.guest_key if is_kept else new_key()
+        host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
+        history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
+        wifi = stack.enter_context(settings.network())
+        node = stack.enter_context(
+            settings.node("web", groups, None if kept.data is None else str(kept.data / "node.db"))
+        )
+        invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
+        ties = folder_ties(node, invitation, settings.key is not None)
+        ties.report = screen.notice
+        more = {"files": files, "store": kept.data, "develop": develop}
+        site = serve_folder(node, folder, invitation, settings.listening(wifi), ties, history, **more)
+        stack.callback(site.close)
+        site.show_wifi(shown := None if settings.no_wifi else wifi)
+        host = None
+        if options["rights"] != "all":
+            link = site.invite(
+                groups, seconds=settings.seconds, documents=options["documents"], key=host_key, private=True
+            )
+            host = HostLink("Only for you, with all rights", link.url)
+        if develop:
+            screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
+        show_codes(screen, site, shown, host)
+        follow(node, site, screen, settings.seconds)
 
 
-def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = ()) -> None:
+def run_pages(
+    settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = (), is_named: bool = False
+) -> None:
     """Serve ``ready`` pages, each with the arguments for its program, and the ``own`` pages of a user. Several pages
-    get a home page."""
+    get a home page. With ``is_named``, the user has named the group."""
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
     # A link that stays must not open other files than before, and a home page no other door or camera.
@@ -154,22 +171,27 @@ def run_pages(settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], ow
     places += [value for value in given if isinstance(value, str) and value and not is_direct]
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
-        data, guest_key, host_key, _ = stack.enter_context(
+        kept = stack.enter_context(
             open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False)
         )
-        data = data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
+        data = kept.data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
         data.mkdir(exist_ok=True)
-        if not settings.keeps_link(name in _LASTING or bool(own)):
-            guest_key, host_key = new_key(), new_key()
+        is_lasting = name in _LASTING or bool(own)
+        guest_key, host_key = (
+            (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())
+        )
         key = guest_key if settings.key is None else settings.key
+        history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network())
         node = stack.enter_context(settings.node(name, (), str(data / "node.db") if own else None))
         is_encrypted = settings.encrypt or settings.tls is not None
-        pages = _start_programs(
-            stack, Surroundings(node, data, key, screen.result, is_direct, is_encrypted), ready, own
-        )
+        ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))
+        ties.report = screen.notice
+        former_key = "" if history.ended_keys and settings.key is None else settings.key or kept.guest_key
+        surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, ties, former_key)
+        pages = _start_programs(stack, surroundings, ready, own)
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key)
-        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi))
+        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi), history)
         site.show_wifi(wifi := None if settings.no_wifi else wifi)
         stack.callback(site.close)
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
@@ -197,5 +219,11 @@ def _start_programs(
             remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
             raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
         pages.append(start(page, {}))
-    pages += [start(ready_page(name, surroundings), options) for name, options in ready.items()]
+    for name, options in ready.items():
+        try:
+            pages.append(start(ready_page(name, surroundings), options))
+        except zyre.StoreError as error:
+            if surroundings.is_direct:
+                raise
+            _log.warning("the home page starts without %s: %s", name, error)
     return pages if surroundings.is_direct else [start(ready_page("home", surroundings), {"pages": pages}), *pages]

@@ -7,6 +7,7 @@ import os
 import shutil
 import sys
 import threading
+from collections import deque
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Any, Final, NamedTuple, Self
@@ -57,6 +58,7 @@ class Screen:
         self._is_live = not as_json and sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
         self._guard = threading.RLock()
         self._line = ""
+        self._notices: deque[tuple[str, str, str]] = deque()
 
     def __enter__(self) -> Self:
         if logging.lastResort is not None:
@@ -88,6 +90,16 @@ class Screen:
             with self._guard:
                 self.live("")
                 self._output.result(kind, sentence, **fields)
+
+    def notice(self, kind: str, sentence: str, name: str) -> None:
+        """Keep a result about another computer for ``show_notices``, so that it stands below the codes."""
+        self._notices.append((kind, sentence, name))
+
+    def show_notices(self) -> None:
+        """Print the results that were kept."""
+        while self._notices:
+            kind, sentence, name = self._notices.popleft()
+            self.result(kind, sentence, name=name, text=sentence)
 
     def hint(self, sentence: str) -> None:
         """Print advice for people."""

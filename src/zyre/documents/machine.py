@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from typing import Final, Protocol
 
 from zyre.errors import DecodeError
@@ -138,7 +139,7 @@ class DocumentMachine(GroupMachine[Exchange]):
     def open(self, name: str, replica: Replica, now: float) -> None:
         """Begin to synchronise a document with the other nodes."""
         self.admit(CLUSTER, now)
-        exchange = self.groups[name] = Exchange(name, self._own, replica, self.send, now)
+        exchange = self.groups[name] = Exchange(name, self._own, replica, partial(self.send_within, name), now)
         for peer in self.members(CLUSTER):
             exchange.enter(peer, now)
 
@@ -162,7 +163,7 @@ class DocumentMachine(GroupMachine[Exchange]):
         """Process a message of a peer about a document."""
         try:
             kind, number, name = _read_head(frames)
-            if name in self.groups and not self.is_waiting(peer, CLUSTER):
+            if name in self.groups and self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.invalid += 1

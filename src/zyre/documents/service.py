@@ -20,6 +20,7 @@ from zyre.documents.machine import DocumentMachine
 from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout
 from zyre.identity import PeerId
+from zyre.services.circles import circles_of
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER, GroupLimit
@@ -87,12 +88,17 @@ class Documents:
         self._machine = DocumentMachine(node.uuid)
         self._limit = self._machine.limit = GroupLimit(node, "node.document")
         self._jobs: Feed[Job] = Feed(host)
+        self._machine.circles = circles_of(node)
+        self._machine.circles.listeners.append(self._on_circle)
         self._runner = Runner(host, _Relay(self._machine, self._jobs.put), self._after)
         self._process = os.getpid()
         self._is_over = threading.Event()
         atexit.register(self._end_at_exit)
         host.spawn(self._work)
         node._last_messages.add(self._send_last_edits)
+
+    def _on_circle(self, name: str, peer: PeerId) -> None:
+        self._jobs.put(partial(self._machine.circle_changed, name, peer, CLUSTER, self._host.unadjusted_time()))
 
     def open(self, name: str, initial: str = "", store: str | os.PathLike[str] | None = None) -> SharedDoc:
         """Return the document with a name. The first call creates it. Raises StoreError, UsageError, NodeStopped."""

@@ -18,6 +18,7 @@ from zyre.errors import InvalidPeer, NodeNotStarted, ZyreError
 from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
 from zyre.services.absence import add_refusal
+from zyre.services.circles import circles_of
 from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
@@ -105,7 +106,7 @@ class OwnNode:
 
     def is_member(self, peer: PeerId, group: str) -> bool:
         known = self.peers.get(peer)
-        return known is not None and group in known.groups
+        return known is not None and group in known.groups and circles_of(self._node).admits(group, peer)
 
     def is_near(self, peer: PeerId) -> bool:
         """Whether a peer runs on this computer."""

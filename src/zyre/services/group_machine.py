@@ -8,6 +8,7 @@ from typing import Final, Generic, Protocol, TypeVar
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.services.circles import Circles
 from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ServiceMachine
 
@@ -58,6 +59,8 @@ class GroupMachine(ServiceMachine, Generic[P]):
         super().__init__()
         self.limit: GroupLimit | None = None
         """The service sets it before the first peer enters. None for no limit."""
+        self.circles = Circles()
+        """The service replaces them by those of its node."""
         self.groups: dict[str, P] = {}
         self.peers: dict[PeerId, set[str]] = {}
         """The groups that each peer has joined, whether this node uses the service in them or not. A group in which
@@ -109,6 +112,17 @@ class GroupMachine(ServiceMachine, Generic[P]):
         self.groups[group] = protocol
         for peer in self.members(group):
             protocol.enter(peer, now)
+
+    def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
+        """Send a message of the protocol ``name``, unless the peer is outside its circle."""
+        if self.circles.admits(name, peer):
+            self.outbox.append((peer, frames))
+
+    def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
+        """Let the protocol ``name`` begin again with a member of ``group`` that has entered or left its circle."""
+        if name in self.groups and group in self.peers.get(peer, ()):
+            self.groups[name].enter(peer, now)
+            self.groups[name].greet(peer, now)  # its messages were ignored until now
 
     def protocols(self, group: str) -> Sequence[P]:
         """The protocols that get the events of a group."""

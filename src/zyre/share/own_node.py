@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
 from zyre.errors import CallError, ZyreError
 from zyre.events import Join
+from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.share.wire import SERVICE, Question, encode_question
 
@@ -35,6 +37,7 @@ class Members:
         self.name = name
         self.group = GROUP + name
         self._on_join, self._on_end = on_join, on_end
+        self._circles = circles_of(node)
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
         self._was_too_large = False
@@ -51,9 +54,12 @@ class Members:
         """Join the group of the folder. Raises InvalidName."""
         self._node.join(self.group)
         self._node._host.subscribe(self, lambda machine: None)
+        self._circles.listeners.append(self._on_circle)
 
     def close(self) -> None:
         self._node._host.unsubscribe(self)
+        with suppress(ValueError):  # it was closed before
+            self._circles.listeners.remove(self._on_circle)
         try:
             self._node.leave(self.group)
         except ZyreError:  # the node has been stopped
@@ -62,7 +68,7 @@ class Members:
     @property
     def peers(self) -> list[Peer]:
         """The other nodes that share the folder. Their order is random, so that requests are spread over them."""
-        peers = list(self._node.peers.in_group(self.group))
+        peers = [peer for peer in self._node.peers.in_group(self.group) if self._circles.admits(self.group, peer.uuid)]
         random.shuffle(peers)
         return peers
 
@@ -78,6 +84,11 @@ class Members:
         except (CallError, ZyreError):  # members that miss the notice ask for changes every 30 s
             pass
 
+    def _on_circle(self, group: str, peer: PeerId) -> None:
+        if group == self.group and self._circles.admits(group, peer):
+            self._on_join(peer)
+            self._node._host.spawn(self.tell)  # the peer may have asked before it was admitted
+
     # -- called by the node, under its lock -----------------------------------------------------------------------
 
     def begin(self, answer: None) -> None:
@@ -86,7 +97,7 @@ class Members:
     def hear(self, events: list[Any]) -> None:
         """Pass new members of the group to ``on_join``."""
         for event in events:
-            if isinstance(event, Join) and event.group == self.group:
+            if isinstance(event, Join) and event.group == self.group and self._circles.admits(self.group, event.peer):
                 self._on_join(event.peer)
 
     def ended(self, defect: BaseException | None) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from hashlib import blake2b
 from typing import Final
 
@@ -46,7 +47,8 @@ class StateMachine(GroupMachine[GroupSync]):
         """Return the state of a group, which this node has joined."""
         sync = self.groups.get(group)
         if sync is None:
-            sync = GroupSync(group, self._own, Replica(self._life, self._name), self.send, self._time, now)
+            send = partial(self.send_within, group)
+            sync = GroupSync(group, self._own, Replica(self._life, self._name), send, self._time, now)
             # Members with an earlier version ignore the message that this node has closed the state. So they do not
             # treat it as a new member now, and answer only if it requests a report.
             sync.wants_reports = self._has_closed
@@ -91,7 +93,7 @@ class StateMachine(GroupMachine[GroupSync]):
             self.refuse(peer, error)
             return
         sync = self.groups.get(head.group)
-        if sync is None or head.group not in self.peers.get(peer, ()):
+        if sync is None or head.group not in self.peers.get(peer, ()) or not self.circles.admits(head.group, peer):
             return
         time = self._time()
         is_wrong = clocks_differ(head.time, time)

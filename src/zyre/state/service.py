@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Life
 from zyre.errors import NodeNotStarted, NodeStopped
+from zyre.identity import PeerId
+from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.state.content import Content
@@ -42,8 +44,14 @@ class States:
         state."""
         machine = StateMachine(node.uuid, node.name, life, clock)
         self._limit = machine.limit = GroupLimit(node, "node.state")
+        machine.circles = circles_of(node)
         self._runner = Runner(host, machine, self._tell)
         node._last_messages.add(self._runner.send_rest)
+        machine.circles.listeners.append(self._on_circle)
+
+    def _on_circle(self, group: str, peer: PeerId) -> None:
+        with self._runner.use() as machine:
+            machine.circle_changed(group, peer, group, self._host.unadjusted_time())
 
     def open(self, group: str, store: str | os.PathLike[str] | None = None) -> Content:
         """Join a group, return its state, and keep it in the file ``store``. Raises StoreError, UsageError,

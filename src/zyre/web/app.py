@@ -11,25 +11,28 @@ from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
 from starlette.applications import Starlette
+from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
-from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute
+from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute, request_response
 from starlette.types import Receive, Scope, Send
 
 from zyre.node.base import BaseNode
 from zyre.support.textfiles import user_path
 from zyre.valid_names import check_collection
+from zyre.web.access import NotAdmitted
 from zyre.web.cross_site import Guard
 from zyre.web.development import Development
 from zyre.web.documents import Documents
+from zyre.web.gate import Gate, Public, entry_of
 from zyre.web.gateway import Gateway
-from zyre.web.invitation import Invitation, steady_time
+from zyre.web.invitation import Invitation
 from zyre.web.limit_settings import WebLimits
 from zyre.web.page_files import SharedFolder
 from zyre.web.page_socket import serve_page
 from zyre.web.page_sources import Sources
 from zyre.web.qr import qr_svg
-from zyre.web.sessions import NotAdmitted
+from zyre.web.received_links import Right
 from zyre.web.single_page import SinglePage
 from zyre.web.site_files import SiteFiles
 from zyre.web.wifi import Wifi
@@ -64,6 +67,7 @@ class WebApp:
         shared_folder = None if files is None else SharedFolder(files, limits)
         newest, kept = frozenset(check_collection("latest", latest)), None if store is None else Path(user_path(store))
         self.gateway = Gateway(node, invitations, limits, newest, shared_folder, kept)
+        self._first_key = next(iter(self.gateway.access.invitations), "")
         self._shared, self._documents = SiteFiles(PAGES / "shared"), Documents(self.gateway)
         found = [*self.common_routes(""), *(() if shared_folder is None else shared_folder.routes)]
         if folder is not None:
@@ -71,40 +75,39 @@ class WebApp:
         self.host = ""
         """Address and port that QR codes on pages contain, so that phones can reach them. If it is empty, the codes
         contain the address that the page itself uses."""
-        self.public_keys: dict[str, str] = {}
-        """For the keys of private links: the key that QR codes on their pages contain instead."""
-        self.guest_key = ""
-        """The key that QR codes on the pages of a host contain."""
         self.wifi: Wifi | None = None
         """The Wi-Fi for which pages show a code."""
-        starlette = Starlette(routes=found)
+        starlette = Starlette(routes=found, middleware=[Middleware(Gate, self.gateway.access)])
         self.routes = starlette.router.routes
-        self._app = Guard(starlette, check_collection("hosts", hosts), lambda: self.gateway.site.origins)
+        self._app = Guard(starlette, check_collection("hosts", hosts), lambda: self.gateway.access.site.origins)
 
     def common_routes(self, prefix: str) -> list[BaseRoute]:
         """Return the routes that lie beside each page. ``prefix`` is the path at which they will be mounted."""
         return [
             WebSocketRoute("/zyre.ws", partial(serve_page, self.gateway, prefix)),
             WebSocketRoute("/documents/{name:path}", self._documents.serve),
-            *(Route(f"/{name}", partial(_send_shared, self._shared, name)) for name in _SHARED),
+            *(
+                Route(f"/{name}", Public(request_response(partial(_send_shared, self._shared, name))))
+                for name in _SHARED
+            ),
             Route("/zyre.qr", self._send_code, methods=["POST"]),
         ]
 
     def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
         """Return the routes for a folder with pages, or for a single one."""
-        sessions, first = self.gateway.sessions, "index.html"
+        access, first = self.gateway.access, "index.html"
         if path.is_file():
             page = path.resolve()
             sources, first = Sources(page.parent), page.name
-            sessions.set_groups(sources.groups(page))
-            pages: SiteFiles = SinglePage(page, sources, uploads, sessions.set_groups)
+            access.set_groups(sources.groups(page))
+            pages: SiteFiles = SinglePage(page, sources, uploads, access.set_groups)
         else:
             sources, pages = Sources(path), SiteFiles(path, uploads)
         if not develop:
-            return [Mount("/", pages)]
-        development = Development(sources, sessions, first)
+            return [Mount("/", Public(pages))]
+        development = Development(sources, first)
         pages.edit_page = development.with_script
-        return [WebSocketRoute("/zyre.develop", development.serve), Mount("/", pages)]
+        return [WebSocketRoute("/zyre.develop", development.serve), Mount("/", Public(pages))]
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
@@ -116,20 +119,30 @@ class WebApp:
             link = urlsplit((await request.body()).decode("utf-8", "replace")[:_LONGEST_LINK])
         except ValueError:
             return PlainTextResponse("This is not the address of a page.\n", 400)
+        entry, key = entry_of(request.scope), unquote(link.fragment)
+        entry.is_public = True  # without a valid link, the answer only repeats the request
         try:
-            invitation = self.gateway.sessions.invited(key := unquote(link.fragment), steady_time())
+            right = entry.with_key(key)
         except NotAdmitted:
-            invitation = None
-        is_host = invitation is not None and invitation.is_host  # perhaps that of another computer
-        link = link._replace(fragment=quote(self.guest_key if is_host else self.public_keys.get(key, key)))
+            right = None
+        link = link._replace(
+            fragment=quote(self._key_for_guests(right) if right and right.invitation.is_private else key)
+        )
         url = link._replace(scheme=request.url.scheme, netloc=self.host or request.url.netloc).geturl()
-        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(invitation)})
+        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(right)})
 
-    def _wifi_for(self, invitation: Invitation | None) -> dict[str, str] | None:
+    def _key_for_guests(self, right: Right) -> str:
+        """Return the key with which the page of a private link invites others. It is a link of the same computer."""
+        if (offer := right.offer) is None:
+            return self._first_key
+        passes = (word for word, id in offer.passes.items() if id in offer.links and not offer.links[id].is_private)
+        return next(passes, self._first_key if self.gateway.access.site.ties.is_own_cluster else "")
+
+    def _wifi_for(self, right: Right | None) -> dict[str, str] | None:
         """Return the Wi-Fi for a page. Guests get its password only if the host has meant it for them."""
-        if (wifi := self.wifi) is None or invitation is None or invitation.key in self.gateway.site.received:
+        if (wifi := self.wifi) is None or right is None or right.offer is not None:
             return None
-        is_shown = wifi.is_for_guests or invitation.is_host
+        is_shown = wifi.is_for_guests or right.invitation.is_host
         return {"name": wifi.name, "password": wifi.password, "svg": qr_svg(wifi.code)} if is_shown else None
 
 

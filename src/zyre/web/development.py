@@ -23,11 +23,11 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
 from zyre.support.plain_text import safe
+from zyre.web.access import NotAdmitted
 from zyre.web.frames import Record, decode_frame, number_field, text_field
-from zyre.web.invitation import steady_time
+from zyre.web.gate import entry_of
 from zyre.web.page_socket import HELLO_TIME, close_socket, read_frame
 from zyre.web.page_sources import Sources, text_encoding
-from zyre.web.sessions import NotAdmitted, Sessions
 from zyre.web.token_bucket import TokenBucket
 
 __all__ = ["Development"]
@@ -53,8 +53,8 @@ _log = logging.getLogger("zyre")
 class Development:
     """Watches the open pages of a site. ``first`` is the file name of the first page."""
 
-    def __init__(self, sources: Sources, sessions: Sessions, first: str) -> None:
-        self._sources, self._sessions, self._first = sources, sessions, first
+    def __init__(self, sources: Sources, first: str) -> None:
+        self._sources, self._first = sources, first
         self._pages: dict[Path, set[WebSocket]] = {}
         self._versions: dict[Path, str] = {}
         self._watcher: asyncio.Task[None] | None = None
@@ -78,7 +78,7 @@ class Development:
         try:
             async with asyncio.timeout(HELLO_TIME):
                 hello, _ = decode_frame(await read_frame(websocket))
-            self._sessions.invited(text_field(hello, "key"), steady_time())
+            entry_of(websocket.scope).with_key(text_field(hello, "key"))
             await self._follow(websocket, self._file(text_field(hello, "page")), text_field(hello, "version"))
         except (DecodeError, NotAdmitted, TimeoutError) as error:
             await close_socket(websocket, 1008, str(error))

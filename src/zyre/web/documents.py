@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING, Any, Final
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError, ObjectClosed, ZyreError
-from zyre.web.gateway import NOT_ADMITTED, PROTOCOL_ERROR, Gateway
-from zyre.web.invitation import steady_time
+from zyre.web.access import NotAdmitted
+from zyre.web.gate import NOT_ADMITTED, entry_of
+from zyre.web.gateway import PROTOCOL_ERROR, Gateway
 from zyre.web.page_socket import close_socket, read_frame, write_frame
-from zyre.web.sessions import NotAdmitted
+from zyre.web.sessions import guest_uuid
 from zyre.web.yjs_frames import ASK, Editor, Kind, decode_presence, decode_yjs, encode_presence, encode_yjs
 
 if TYPE_CHECKING:
@@ -164,7 +165,7 @@ class Documents:
         name = websocket.path_params["name"]
         await websocket.accept()
         try:
-            invitation = self._admit(name, websocket.query_params.get("key", ""))
+            invitation = self._admit(name, websocket)
             document = await asyncio.to_thread(self._gateway.node.document, name)
         except (NotAdmitted, ZyreError) as error:
             await asyncio.sleep(_REFUSAL)
@@ -174,11 +175,7 @@ class Documents:
         with self._room(name, document, page) as room:
             writer = asyncio.create_task(page.write(websocket))
             try:
-                end = invitation.expires - steady_time()
-                async with asyncio.timeout(None if end == float("inf") else end):
-                    await self._read(websocket, room, page)
-            except TimeoutError:
-                await close_socket(websocket, NOT_ADMITTED, "This link has expired.")
+                await self._read(websocket, room, page)
             except DecodeError as error:
                 await close_socket(websocket, PROTOCOL_ERROR, str(error))
             except ObjectClosed as error:
@@ -188,13 +185,15 @@ class Documents:
             finally:
                 writer.cancel()
 
-    def _admit(self, name: str, key: str) -> Invitation:
-        invitation = self._gateway.sessions.invited(key, steady_time())
+    def _admit(self, name: str, websocket: WebSocket) -> Invitation:
+        entry, guest = entry_of(websocket.scope), websocket.query_params.get("guest", "")
+        invitation = entry.with_key(websocket.query_params.get("key", ""), guest and guest_uuid(guest)).invitation
         if not invitation.permits_document(name):
             raise NotAdmitted(f"This link does not include the document {name}.")
-        present = sum(page.invitation.key == key for room in self._rooms.values() for page in room.pages)
+        present = sum(page.invitation.key == invitation.key for room in self._rooms.values() for page in room.pages)
         if present >= invitation.guests * max(1, len(invitation.documents)):
             raise NotAdmitted(f"All {invitation.guests} places are taken. Try again when another guest has left.")
+        entry.use()
         return invitation
 
     @contextmanager

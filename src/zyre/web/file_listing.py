@@ -34,6 +34,8 @@ class Sharing:
     endings: tuple[str, ...] = ()
     """If given, pages see only files with these endings, in small letters."""
     has_uploads: bool = True
+    is_common: bool = False
+    """Whether the folder has only files that guests have brought for all, so that the links of strangers open it."""
     hides_place: bool = False
     """Whether the place is removed from photos and films that arrive or leave."""
 

@@ -14,29 +14,26 @@ from zyre.errors import ZyreError
 from zyre.events import Collision, Event
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.web.access import Access, Grant, Holder, NotAdmitted
 from zyre.web.encoder import Encoder
-from zyre.web.frames import Frame, decode_frame
+from zyre.web.frames import Frame, Record, decode_frame
+from zyre.web.gate import NOT_ADMITTED, REPLACED
 from zyre.web.invitation import Invitation, steady_time
 from zyre.web.limit_settings import WebLimits
-from zyre.web.other_gateways import ServedSite
 from zyre.web.page_files import SharedFolder
 from zyre.web.page_session import Session
 from zyre.web.page_stores import PageStores, is_store_frame
-from zyre.web.sessions import Hello, NotAdmitted, Sessions
+from zyre.web.received_links import Right
+from zyre.web.sessions import Hello, Sessions
 from zyre.web.stores import Stores
 from zyre.web.visitor import Connection, Visit, Visitor
 
 __all__ = ["Gateway"]
 
-#: Close codes of a WebSocket. The page reads them.
-REPLACED: Final = 4000
-"""The page has opened a newer connection, or is now connected through another node."""
+#: Further close codes of a WebSocket; see ``gate``.
 SECOND_TAB: Final = 4001
 """A copy of the page in another browser tab has joined as the same tab. The page that gets this code then joins as a
 new one."""
-NOT_ADMITTED: Final = 4003
-"""The key in the page's link is invalid or has expired, or too many pages have joined. The reason in the close frame is
-a sentence for the user."""
 ENDED: Final = 4002
 """The program has stopped to serve the page. The page continues if the program, or another node, serves it again."""
 PROTOCOL_ERROR: Final = 1002
@@ -58,7 +55,7 @@ class NamedPage(Protocol):
     def group(self) -> str:
         """The group that the page joins unless it names others."""
 
-    def welcome(self, uuid: str, invitation: Invitation) -> Mapping[str, Any]:
+    def welcome(self, uuid: str, grant: Grant) -> Mapping[str, Any]:
         """Return further fields for the first frame to a guest."""
 
 
@@ -80,10 +77,10 @@ class Gateway:
     ) -> None:
         self.node = node
         self.limits = limits
-        self.sessions = Sessions(invitations)
-        self.stores = Stores(node, limits, files, store)
+        self.access = Access(invitations)
+        self.sessions = Sessions()
+        self.stores = Stores(node, self.access, limits, files, store)
         self._latest = latest
-        self._places = {} if files is None else files.places
         self.pages: dict[str, NamedPage] = {}
         """The pages with programs, by their prefix."""
         self._encode = Encoder()
@@ -94,8 +91,6 @@ class Gateway:
         """Held while a page gets its session. Events of a new guest must wait until it exists."""
         self._woken: list[Visit] = []
         self._ticker: asyncio.Task[None] | None = None
-        self.site = ServedSite("", (), self.sessions.invitations)
-        """The site that this node serves, and the other nodes that serve it."""
 
     @property
     def _visits(self) -> list[Visit]:
@@ -107,12 +102,13 @@ class Gateway:
         """Accept the connection of a page, which is new or returns after a disconnection. Returns its visit and
         connection, and the first frame to send to it. Raises NotAdmitted."""
         self._start_ticking()
-        invitation = self.sessions.invited(hello.key, steady_time())
-        if (page := self.pages.get(hello.prefix)) is not None:
-            if not invitation.permits(page.group):
-                raise NotAdmitted("This link does not open this page. Scan the code on the computer that serves it.")
+        page, holder = self.pages.get(hello.prefix), Holder(hello.uuid, hello.browser)
+        grant = self.access.admit(hello.key, holder, "" if page is None else page.group)
+        right = self.access.right(grant)
+        if page is not None:
             hello = hello._replace(groups=hello.groups or (page.group,))
-        visit = self._find(hello, invitation) or self._admit(hello, invitation)
+        visit = self._find(hello, grant, right) or self._admit(hello, grant, right)
+        self.access.use(grant, holder)
         wake = asyncio.Event()
         connection = Connection(hello.page, wake, PageStores(self.node, self.stores, visit, self.limits, wake.set))
         earlier, visit.connection, visit.is_hidden = visit.connection, connection, False
@@ -123,45 +119,49 @@ class Gateway:
         with visit.lock:
             return visit, connection, visit.session.connect(hello.page, hello.seen, time.monotonic())
 
-    def _find(self, hello: Hello, invitation: Invitation) -> Visit | None:
+    def _find(self, hello: Hello, grant: Grant, right: Right) -> Visit | None:
         """Return the visit that a page continues, if any, and end the visits that it replaces."""
         visitor = self._visitors.get(hello.uuid)
         if visitor is None:
             return None
         known = visitor.visits.get(hello.tab)
-        if known is not None and known.session.invitation == invitation and not known.differs_from(hello):
-            return known
         if known is not None:
+            has_same_rights = known.right.equals(right) and known.right.invitation.groups == right.invitation.groups
+            if known.grant == grant and has_same_rights and not known.differs_from(hello):
+                return known
             self._end(known, SECOND_TAB, _SECOND_TAB_REASON)
         others = sorted(visitor.visits.values(), key=lambda visit: visit.connection is not None)
         for visit in others if visitor.is_replaced_by(hello) else others[: 1 - _MOST_TABS]:
             self._end(visit, NOT_ADMITTED, "This page is open in too many tabs.")
         return None
 
-    def _admit(self, hello: Hello, invitation: Invitation) -> Visit:
-        own = hello.uuid
+    def _admit(self, hello: Hello, grant: Grant, right: Right) -> Visit:
+        own, make = hello.uuid, partial(self._make_session, hello, grant, right.invitation)
         taken = [self.node.name, *(peer.name for peer in self.node.peers if peer.uuid != own)]
         taken += [name for uuid, name in self.stores.authors().items() if uuid != own]
         with self._admitting:
-            session = self.sessions.enter(hello, invitation, taken, partial(self._make_session, hello, invitation))
+            session = self.sessions.enter(hello, right.invitation, taken, make)
             visitor = self._visitors[own]
             with visitor.lock:
-                visit = visitor.visits[hello.tab] = Visit(visitor, hello, session)
+                visit = visitor.visits[hello.tab] = Visit(visitor, hello, session, grant, right)
         session.guest.hear = partial(self._pass_on, visit)
         return visit
 
-    def _make_session(self, hello: Hello, invitation: Invitation, name: str, groups: frozenset[str]) -> Session:
+    def _make_session(
+        self, hello: Hello, grant: Grant, invitation: Invitation, name: str, groups: frozenset[str]
+    ) -> Session:
+        page, files = self.pages.get(hello.prefix), self.stores.files.get(hello.prefix)
+        fields = {
+            **(files.places(self.access, grant) if files else {}),
+            **(page.welcome(hello.uuid, grant) if page else {}),
+        }
         try:
             visitor = self._visitors.get(hello.uuid) or Visitor(self.node, hello, name, groups, self._on_event)
             tab = visitor.new_tab(hello, groups)
         except ZyreError as error:
             raise NotAdmitted(str(error)) from None
         self._visitors[hello.uuid] = visitor
-        page = self.pages.get(hello.prefix)
-        fields = self._places if page is None else page.welcome(hello.uuid, invitation)
-        # Other nodes know neither a key that works once, nor private pages.
-        is_alone = invitation.once or (page is not None and page.group in self.site.private)
-        others = list if is_alone else partial(self._sockets, hello.prefix)
+        others = partial(self._others, hello.prefix, grant, groups)
         return Session(tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields)
 
     def name_of(self, uuid: str) -> str:
@@ -169,9 +169,21 @@ class Gateway:
         visitor = self._visitors.get(PeerId(uuid))
         return "" if visitor is None else visitor.name
 
-    def _sockets(self, prefix: str) -> list[str]:
-        """Return the WebSocket addresses of other nodes, at which pages can continue when this node dies."""
-        return [f"{place.replace('http', 'ws', 1)}{prefix}/zyre.ws" for place in self.site.other_places]
+    def _others(self, prefix: str, grant: Grant, groups: frozenset[str]) -> Record:
+        """Return the fields that tell a page about other gateways; see docs/topics/page-protocol.md."""
+        site, files = self.access.site, self.stores.files.get(prefix)
+        try:
+            places = site.gateways(self.access.right(grant), grant.group)
+        except NotAdmitted:
+            places = {}
+        urls = {place: f"{place.replace('http', 'ws', 1)}{prefix}/zyre.ws" for place in places}
+        foreign = site.foreign_places if grant.group in site.ties.personal or (files and not files.is_common) else ()
+        return {
+            "gateways": list(urls.values()),
+            "passes": {url: places[place] for place, url in urls.items()},
+            "foreign": [url for place, url in urls.items() if place in foreign],
+            "partners": site.partners(groups),
+        }
 
     def disconnect(self, visit: Visit, connection: Connection) -> None:
         """Record that the connection of a page is lost."""
@@ -280,17 +292,20 @@ class Gateway:
                 return
 
     def look_after(self, now: float, unix_time: float) -> None:
-        """Remove each page that has been disconnected for too long, or that has joined with a link that has expired.
+        """Remove each page that has been disconnected for too long, or that has joined with a link that has ended.
         Wake the tasks that write to all other pages: some must send a keep-alive frame."""
         for visit in self._visits:
             session = visit.session
             with visit.lock:
                 session.on_time(now)
                 is_over = session.is_over(now)
+            try:
+                is_over |= not visit.right.equals(self.access.right(visit.grant, unix_time))
+            except NotAdmitted as refusal:
+                self._end(visit, NOT_ADMITTED, str(refusal))
+                continue
             if is_over:
                 self._end(visit, REPLACED)
-            elif unix_time >= session.invitation.expires:
-                self._end(visit, NOT_ADMITTED, "This link has expired.")
             elif visit.connection is not None:
                 visit.connection.wake.set()
 

@@ -4,21 +4,42 @@ the rights that belong to this key."""
 from __future__ import annotations
 
 import hashlib
+import sys
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final, Literal, TypeAlias
 
-__all__ = ["EVERY_DOCUMENT", "EVERY_GROUP", "HIDDEN", "Invitation", "Rights", "drop_expired", "hidden", "steady_time"]
+__all__ = [
+    "EVERY_DOCUMENT",
+    "EVERY_GROUP",
+    "HIDDEN",
+    "Invitation",
+    "Rights",
+    "drop_expired",
+    "hidden",
+    "steady_time",
+    "PASS",
+    "link_id",
+    "stretched",
+]
 
-_BEGAN: Final = time.time() - time.monotonic()
+
+def _running_time() -> float:
+    """Return the seconds of a clock that is never set, and that runs on while the computer sleeps."""
+    if sys.platform == "win32":
+        return time.monotonic()
+    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+
+
+_BEGAN: Final = time.time() - _running_time()
 
 
 def steady_time() -> float:
     """Return the Unix time as if the clock of this computer had not been set since the program began. So links do not
     expire at the moment when a computer that has started in 1970 gets the right time."""
-    return _BEGAN + time.monotonic()
+    return _BEGAN + _running_time()
 
 
 #: Stands for all groups of the cluster.
@@ -26,16 +47,29 @@ EVERY_GROUP: Final = "*"
 #: Stands for all documents of the cluster.
 EVERY_DOCUMENT: Final = "*"
 
-#: Begins the text that other nodes get in place of a key, if the key is that of a host, or opens private pages.
+#: Begins the text that other nodes get in place of a key.
 HIDDEN: Final = "\0"
-#: Rounds of PBKDF2 for that text. Keys are short, so each guess must be expensive: about 10 ms.
+#: Begins a key that only one other node accepts; see ``received_links``.
+PASS: Final = "pass~"
+#: Rounds of PBKDF2 for a key. Keys are short, so each guess must be expensive: about 10 ms.
 _ROUNDS: Final = 30_000
 
 
 @lru_cache(maxsize=256)
+def stretched(key: str, purpose: bytes) -> bytes:
+    """Return a digest from which a key is expensive to guess."""
+    return hashlib.pbkdf2_hmac("sha256", key.encode("utf-8", "replace"), purpose, _ROUNDS)
+
+
 def hidden(key: str) -> str:
-    """Return a text by which another node recognizes a key, but cannot use it."""
-    return HIDDEN + hashlib.pbkdf2_hmac("sha256", key.encode("utf-8", "replace"), b"zyre link", _ROUNDS).hex()
+    """Return the text by which a node of an earlier version recognizes a key."""
+    return HIDDEN + stretched(key, b"zyre link").hex()
+
+
+def link_id(key: str) -> str:
+    """Return the text by which another node recognizes a key, but cannot use it. The key may be ``hidden``."""
+    text = key if key.startswith(HIDDEN) else hidden(key)
+    return HIDDEN + hashlib.sha256(text.encode("utf-8", "replace")).hexdigest()
 
 
 Rights: TypeAlias = Literal["all", "own", "nothing"]
@@ -73,6 +107,8 @@ class Invitation:
     """Groups to which ``only_own`` does not apply. The pages behind one home page need different rights."""
     is_host: bool = False
     """Whether pages with this key show the controls of the host."""
+    is_private: bool = False
+    """Whether pages with this key invite others with the first link of the site."""
 
     def rights_in(self, group: str) -> Rights:
         """Return the values of a group's shared state that pages with this key may write."""
@@ -110,6 +146,7 @@ class Invitation:
             "main": self.main,
             "open_groups": sorted(self.open_groups),
             "is_host": self.is_host,
+            "is_private": self.is_private,
         }
 
     @classmethod
@@ -129,6 +166,7 @@ class Invitation:
             main=str(record.get("main", "")),
             open_groups=frozenset(map(str, record.get("open_groups", ()))),
             is_host=bool(record.get("is_host")),
+            is_private=bool(record.get("is_private") or record.get("is_host")),
         )
 
 

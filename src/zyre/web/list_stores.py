@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
 
+from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.services.circles import circles_of
 from zyre.web.frames import json_text
 from zyre.web.machine import runner_of
-from zyre.web.page_files import SharedFolder
 from zyre.web.store import Store
 
 __all__ = ["FilesStore", "PeopleStore"]
@@ -30,7 +32,7 @@ class PeopleStore(Store):
     def __init__(self, name: str, node: BaseNode, group: str) -> None:
         super().__init__(name)
         self._group = group
-        self._runner = runner_of(node)
+        self._runner, self._circles = runner_of(node), circles_of(node)
         self._changed: deque[str] = deque()
 
     async def serve(self) -> None:
@@ -39,11 +41,17 @@ class PeopleStore(Store):
             people = machine.people
             people.listeners.add(self._on_change)
             self._changed.extend(people.present)
+
+        def on_circle(group: str, peer: PeerId) -> None:
+            self._changed.extend(people.present)
+            self.wake()
+
+        self._circles.listeners.append(on_circle)
         try:
             while True:
                 for uuid in {self._changed.popleft() for _ in range(len(self._changed))}:
                     person = people.present.get(uuid)
-                    if person is None or self._group not in person.groups:
+                    if person is None or not people.is_in(uuid, self._group, self._circles):
                         self.index.delete((uuid, "is"), json_text([uuid, "is"]))
                         self.index.delete((uuid, "shows"), json_text([uuid, "shows"]))
                         continue
@@ -53,6 +61,7 @@ class PeopleStore(Store):
                 self.publish()
                 await self.wait(None)
         finally:
+            self._circles.listeners.remove(on_circle)
             with self._runner.use():
                 people.listeners.discard(self._on_change)
 
@@ -62,12 +71,11 @@ class PeopleStore(Store):
 
 
 class FilesStore(Store):
-    """The files in the shared folder."""
+    """The files in the shared folder, as ``read`` returns them."""
 
-    def __init__(self, name: str, folder: SharedFolder) -> None:
+    def __init__(self, name: str, read: Callable[[], list[dict[str, Any]]]) -> None:
         super().__init__(name)
-        self._folder = folder
-        folder.on_upload = self.wake
+        self._read = read
 
     async def serve(self) -> None:
         """Pass changes of the folder to the pages."""
@@ -76,7 +84,7 @@ class FilesStore(Store):
             began = time.monotonic()
             with suppress(OSError):  # its drive is not there at the moment, which does not delete the files
                 if self.followers:
-                    files = {file["name"]: file for file in await asyncio.to_thread(self._folder.files)}
+                    files = {file["name"]: file for file in await asyncio.to_thread(self._read)}
                     for name in before.keys() - files.keys():
                         self.index.delete(name, json_text([name]))
                     for name, file in files.items():

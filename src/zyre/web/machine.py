@@ -35,7 +35,7 @@ class GatewayMachine(Directory):
     """Exchanges sites, people and turns with the other gateways."""
 
     def __init__(self, me: PeerId, now: float) -> None:
-        super().__init__()
+        super().__init__(me)
         self._gateways: set[PeerId] = set()
         self.people = People(me, self._gateways, self._send_record)
         self.turns = Turns(me, self._gateways, self._send_record)
@@ -59,10 +59,10 @@ class GatewayMachine(Directory):
         super().peer_entered(peer, name, groups, now)
         self._forget(peer, now)
         self.turns.opens_at = min(now + _ANSWER, self._young_until)
-        self.messages_lost(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         """Begin the exchange with a peer again."""
+        super().messages_lost(peer, now)
         self._send_record(peer, {"kind": "gateway", "answer": True})
 
     def peer_exited(self, peer: PeerId, now: float) -> None:

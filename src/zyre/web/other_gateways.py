@@ -1,161 +1,182 @@
 """Finds the other nodes that serve the same site (its *gateways*), so that pages can continue there when this node
-dies.
+dies. Each message is one JSON object about one site of its sender.
 
-Nodes exchange messages with one JSON object: the name of the ``site``, its ``places``, and its ``invitations`` (the
-keys in links to the site, with their rights). ``places`` are the addresses at which the sender serves the site; an
-empty list means that it has stopped. Each node accepts the invitations of the others, so that a link is valid at all
-gateways.
+    site, places   its name, and its addresses; none if it has stopped
+    nonce          for the proofs of the receiver; earlier versions send none
+    invitations    the links, only from and to earlier versions
+    answer         the nonce of the receiver. Only a message with it has the following fields
+    proofs, named  the standing of the sender; see ``ties``
+    groups         the groups in which the receiver may take part
+    offers         the links, if the receiver has the same site; see ``received_links``
+    ended          the tokens of replaced links; see ``link_history``
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Iterable
-from dataclasses import replace
+import secrets
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from zyre.identity import PeerId
 from zyre.services.machine import Frames, ServiceMachine
-from zyre.web.invitation import EVERY_GROUP, Invitation, drop_expired, hidden, steady_time
+from zyre.web.invitation import link_id
+from zyre.web.received_links import MOST, Neighbour, Offer, read_earlier_offer, read_offer
+from zyre.web.served_site import ServedSite
+from zyre.web.ties import Contents, Standing, Ties
 from zyre.wire.services import WEB
 
-__all__ = ["Directory", "ServedSite"]
+__all__ = ["Directory"]
 
-#: Limit for the stored addresses of other nodes that serve a site, and also for the stored invitations from these
-#: nodes. A node has a new address and a new invitation after each restart.
-_MOST: Final = 32
+#: Characters of a nonce and of a token.
+_LONGEST: Final = 32
 
 
-class ServedSite:
-    """A web site that this node serves, and the other nodes that serve it, too. ``on_change`` is called when the list
-    of these nodes may have changed."""
+@dataclass(slots=True)
+class _Peer:
+    """A connected peer. ``nonce`` is for its proofs, and ``wanted`` for those of this node."""
 
-    def __init__(
-        self,
-        name: str,
-        places: Iterable[str],
-        invitations: dict[str, Invitation],
-        on_change: Callable[[], None] = lambda: None,
-    ) -> None:
-        self.name = name
-        self.places = tuple(places)
-        """Addresses at which this node serves the site, such as ``http://192.168.1.20:8080``."""
-        self.invitations = invitations
-        self.on_change = on_change
-        self.others: dict[PeerId, tuple[str, ...]] = {}
-        """The other nodes that serve this site, with their addresses."""
-        self.origins: dict[str, None] = {}
-        """The latest addresses at which other nodes have served this site. Pages that were loaded from these addresses
-        may connect to this node."""
-        self.received: dict[str, PeerId] = {}
-        """The keys of invitations from other nodes, the oldest first, each with the node that sent it."""
-        self.private: frozenset[str] = frozenset()
-        """Groups of pages that only the links of this node open. Any node of an open cluster can announce a key, and
-        read those that others announce."""
-
-    def announced(self) -> list[Invitation]:
-        """Return the invitations that other nodes get. They cannot use the keys of hosts and of private pages here."""
-        now = steady_time()
-        valid = [one for one in tuple(self.invitations.values()) if not one.once and one.expires > now]
-        secret = {one.key for one in valid if (self.private or one.is_host) and one.key not in self.received}
-        return [self._public(replace(one, key=hidden(one.key)) if one.key in secret else one) for one in valid]
-
-    def _public(self, invitation: Invitation) -> Invitation:
-        if not self.private:
-            return invitation
-        return replace(invitation, groups=invitation.groups - self.private - {EVERY_GROUP}, documents=frozenset())
-
-    @property
-    def other_places(self) -> list[str]:
-        """Addresses of other nodes at which pages can continue when this node dies."""
-        others = tuple(self.others.values())  # another thread may change them now
-        return [place for places in others for place in places][:_MOST]
-
-    def add(self, peer: PeerId, places: Iterable[str], invitations: Iterable[Invitation]) -> None:
-        """Store the addresses and invitations of another node. If there are too many, forget some: first those of nodes
-        that are gone, then the oldest addresses and the latest invitations."""
-        for place in places:
-            self.origins[place] = None
-        for invitation in invitations:
-            if invitation.key not in self.invitations:
-                self.invitations[invitation.key] = self._public(invitation)
-                self.received[invitation.key] = peer
-        if len(self.invitations) > _MOST:
-            drop_expired(self.invitations)
-            self.received = {key: peer for key, peer in self.received.items() if key in self.invitations}
-        present = {place for places in self.others.values() for place in places}
-        for place in sorted(self.origins, key=present.__contains__)[: max(0, len(self.origins) - _MOST)]:
-            del self.origins[place]
-        # Of nodes that are present, forget the latest invitations first: a node sends its main one, the QR code, before
-        # the others.
-        present_keys = [key for key, sender in self.received.items() if sender in self.others]
-        order = [key for key in self.received if key not in present_keys] + present_keys[::-1]
-        for key in order[: max(0, len(order) - _MOST)]:
-            del self.received[key]
-            self.invitations.pop(key, None)  # another thread may have removed it, because it had expired
+    name: str
+    nonce: str = field(default_factory=lambda: secrets.token_hex(_LONGEST // 2))
+    wanted: str = ""
 
 
 class Directory(ServiceMachine):
-    """Exchanges messages with other nodes about the sites that this node serves."""
+    """Exchanges messages with other nodes about the sites that the node ``me`` serves."""
 
     service = WEB
 
-    def __init__(self) -> None:
+    def __init__(self, me: PeerId) -> None:
         super().__init__()
+        self._me = me
         self._sites: dict[str, ServedSite] = {}
-        self._peers: set[PeerId] = set()
+        self._peers: dict[PeerId, _Peer] = {}
 
     def open(self, site: ServedSite) -> None:
-        """Tell all peers that this node serves a site, or that the site has new invitations (keys for links)."""
+        """Tell all peers that this node serves a site, or that the site has new links."""
         self._sites[site.name] = site
         for peer in self._peers:
-            self._tell(peer, site, site.places)
+            self._tell(peer, site)
 
     def close(self, site: ServedSite) -> None:
         """Tell all peers that this node does not serve a site any more."""
         if self._sites.get(site.name) is site:
             del self._sites[site.name]
             for peer in self._peers:
-                self._tell(peer, site, ())
+                self.send(peer, json.dumps({"site": site.name, "places": [], "invitations": []}).encode())
 
-    def _tell(self, peer: PeerId, site: ServedSite, places: tuple[str, ...]) -> None:
-        record = {"site": site.name, "places": places, "invitations": [one.record() for one in site.announced()]}
+    def set_contents(self, ties: Ties, group: str, contents: Contents) -> None:
+        """Replace the contents of a page, also before its site is open."""
+        ties.contents[group] = contents
+        for site in self._sites.values():
+            if site.ties is ties:
+                site.judge_all()
+                site.settle()
+                self._tell_neighbours(site)
+
+    def strangers(self, ties: Ties) -> list[Standing]:
+        """Return the standings of the strangers that serve the site with these ties, or have left links here."""
+        offers = (offer for site in self._sites.values() if site.ties is ties for offer in site.received.offers)
+        return [offer.standing for offer in offers if not offer.standing.is_tied]
+
+    def _tell_neighbours(self, site: ServedSite) -> None:
+        for peer in site.neighbours:
+            self._tell(peer, site)
+
+    def _tell(self, peer: PeerId, site: ServedSite) -> None:
+        known, neighbour = self._peers[peer], site.neighbours.get(peer)
+        record: dict[str, Any] = {"site": site.name, "places": site.places, "nonce": known.nonce, "invitations": []}
+        if neighbour is not None and neighbour.is_earlier:
+            record["invitations"] = site.invitations_for(neighbour) if peer in site.others else []
+        elif neighbour is not None:
+            record |= {
+                "answer": known.wanted,
+                "proofs": site.ties.proofs(f"{self._me} {peer} {known.wanted}"),
+                "named": site.ties.is_named,
+                "groups": sorted(site.groups_for(neighbour)),
+                "offers": site.offers_for(neighbour) if site.name in neighbour.proofs else [],
+                "ended": sorted({*site.history.ended_tokens, *site.received.tokens.values()}),
+            }
         self.send(peer, json.dumps(record).encode())
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Tell a new peer which sites this node serves."""
-        self._peers.add(peer)
+        Directory.peer_exited(self, peer, now)
+        self._peers[peer] = _Peer(name)
+        self.messages_lost(peer, now)
+
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        """Tell a peer everything again."""
         for site in self._sites.values():
-            self._tell(peer, site, site.places)
+            self._tell(peer, site)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
-        """Remove the addresses of a peer that has left."""
-        self._peers.discard(peer)
+        """Remove the addresses of a peer that has left, and pass its links on."""
+        self._peers.pop(peer, None)
         for site in self._sites.values():
-            if site.others.pop(peer, None) is not None:
-                site.on_change()
+            if (neighbour := site.neighbours.pop(peer, None)) is not None:
+                had_site = site.remove(neighbour, is_closed=False)
+                if site.settle() or had_site:
+                    self._tell_neighbours(site)
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
-        """Process the message of a peer that serves a site. Messages about sites that this node does not serve are
-        ignored. If the peer has just begun to serve the site, send this node's addresses again, because the peer has
-        ignored them before."""
+        """Process the message of a peer about one of its sites."""
         try:
-            record = json.loads(bytes(frames[0]))
-            site = self._sites.get(record["site"])
-            places = tuple(map(str, record["places"]))[:_MOST]
-            invitations = [Invitation.from_record(one) for one in record["invitations"]]
+            record, known = json.loads(bytes(frames[0])), self._peers[peer]
+            name, places = str(record["site"]), tuple(map(str, record["places"]))[:MOST]
+            known.wanted = str(record.get("nonce", known.wanted))[:_LONGEST]
+            for site in self._sites.values():
+                challenge = f"{peer} {self._me} {known.nonce}"
+                neighbour = site.neighbours.setdefault(peer, Neighbour(peer, known.name, challenge))
+                if not places:
+                    self._on_end(site, neighbour, name)
+                elif name in neighbour.proofs or len(neighbour.proofs) < MOST:
+                    self._on_site(site, neighbour, name, places, record)
         except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
             return
-        if site is not None:
-            self._note(peer, site, places, invitations)
 
-    def _note(self, peer: PeerId, site: ServedSite, places: tuple[str, ...], invitations: Iterable[Any]) -> None:
-        is_news = peer not in site.others
-        if places:
-            site.others[peer] = places
-        else:
-            site.others.pop(peer, None)
-        site.add(peer, places, invitations)
-        if places and is_news:
-            self._tell(peer, site, site.places)
-        site.on_change()
+    def _on_end(self, site: ServedSite, neighbour: Neighbour, name: str) -> None:
+        """Process that a peer has stopped a site. Its proofs stay, because its pages continue here."""
+        neighbour.groups = frozenset()
+        had_site = name == site.name and site.remove(neighbour, is_closed=True)
+        if site.settle() or had_site:
+            self._tell_neighbours(site)
+
+    def _on_site(
+        self, site: ServedSite, neighbour: Neighbour, name: str, places: tuple[str, ...], record: Mapping[str, Any]
+    ) -> None:
+        peer, is_same = neighbour.peer, name == site.name
+        before = neighbour.standing, name in neighbour.proofs, peer in site.others
+        neighbour.proofs.setdefault(name, frozenset())
+        neighbour.is_earlier = "nonce" not in record
+        if not neighbour.is_earlier and record.get("answer") != self._peers[peer].nonce:
+            self._tell(peer, site)
+            return
+        offers = _read_earlier(site, neighbour, places, record) if neighbour.is_earlier else _read(neighbour, record)
+        if is_same and offers:
+            neighbour.is_named = bool(record.get("named", True))
+            site.add(neighbour, places, offers)
+        site.judge(neighbour)
+        has_tokens = site.received.end(str(token)[:_LONGEST] for token in record.get("ended", ()))
+        if site.settle() or has_tokens:
+            self._tell_neighbours(site)
+        elif before != (neighbour.standing, True, peer in site.others):
+            self._tell(peer, site)
+
+
+def _read(neighbour: Neighbour, record: Mapping[str, Any]) -> list[Offer]:
+    """Note the proofs and the groups in a message, and return its offers."""
+    neighbour.proofs[str(record["site"])] = frozenset(map(str, record["proofs"]))
+    neighbour.groups = frozenset(map(str, record["groups"]))
+    return [read_offer(neighbour, one) for one in record["offers"][:MOST]]
+
+
+def _read_earlier(
+    site: ServedSite, neighbour: Neighbour, places: tuple[str, ...], record: Mapping[str, Any]
+) -> list[Offer]:
+    """Like ``_read``, for the message of an earlier version."""
+    offer = read_earlier_offer(neighbour, places, record["invitations"])
+    neighbour.knows_key |= bool(site.ties.key) and link_id(site.ties.key) in offer.links
+    neighbour.groups = frozenset(group for link in offer.links.values() for group in link.groups)
+    return [offer]

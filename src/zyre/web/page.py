@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import logging
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
 from hashlib import blake2b
@@ -16,17 +16,19 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 from zyre.errors import ZyreError
 from zyre.events import Event
 from zyre.node.node import Node
+from zyre.services.circles import Circles
 from zyre.web.limit_settings import WebLimits
 from zyre.web.machine import runner_of
 from zyre.web.page_files import SharedFolder, Sharing
 from zyre.web.stores import state_file
+from zyre.web.ties import PAGE, Contents, Standing, Ties
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
     from zyre.state.shared import State
 
-__all__ = ["Caller", "Page", "Refusal", "Surroundings"]
+__all__ = ["Caller", "Page", "Refusal", "Stranger", "Surroundings"]
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 _Entered = TypeVar("_Entered")
@@ -48,6 +50,12 @@ class Caller(NamedTuple):
     is_host: bool
 
 
+class Stranger(Caller):
+    """A guest with the link of a computer that is not tied to this one."""
+
+    __slots__ = ()
+
+
 class Surroundings(NamedTuple):
     """The things that all pages of a site share."""
 
@@ -61,6 +69,9 @@ class Surroundings(NamedTuple):
     is_direct: bool
     """Whether the link opens this page, and not a home page."""
     is_encrypted: bool
+    ties: Ties | None = None
+    former_key: str | None = None
+    """The key to which the files of earlier versions belong, if it is not ``key``."""
 
 
 class Page:
@@ -79,6 +90,9 @@ class Page:
         self.stores_state = True
         """Whether the state is there again after a restart. Change it before the first use of ``state``."""
         self.is_private = False
+        self.ties = surroundings.ties or Ties(Circles())
+        self.item_of_call: Callable[[str, Mapping[str, Any]], str] | None = None
+        """Returns the item that a stranger needs for a call with these arguments. None if it needs none."""
         self.status: Callable[[], str] = str
         """Returns a few words for the home page and the terminal, such as "9 votes". Called every second."""
         self.calls: dict[str, Callable[..., Any]] = {}
@@ -112,7 +126,8 @@ class Page:
         """The guests that have the page open, at all computers, by uuid. Each has ``name``, ``away``, and the fields
         that it shows."""
         with runner_of(self.node).use() as machine:
-            present = [(uuid, one) for uuid, one in machine.people.present.items() if self.group in one.groups]
+            people, circles = machine.people, self.ties.circles
+            present = [(uuid, one) for uuid, one in people.present.items() if people.is_in(uuid, self.group, circles)]
         return {uuid: {**json.loads(one.shown), "name": one.name, "away": one.away} for uuid, one in present}
 
     def keep_private(self) -> None:
@@ -120,6 +135,24 @@ class Page:
         gets a group of its own, so call this before the first use of ``state``."""
         self.is_private = True
         self.group += " " + blake2b(f"{gethostname()} {self.data!r}".encode(), digest_size=3).hexdigest()
+        self.ties.close(self.group, is_private=True)
+
+    def keep_personal(self) -> None:
+        """Keep strangers out of this page, its state and its document, unless they have one of its contents. Call this
+        after the last change of ``group``, and before the first use of ``state``."""
+        self.ties.close(self.group)
+        self.item_of_call = lambda call, arguments: PAGE
+
+    def set_contents(self, contents: Contents) -> None:
+        """Replace the contents by which a stranger can take part; see ``ties``."""
+        if not self.ties.is_own_cluster and contents != self.ties.contents.get(self.group, {}):
+            with runner_of(self.node).use() as machine:
+                machine.set_contents(self.ties, self.group, contents)
+
+    def strangers(self) -> list[Standing]:
+        """Return the standings of the strangers with the same site."""
+        with runner_of(self.node).use() as machine:
+            return machine.strangers(self.ties)
 
     def call(self, function: _Function) -> _Function:
         """Decorate a function that pages call by its name: ``await room.call("ring", {times: 2})``.
@@ -133,6 +166,7 @@ class Page:
     def share(self, folder: Path, sharing: Sharing | None = None) -> SharedFolder:
         """Let the page read and add the files in a folder: ``room.files``. Raises InvalidConfig."""
         self.files = SharedFolder(folder, WebLimits(), sharing or Sharing())
+        self.ties.has_files |= not (self.files.is_common or self.is_private)
         return self.files
 
     def file(self, name: str) -> Path:

@@ -3,17 +3,15 @@
     POST  calls/TOKEN/NAME      the arguments are a JSON object; or in the query, and the body is the argument ``body``
     GET   calls/TOKEN/NAME?...  for pictures and films. NAME may have an ending, which players need
 
-The TOKEN names the guest, and only pages that have joined get one. So unlike a service of the node, a function cannot
-be called by other nodes in the network.
+The TOKEN names the guest and its link, and only pages that have joined get one. So unlike a service of the node, a
+function cannot be called by other nodes in the network.
 """
 
 from __future__ import annotations
 
-import hmac
 import inspect
 import json
 import math
-import secrets
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -23,54 +21,66 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
+from zyre.web.access import Grant, NotAdmitted
+from zyre.web.gate import entry_of
+from zyre.web.gateway import Gateway
 from zyre.web.media.file_answer import FileAnswer
-from zyre.web.page import Caller, Page, Refusal
+from zyre.web.page import Caller, Page, Refusal, Stranger
+from zyre.web.received_links import Right
 
 __all__ = ["Calls"]
 
 #: Size limit of the arguments in bytes. It has room for a large picture of a camera; files are uploaded.
 _LONGEST: Final = 8 << 20
+_FOREIGN: Final = "This belongs to the owner of another computer. Wait until your host is back."
 _TYPES: Final = {"str": str, "int": int, "float": float, "bool": bool, "list": list, "dict": dict, "bytes": bytes}
 
 
 class Calls:
-    """The calls of one page. ``name_of`` returns the name of a guest."""
+    """The calls of one page."""
 
-    def __init__(self, page: Page, name_of: Callable[[str], str]) -> None:
-        self._page, self._name_of = page, name_of
-        self._secret = secrets.token_bytes(16)
+    def __init__(self, page: Page, gateway: Gateway) -> None:
+        self._page, self._gateway, self._access = page, gateway, gateway.access
         self.route = Route("/calls/{token}/{name}", self._answer, methods=["GET", "POST"])
 
-    def token(self, uuid: str, is_host: bool) -> str:
+    def token(self, uuid: str, grant: Grant) -> str:
         """Return the text by which the calls of a guest are recognized."""
-        claim = f"{uuid}-{is_host:d}"
-        return f"{claim}-{hmac.digest(self._secret, claim.encode('utf-8', 'replace'), 'sha256')[:12].hex()}"
+        return f"{uuid}-{self._access.token(grant, self._purpose(uuid))}"
 
-    def caller(self, token: str, address: str = "") -> Caller | None:
-        """Return the guest of a token, or None if this program has not made it."""
+    def _purpose(self, uuid: str) -> str:
+        return f"calls {self._page.name} {uuid}"
+
+    def caller(self, token: str) -> Caller:
+        """Return the guest of a token. Raises NotAdmitted."""
         uuid, _, rest = token.partition("-")
-        is_host = rest.startswith("1")
-        is_valid = token.isascii() and hmac.compare_digest(token, self.token(uuid, is_host))
-        return Caller(uuid, self._name_of(uuid), address, is_host) if is_valid else None
+        return self._guest(uuid, self._access.right(self._access.grant_of(rest, self._purpose(uuid))), "")
+
+    def _guest(self, uuid: str, right: Right, address: str) -> Caller:
+        is_host = right.invitation.is_host and right.offer is None  # the program obeys only its own host
+        return (Caller if right.standing.is_tied else Stranger)(uuid, self._gateway.name_of(uuid), address, is_host)
 
     async def _answer(self, request: Request) -> Response:
-        guest = self.caller(request.path_params["token"], request.client.host if request.client else "")
+        uuid, _, token = request.path_params["token"].partition("-")
+        right, page = entry_of(request.scope).with_token(token, self._purpose(uuid)), self._page
+        guest = self._guest(uuid, right, request.client.host if request.client else "")
         name = request.path_params["name"].partition(".")[0]
         function = self._page.calls.get(name)
-        if guest is None:
-            return PlainTextResponse("The host has started again. Try once more.", 403)
         if function is None:
             return PlainTextResponse(f"The program of this page has no call {name!r}.", 404)
         try:
             arguments = _checked(function, await _arguments(request), set(request.query_params))
         except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
             return PlainTextResponse(f"The call {name!r} is wrong: {error}.", 400)
+        if page.item_of_call and not right.standing.has(page.group, page.item_of_call(name, arguments)):
+            raise NotAdmitted(_FOREIGN)
         try:
             if inspect.iscoroutinefunction(function):
                 result = await function(guest, **arguments)
             else:
                 result = await run_in_threadpool(function, guest, **arguments)
             if isinstance(result, Path):
+                if not right.standing.is_tied and page.group not in page.ties.personal:  # its content is not proven
+                    raise NotAdmitted(_FOREIGN)
                 result.stat()
                 return FileAnswer(result)
         except Refusal as refusal:

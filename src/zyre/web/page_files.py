@@ -1,7 +1,7 @@
 """Lets pages download the files of a folder, and upload files to it.
 
-The addresses contain a random TOKEN, so only pages that have joined the cluster know them. Downloads and uploads have
-different tokens.
+The addresses contain a TOKEN, which only pages that have joined get, and which ends with their link. Downloads and
+uploads have different tokens.
 
     GET  TOKEN/                list of the files, the oldest first: [{"name", "size", "time"}]
     GET  TOKEN/NAME            a file, or a range of it
@@ -36,12 +36,15 @@ from zyre.files.landing import take_name
 from zyre.files.names import place
 from zyre.support.left_out import LeftOut
 from zyre.support.textfiles import user_path
+from zyre.web.access import Access, Grant, NotAdmitted
 from zyre.web.file_listing import Listing, Sharing, is_among
+from zyre.web.gate import entry_of
 from zyre.web.limit_settings import WebLimits
 from zyre.web.media.file_answer import FileAnswer
 from zyre.web.media.places import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
+from zyre.web.received_links import Right
 
-__all__ = ["SharedFolder", "Sharing"]
+__all__ = ["SharedFolder", "Sharing", "file_item"]
 
 #: Folder for incomplete uploads.
 _PARTIAL: Final = ".zyre-uploads"
@@ -55,6 +58,11 @@ _REMEMBERED: Final = 1000
 
 _RANGE: Final = re.compile(r"bytes (?:(\d{1,15})-(\d{1,15})|\*)/(\d{1,15})\Z")
 _ID: Final = re.compile(r"[0-9a-f]{16,64}\Z")
+
+
+def file_item(name: str) -> str:
+    """Return the item that the link of a stranger needs for a file; see ``ties``."""
+    return f"file {name}"
 
 
 class SharedFolder:
@@ -93,11 +101,25 @@ class SharedFolder:
                 path.unlink(missing_ok=True)
 
     @property
-    def places(self) -> dict[str, str]:
-        """Addresses for downloads and uploads, as fields of the first frame to a page."""
-        return {"files": f"files/{self._look}/"} | (
-            {"upload": f"files/{self._add}/"} if self._rules.has_uploads else {}
-        )
+    def is_common(self) -> bool:
+        """See ``Sharing``."""
+        return self._rules.is_common
+
+    def places(self, access: Access, grant: Grant) -> dict[str, str]:
+        """Return the addresses for downloads and uploads with one link, as fields of the first frame to a page."""
+        purposes = {"files": self._look} | ({"upload": self._add} if self._rules.has_uploads else {})
+        return {field: f"files/{purpose}{access.token(grant, purpose)}/" for field, purpose in purposes.items()}
+
+    def visible(self, right: Right, group: str) -> Callable[[str], bool]:
+        """Return a function that tells by a file's name whether a link to the page of ``group`` opens the file."""
+        return lambda name: self.is_common or right.standing.has(group, file_item(name))
+
+    def _enter(self, request: Request) -> Callable[[str], bool]:
+        """Present the token of a download; see ``visible``. Raises NotAdmitted."""
+        entry = entry_of(request.scope)
+        right = entry.with_token(request.path_params["token"], self._look)
+        assert entry.grant is not None
+        return self.visible(right, entry.grant.group)
 
     def files(self) -> list[dict[str, Any]]:
         """Return the files; see ``Listing``. Raises OSError."""
@@ -109,20 +131,26 @@ class SharedFolder:
     @property
     def routes(self) -> list[Route]:
         """The routes of this folder."""
-        routes = [Route(f"/files/{self._look}/", self._list), Route(f"/files/{self._look}/{{name:path}}", self._send)]
-        upload = Route(f"/files/{self._add}/{{name}}", self._receive, methods=["PUT"])
+        routes = [
+            Route(f"/files/{self._look}{{token}}/", self._list),
+            Route(f"/files/{self._look}{{token}}/{{name:path}}", self._send),
+        ]
+        upload = Route(f"/files/{self._add}{{token}}/{{name}}", self._receive, methods=["PUT"])
         return [*routes, upload] if self._rules.has_uploads else routes
 
     # -- to the page -----------------------------------------------------------------------------------------------
 
     async def _list(self, request: Request) -> Response:
+        is_visible = self._enter(request)
         try:
-            return JSONResponse(await asyncio.to_thread(self.files), headers={"Cache-Control": "no-store"})
+            files = [file for file in await asyncio.to_thread(self.files) if is_visible(file["name"])]
+            return JSONResponse(files, headers={"Cache-Control": "no-store"})
         except OSError as error:  # for example, its drive was taken out
             return PlainTextResponse(f"The shared folder cannot be read: {error.strerror}.\n", 503)
 
     async def _send(self, request: Request) -> Response:
-        path = self.find(request.path_params["name"])
+        is_visible, name = self._enter(request), request.path_params["name"]
+        path = self.find(name) if is_visible(name) else None
         if path is None or not os.path.isfile(path):
             return PlainTextResponse("There is no such file.\n", 404)
         try:
@@ -149,6 +177,9 @@ class SharedFolder:
     # -- from the page ---------------------------------------------------------------------------------------------
 
     async def _receive(self, request: Request) -> Response:
+        right = entry_of(request.scope).with_token(request.path_params["token"], self._add)
+        if right.invitation.read_only or not (right.standing.is_tied or self.is_common):
+            raise NotAdmitted("This link cannot add files on this computer.")
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]
         path = self.find(name)

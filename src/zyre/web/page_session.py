@@ -51,7 +51,7 @@ class _Shown(NamedTuple):
 
 class Session:
     """The session of one web page. ``guest`` is the peer that represents the page in the cluster. ``latest`` are groups
-    in which a slow page gets only the newest message of each sender. ``gateways`` returns the addresses of other nodes
+    in which a slow page gets only the newest message of each sender. ``gateways`` returns the fields about other nodes
     that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
     folder."""
 
@@ -63,7 +63,7 @@ class Session:
         encode: Encoder,
         limits: WebLimits,
         latest: frozenset[str] = frozenset(),
-        gateways: Callable[[], list[str]] = list,
+        gateways: Callable[[], Record] = lambda: {"gateways": []},
         places: Mapping[str, Any] = MappingProxyType({}),
     ) -> None:
         self.guest = guest
@@ -73,6 +73,7 @@ class Session:
         self._limits = limits
         self._latest = latest
         self._gateways = gateways
+        self._told: Record = {}
         self._places = {name: place for name, place in places.items() if name != "upload" or not invitation.read_only}
         self._outbox = Outbox(limits)
         self._calls = PageCalls(guest, self._outbox, limits)
@@ -108,7 +109,7 @@ class Session:
                 "read_only": self.invitation.read_only,
                 "rights": self.invitation.rights,
                 "gateway": self._gateway,
-                "gateways": self._gateways(),
+                **self._gateways(),
                 **self._places,
                 "fresh": is_fresh,
                 "got": self._received,
@@ -153,7 +154,9 @@ class Session:
 
     def on_gateways(self) -> None:
         """Send the page the new list of other nodes at which it can continue when this node dies."""
-        self._outbox.put(encode_frame({"type": "gateways", "gateways": self._gateways()}), key="gateways")
+        if self._told != (fields := self._gateways()):
+            self._told = fields
+            self._outbox.put(encode_frame({"type": "gateways", **fields}), key="gateways")
 
     def on_time(self, now: float) -> None:
         """End requests that have timed out. Called about once a second."""

@@ -10,6 +10,7 @@ import os
 import re
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
@@ -18,18 +19,23 @@ from urllib.parse import quote
 
 from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Mount, Route
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from zyre.errors import InvalidConfig
 from zyre.support.installation import how_to_install
 from zyre.support.textfiles import read_bytes
+from zyre.web.access import Grant, NotAdmitted
 from zyre.web.app import PAGES, WebApp
+from zyre.web.gate import Public, entry_of
 from zyre.web.invitation import Invitation
+from zyre.web.link_history import LinkHistory
 from zyre.web.page import Page, Surroundings
 from zyre.web.page_calls import Calls
 from zyre.web.page_sources import PAGE_TYPES, Sources, decode_for_page
 from zyre.web.server import Link, Listening, Site, start_site
 from zyre.web.single_page import SinglePage, group_of
 from zyre.web.site_files import SiteFiles
+from zyre.web.ties import PAGE, digest_of
 
 __all__ = ["own_page", "ready_page", "serve_pages", "start_program", "tile_of"]
 
@@ -74,6 +80,9 @@ def start_program(page: Page, **options: Any) -> None:
     if not callable(getattr(module, "start", None)):
         raise InvalidConfig(f"{path} has no function start(page); see docs/own-pages.md")
     module.start(page, **options)
+    if page.source.parent != PAGES:  # a stranger may call a user's program without files, if it has the same one
+        page.item_of_call = lambda call, arguments: PAGE
+        page.set_contents({} if page.files else {digest_of(read_bytes(path)): (PAGE,)})
 
 
 def _first_file(page: Page) -> Path:
@@ -119,8 +128,13 @@ class _Mounted:
 
     def __init__(self, page: Page, prefix: str, app: WebApp, is_household: bool) -> None:
         self.group, self._page, self._app = page.group, page, app
-        self._about = {"name": page.name, "hasHome": bool(prefix), "isHousehold": is_household}
-        self._calls = Calls(page, app.gateway.name_of)
+        self._about = {
+            "name": page.name,
+            "hasHome": bool(prefix),
+            "isHousehold": is_household,
+            "trustsPrograms": page.ties.trusts_programs,
+        }
+        self._calls = Calls(page, app.gateway)
         if page.files is not None:
             app.gateway.stores.files[prefix] = page.files
             page.files.on_name = self._on_file
@@ -138,19 +152,26 @@ class _Mounted:
             pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
         else:
             pages = _PageFiles(source, None if files is None else files.folder)
-        mounts = [Mount(f"/{path}", app) for path, app in self._page.mounts.items()]
-        return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", pages)]
+        mounts = [Mount(f"/{path}", self._with_link(app)) for path, app in self._page.mounts.items()]
+        return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", Public(pages))]
 
-    def welcome(self, uuid: str, invitation: Invitation) -> Mapping[str, Any]:
-        # Any node of an open cluster can announce a host's link, so the program does not obey such a link.
-        is_host = invitation.is_host and invitation.key not in self._app.gateway.site.received
-        places = {} if self._page.files is None else self._page.files.places
-        about = {**self._about, "isHost": invitation.is_host, "token": self._calls.token(uuid, is_host)}
-        return {**places, "rights": invitation.rights_in(self.group), "page": about}
+    def _with_link(self, app: ASGIApp) -> ASGIApp:
+        """Let an application that has passwords of its own end with the link for guests."""
+
+        async def answer(scope: Scope, receive: Receive, send: Send) -> None:
+            entry_of(scope).with_grant(Grant(self._page.surroundings.key, is_own=True))
+            await app(scope, receive, send)
+
+        return answer
+
+    def welcome(self, uuid: str, grant: Grant) -> Mapping[str, Any]:
+        invitation = self._app.gateway.access.right(grant).invitation
+        about = {**self._about, "isHost": invitation.is_host, "token": self._calls.token(uuid, grant)}
+        return {"rights": invitation.rights_in(self.group), "page": about}
 
     def _on_file(self, name: str, query: Mapping[str, str]) -> None:
-        if (guest := self._calls.caller(query.get("by", ""))) is not None:
-            self._page.on_file(guest, name)
+        with suppress(NotAdmitted):
+            self._page.on_file(self._calls.caller(query.get("by", "")), name)
 
 
 def _groups_of(page: Page) -> frozenset[str]:
@@ -160,7 +181,7 @@ def _groups_of(page: Page) -> frozenset[str]:
 
 
 def serve_pages(
-    pages: Sequence[Page], invitation: Invitation, host_key: str, listening: Listening
+    pages: Sequence[Page], invitation: Invitation, host_key: str, listening: Listening, history: LinkHistory
 ) -> tuple[Site, Link]:
     """Serve the first page at the link, and the others below it. Returns the site, and the link for its host. Raises
     InvalidConfig, AddressInUse, NetworkError."""
@@ -169,15 +190,13 @@ def serve_pages(
     free = frozenset(group for page in pages if page.rights == "all" for group in groups[page])
     guarded = {page.group for page in pages if page.rights != "all"}
     guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)
-    host = replace(guests, key=host_key, only_own=False, is_host=True)
+    host = replace(guests, key=host_key, only_own=False, is_host=True, is_private=True)
     app = WebApp(first.node, None, [guests, host], hosts=listening.hosts, store=first.surroundings.data)
-    app.guest_key = guests.key
     for page in others:
         prefix = f"/{page.name}"
         routes = _Mounted(page, prefix, app, bool(listening.household)).routes
         app.routes.append(Route(prefix, RedirectResponse(f"{quote(page.name)}/")))  # people type it without the "/"
         app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
     app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
-    private = frozenset(page.group for page in pages if page.is_private)
-    site = start_site(app, guests, f"{first.name} {first.group}", listening, private)
+    site = start_site(app, guests, f"{first.name} {first.group}", listening, first.ties, history)
     return site, site.link(host_key)

@@ -8,9 +8,11 @@ from typing import Final
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
+from zyre.web.access import NotAdmitted
 from zyre.web.frames import Frame, decode_frame
-from zyre.web.gateway import NOT_ADMITTED, PROTOCOL_ERROR, Gateway
-from zyre.web.sessions import NotAdmitted, read_hello
+from zyre.web.gate import NOT_ADMITTED, entry_of
+from zyre.web.gateway import PROTOCOL_ERROR, Gateway
+from zyre.web.sessions import read_hello
 from zyre.web.visitor import Connection, Visit
 
 __all__ = ["HELLO_TIME", "close_socket", "read_frame", "serve_page", "write_frame"]
@@ -23,11 +25,14 @@ _LONGEST_REASON: Final = 120
 
 async def serve_page(gateway: Gateway, prefix: str, websocket: WebSocket) -> None:
     """Exchange frames with one page until its connection ends. ``prefix`` is its path below a home page."""
+    entry = entry_of(websocket.scope)
     await websocket.accept()
     try:
         async with asyncio.timeout(HELLO_TIME):
             record, _ = decode_frame(await read_frame(websocket))
-        visit, connection, welcome = gateway.connect(read_hello(record)._replace(prefix=prefix))
+        hello = read_hello(record)._replace(prefix=prefix, browser=entry.browser)
+        entry.with_key(hello.key, hello.uuid)
+        visit, connection, welcome = gateway.connect(hello)
     except (DecodeError, TimeoutError) as error:
         await close_socket(websocket, PROTOCOL_ERROR, str(error))
         return

@@ -19,11 +19,11 @@ from zyre.support.textfiles import decode_text, file_state
 from zyre.valid_names import check_group
 from zyre.web.invitation import EVERY_GROUP
 
-__all__ = ["PAGE_TYPES", "Sources", "decode_for_page", "text_encoding"]
+__all__ = ["CODE_TYPES", "PAGE_TYPES", "Sources", "decode_for_page", "text_encoding"]
 
 PAGE_TYPES: Final = (".html", ".htm")
 #: Endings of the files that can name others.
-_CODE: Final = (*PAGE_TYPES, ".js", ".mjs", ".css")
+CODE_TYPES: Final = (*PAGE_TYPES, ".js", ".mjs", ".css")
 #: Largest number of such files that are read for one page, and bytes that are read of each.
 _MOST_FILES: Final = 500
 _LONGEST: Final = 16 << 20
@@ -106,17 +106,17 @@ class Sources:
 
     def names(self, page: Path, path: Path) -> bool:
         """Whether a page, or a file that it names, names the file ``path``."""
-        return path in self._walk(page, _CODE)
+        return path in self._walk(page, CODE_TYPES)
 
     def version(self, page: Path) -> str:
         """Return a text that changes with a page, its scripts and its styles. It is empty if the page is missing."""
-        found = self._walk(page, _CODE[len(PAGE_TYPES) :])
+        found = self._walk(page, CODE_TYPES[len(PAGE_TYPES) :])
         digests = b"".join(source.digest for source in found.values() if source is not None)
         return blake2b(digests, digest_size=8).hexdigest() if found[page] else ""
 
     def groups(self, page: Path) -> frozenset[str]:
         """Return the groups that a page and its scripts name, as in ``room.state("GAME")``."""
-        texts = [source.text for source in self._walk(page, _CODE).values() if source is not None]
+        texts = [source.text for source in self._walk(page, CODE_TYPES).values() if source is not None]
         names = {name for text in texts for call, _ in _CALL.findall(text) for _, name in _TEXT.findall(call)}
         return frozenset(filter(_is_group, names))
 

@@ -103,7 +103,7 @@ class PageStores:
         try:
             if len(self._followers) >= self._limits.groups:
                 raise UsageError(f"A page has at most {self._limits.groups} states and logs.")
-            store = self._stores.open(name, self._invitation, self._visit.prefix)
+            store = self._stores.open(name, self._invitation, self._visit.prefix, self._visit.grant)
         except UsageError as error:
             self._answers.append({"type": "refusal", "store": name, "error": str(error)})
             return

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.services.circles import Circles
 from zyre.web.frames import json_text
 
 __all__ = ["People", "Person"]
@@ -57,6 +58,13 @@ class People:
         if 0 <= wanted <= _MOST_COLORS and wanted not in taken:
             return wanted
         return next(color for color in count() if color not in taken)
+
+    def is_in(self, uuid: str, group: str, circles: Circles) -> bool:
+        """Whether a guest is in a group, and not in a stranger's group of the same name. Any thread may call this."""
+        person = self.present.get(uuid)
+        gateways = (gateway for gateway, table in tuple(self._tables.items()) if uuid in table)
+        is_admitted = any(gateway == self._me or circles.admits(group, gateway) for gateway in gateways)
+        return person is not None and group in person.groups and is_admitted
 
     def put(self, uuid: str, person: Person | None, now: float) -> None:
         """Add or change a guest of this node. None removes it."""

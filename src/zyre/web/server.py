@@ -11,7 +11,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple, get_args
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
 from urllib.parse import quote
 
 from zyre.errors import InvalidConfig, NodeNotStarted
@@ -25,18 +25,31 @@ from zyre.web.app import WebApp
 from zyre.web.certificate import check_certificate
 from zyre.web.invitation import EVERY_GROUP, Invitation, Rights, steady_time
 from zyre.web.limit_settings import WebLimits
+from zyre.web.link_history import LinkHistory
 from zyre.web.machine import runner_of
-from zyre.web.other_gateways import ServedSite
 from zyre.web.page_sources import PAGE_TYPES
 from zyre.web.qr import qr_svg, qr_text
+from zyre.web.served_site import ServedSite
 from zyre.web.server_thread import ServerThread, listen
 from zyre.web.single_page import group_of
+from zyre.web.ties import Ties, digest_of, ties_of
 from zyre.web.wifi import Wifi
 
 if TYPE_CHECKING:
     from zyre.web.household.setup import Setup
 
-__all__ = ["Link", "Listening", "Site", "app", "new_invitation", "new_key", "serve", "start_site"]
+__all__ = [
+    "Link",
+    "Listening",
+    "Site",
+    "app",
+    "new_invitation",
+    "new_key",
+    "serve",
+    "serve_folder",
+    "folder_ties",
+    "start_site",
+]
 
 #: Characters of the keys in links: letters and digits that cannot be confused in any font.
 _ALPHABET: Final = "23456789abcdefghjkmnpqrstuvwxyz"
@@ -93,7 +106,10 @@ def _for_page(invitation: Invitation, path: str | os.PathLike[str] | None) -> In
 def _check_pages(path: str) -> None:
     if os.path.isdir(path):
         if not os.path.isfile(os.path.join(path, "index.html")):
-            _log.warning("%s has no index.html, so the link shows a list of its files", path)
+            _log.warning(
+                "%s has no index.html, so the link shows a list of its files. Anyone in this network can read them",
+                path,
+            )
     elif not (os.path.isfile(path) and path.lower().endswith(PAGE_TYPES)):
         raise InvalidConfig(f"{path!r} is not a folder with pages, nor a file with the ending .html")
 
@@ -143,6 +159,8 @@ class Site(Link, Closing):
         tls: tuple[str, str] | None,
         private: frozenset[str] = frozenset(),
         setup: Setup | None = None,
+        ties: Ties | None = None,
+        history: LinkHistory | None = None,
     ) -> None:
         self._setup = setup
         self.setup: Link | None = None if setup is None else Link(setup.url)
@@ -154,9 +172,9 @@ class Site(Link, Closing):
         self._app, self._key = app, first.key
         origins = [f"{scheme}://{host}:{self.port}" for host in hosts]
         self._places = [f"{origin}/" for origin in origins]
-        gateway = app.gateway
-        gateway.site = ServedSite(name, origins, gateway.sessions.invitations, gateway.on_gateways)
-        gateway.site.private = private
+        gateway, access, ties = app.gateway, app.gateway.access, ties or ties_of(app.gateway.node)
+        ties.private |= private
+        access.site = ServedSite(name, origins, access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
         app.host = f"{hosts[0]}:{self.port}"
         self.urls = tuple(f"{place}#{quote(first.key)}" for place in self._places)
         """The link to the site, once for each address of this computer. ``url`` is the first one."""
@@ -168,10 +186,10 @@ class Site(Link, Closing):
     def _announce(self) -> None:
         """Send the addresses of this site and its invitations (keys for links) to the other nodes that serve it."""
         with runner_of(self._app.gateway.node).use() as directory:
-            directory.open(self._app.gateway.site)
+            directory.open(self._app.gateway.access.site)
 
     def _restore(self) -> None:
-        self._app.gateway.stores.restore(tuple(self._app.gateway.sessions.invitations.values()))
+        self._app.gateway.stores.restore(tuple(self._app.gateway.access.invitations.values()))
 
     def invite(
         self,
@@ -199,15 +217,13 @@ class Site(Link, Closing):
             rights=rights,
             key=key,
         )
-        sessions = self._app.gateway.sessions
-        first = sessions.invitations.get(self._key)
+        access = self._app.gateway.access
+        first = access.invitations.get(self._key)
         if invitation.key == self._key:
             raise InvalidConfig("the first link of this site has the same key; each link needs its own")
         if first is not None and first.main and not invitation.groups:
             invitation = replace(invitation, groups=first.groups, main=first.main)
-        if private:
-            self._app.public_keys[invitation.key] = self._key
-        sessions.add(invitation)
+        access.add(replace(invitation, is_private=private))
         self._announce()
         return self.link(invitation.key)
 
@@ -227,7 +243,7 @@ class Site(Link, Closing):
     def close(self) -> None:
         """Stop the server. All pages that have joined the cluster through it leave. A second call does nothing."""
         with runner_of(self._app.gateway.node).use() as directory:
-            directory.close(self._app.gateway.site)
+            directory.close(self._app.gateway.access.site)
         self._server.stop()
         if self._setup is not None:
             self._setup.close()
@@ -284,7 +300,8 @@ def serve(
     the home folder, or its folder; see docs/household.md. Without these arguments, the pages are not encrypted.
 
     Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
-    valid at all of them, and when a node dies, its pages continue at another.
+    valid at all of them, and when a node dies, its pages continue at another. The link opens the ``files`` of another
+    node only if both are tied: by ``groups``, the same ``key``, a household, or a secured or named cluster.
 
     Raises InvalidName, InvalidConfig, NodeNotStarted, AddressInUse, NetworkError, and UsageError for a node in the
     simulator.
@@ -292,25 +309,44 @@ def serve(
     if not node.endpoint:
         raise NodeNotStarted("zyre.web.serve")
     node._real_host("zyre.web.serve()")
-    if folder is not None:
-        _check_pages(folder := user_path(folder))
     invitation = new_invitation(
         groups, read_only=read_only, seconds=seconds, guests=guests, key=key, documents=documents, rights=rights
     )
-    names = check_collection("hosts", hosts)
+    listening = Listening(port, address, tuple(check_collection("hosts", hosts)), tls, tls_key, household)
+    ties, history = folder_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
+    options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
+    return serve_folder(node, folder, invitation, listening, ties, history, **options)
+
+
+def folder_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
+    """Return the ties for ``serve_folder``. ``is_chosen`` tells whether a person has chosen the key."""
+    return ties_of(node, bool(invitation.groups - {EVERY_GROUP}), invitation if is_chosen else None)
+
+
+def serve_folder(
+    node: BaseNode,
+    folder: str | os.PathLike[str] | None,
+    invitation: Invitation,
+    listening: Listening,
+    ties: Ties,
+    history: LinkHistory,
+    **options: Any,
+) -> Site:
+    """Like ``serve``. ``options`` are arguments for ``WebApp``."""
+    if folder is not None:
+        _check_pages(folder := user_path(folder))
     name = " ".join(["" if folder is None else Path(folder).resolve().name, *sorted(invitation.groups)])
     invitation = _for_page(invitation, folder)
-    application = WebApp(
-        node, folder, [invitation], hosts=names, limits=limits, latest=latest, files=files, store=store, develop=develop
-    )
-    return start_site(application, invitation, name, Listening(port, address, tuple(names), tls, tls_key, household))
+    application = WebApp(node, folder, [invitation], hosts=listening.hosts, **options)
+    ties.has_files = bool(application.gateway.stores.files)
+    return start_site(application, invitation, name, listening, ties, history)
 
 
 def start_site(
-    application: WebApp, first: Invitation, name: str, listening: Listening, private: frozenset[str] = frozenset()
+    application: WebApp, first: Invitation, name: str, listening: Listening, ties: Ties, history: LinkHistory
 ) -> Site:
-    """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, except for
-    the pages of the ``private`` groups. Raises InvalidConfig, AddressInUse, NetworkError."""
+    """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, as far as
+    the ``ties`` permit. Raises InvalidConfig, AddressInUse, NetworkError."""
     node, (port, address, names, tls, tls_key, household) = application.gateway.node, listening
     node._open_clock()  # it needs two seconds to settle, which the first page would otherwise wait
     bound = bind_address(node) if address is None else address
@@ -325,11 +361,13 @@ def start_site(
             check_certificate(*(keys := (user_path(tls), user_path(tls_key or tls))))
         listener = stack.enter_context(listen(bound, port))
         if household:
+            from zyre.web.household.authority import Authority
             from zyre.web.household.setup import Setup
 
+            ties.secrets.append(digest_of(Authority(household).secret))
             setup = stack.enter_context(Setup(household, bound, places, listener.getsockname()[1]))
             keys = setup.tls
-        site = Site(application, [listener], places, first, name, keys, private, setup)
+        site = Site(application, [listener], places, first, name, keys, setup=setup, ties=ties, history=history)
         stack.pop_all()
     return site
 

@@ -30,6 +30,8 @@ _ACCEPTING: Final = 5
 #: Calls of ``on_tick`` in a second.
 _TICKS: Final = 10
 _THREAD: Final = "zyre web"
+#: The complaint of uvicorn about a download that the gate has ended.
+_CUT: Final = "ASGI callable returned without completing response."
 
 _warnings: set[str] = set()
 """The warnings of uvicorn that were logged."""
@@ -117,7 +119,7 @@ def _is_for_program(record: logging.LogRecord) -> bool:
     can cause it again and again. Other uvicorn servers in this process are not affected."""
     if record.threadName != _THREAD or record.exc_info:
         return True
-    if record.levelno < logging.WARNING or record.msg in _warnings:
+    if record.levelno < logging.WARNING or record.msg in _warnings or record.msg == _CUT:
         return False
     _warnings.add(str(record.msg))
     return True

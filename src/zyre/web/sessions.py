@@ -1,5 +1,5 @@
-"""All sessions of a site, one for each web page that has joined the cluster. Decides which pages may join, and which
-names they get."""
+"""All sessions of a site, one for each web page that has joined the cluster. Decides whether a page finds room, and
+which name it gets."""
 
 from __future__ import annotations
 
@@ -8,19 +8,18 @@ import logging
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
 from itertools import chain, count
 from typing import Final, NamedTuple
-from urllib.parse import unquote
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.web.access import NotAdmitted
 from zyre.web.frames import Record, number_field, text_field
-from zyre.web.invitation import EVERY_GROUP, HIDDEN, Invitation, drop_expired, hidden
+from zyre.web.invitation import EVERY_GROUP, Invitation
 from zyre.web.page_session import Session
 from zyre.wire.extensions import application_headers
 
-__all__ = ["NO_NAME", "Hello", "NotAdmitted", "Sessions", "read_hello"]
+__all__ = ["NO_NAME", "Hello", "Sessions", "guest_uuid", "read_hello"]
 
 #: The name of a page that gives none.
 NO_NAME: Final = "guest"
@@ -29,14 +28,13 @@ _SECRET: Final = re.compile(r"[0-9a-f]{32}\Z")
 #: show them.
 _LONGEST_NAME: Final = 40
 _MOST_HEADERS: Final = 16
-#: Expired invitations are stored until there are this many invitations, so that pages can be told that their link has
-#: expired.
-_MANY_INVITATIONS: Final = 1000
 _log = logging.getLogger("zyre")
 
 
-class NotAdmitted(Exception):
-    """A page may not join. The text is a sentence for its user."""
+def guest_uuid(secret: str) -> PeerId:
+    """Return the identity of a page in the cluster. It is a hash of the secret, so every node that serves the site
+    calculates the same identity, but peers cannot calculate the secret."""
+    return PeerId.parse(hashlib.sha256(b"zyre guest " + secret.encode()).digest()[:16])
 
 
 class Hello(NamedTuple):
@@ -61,12 +59,13 @@ class Hello(NamedTuple):
     """The cluster's time at which this page has first joined, at any node; 0 for a new page."""
     prefix: str = ""
     """The path of the page below a home page, such as "/vote". It comes from the address of the WebSocket."""
+    browser: str = ""
+    """See ``Holder``. It comes from the request for the WebSocket."""
 
     @property
     def uuid(self) -> PeerId:
-        """Identity of the page in the cluster. It is a hash of the secret, so every node that serves the site
-        calculates the same identity, but peers cannot calculate the secret."""
-        return PeerId.parse(hashlib.sha256(b"zyre guest " + self.secret.encode()).digest()[:16])
+        """Identity of the page in the cluster."""
+        return guest_uuid(self.secret)
 
 
 def read_hello(record: Record) -> Hello:
@@ -102,16 +101,11 @@ def _is_shown(char: str) -> bool:
 
 
 class Sessions:
-    """The sessions of all web pages that have joined, and the invitations (the rights that belong to the key in a link)
-    by key."""
+    """The sessions of all web pages that have joined."""
 
-    def __init__(self, invitations: Iterable[Invitation]) -> None:
-        self.invitations = {invitation.key: invitation for invitation in invitations}
+    def __init__(self) -> None:
         self._sessions: dict[Session, None] = {}
         self._has_warned = False
-        self._first: dict[str, PeerId] = {}
-        """For each key that works only once and was used: the identity of the page that has used it. Only this page may
-        join again."""
 
     def __iter__(self) -> Iterator[Session]:
         return iter(tuple(self._sessions))
@@ -119,30 +113,6 @@ class Sessions:
     def __len__(self) -> int:
         """Return the number of guests."""
         return len({session.guest.uuid for session in self})
-
-    def add(self, invitation: Invitation) -> None:
-        """Accept the key of an invitation from now on."""
-        if len(self.invitations) >= _MANY_INVITATIONS:
-            drop_expired(self.invitations)
-            self._first = {key: guest for key, guest in self._first.items() if key in self.invitations}
-        self.invitations[invitation.key] = invitation
-
-    def set_groups(self, groups: frozenset[str]) -> None:
-        """Let the links to a site of one file include the groups that the file names now."""
-        for key, invitation in tuple(self.invitations.items()):
-            if invitation.main:
-                self.invitations[key] = replace(invitation, groups=groups | {invitation.main})
-
-    def invited(self, key: str, unix_time: float) -> Invitation:
-        """Return the invitation for the key in a link. Raises NotAdmitted if the key is unknown or has expired."""
-        invitation = self.invitations.get(key) or self.invitations.get(unquote(key))  # browsers encode umlauts as %...
-        if invitation is None and any(known.startswith(HIDDEN) for known in tuple(self.invitations)):
-            invitation = self.invitations.get(hidden(unquote(key)))
-        if invitation is None or unquote(key).startswith(HIDDEN):
-            raise NotAdmitted("This link is not valid. Scan the code again.")
-        if unix_time >= invitation.expires:
-            raise NotAdmitted("This link has expired. Ask for a new one.")
-        return invitation
 
     def enter(
         self, hello: Hello, invitation: Invitation, taken: Iterable[str], make: Callable[[str, frozenset[str]], Session]
@@ -153,16 +123,12 @@ class Sessions:
             if not invitation.permits(group):
                 self._warn(group[:_LONGEST_NAME])
                 raise NotAdmitted(f"This link does not include the group {group}.")
-        if invitation.once and self._first.get(invitation.key, hello.uuid) != hello.uuid:
-            raise NotAdmitted("This link works once, and was used already. Ask for a new one.")
         present = {session.guest.uuid for session in self._sessions if session.invitation.key == invitation.key}
         if len(present - {hello.uuid}) >= invitation.guests:
             raise NotAdmitted(f"All {invitation.guests} places are taken. Try again when another guest has left.")
         groups = frozenset(hello.groups) or invitation.groups - {EVERY_GROUP}
         session = make(free_name(hello.name, set(taken)), groups)
         self._sessions[session] = None
-        if invitation.once:
-            self._first[invitation.key] = hello.uuid
         return session
 
     def _warn(self, group: str) -> None:

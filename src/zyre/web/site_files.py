@@ -20,7 +20,7 @@ from starlette.types import Scope
 from zyre.support.left_out import LeftOut, is_own_file
 from zyre.web.file_listing import PRIVATE
 from zyre.web.media_types import content_type
-from zyre.web.page_sources import PAGE_TYPES
+from zyre.web.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.private_files import has_private_content, has_private_name
 
 __all__ = ["SiteFiles"]
@@ -56,6 +56,7 @@ class SiteFiles(StaticFiles):
         """Returns the content that a browser gets in place of an HTML file."""
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
+        self._sources = Sources(folder)
         self._has_warned = False
         self._unlisted = LeftOut(f"not listed from {folder}")
 
@@ -88,7 +89,7 @@ class SiteFiles(StaticFiles):
             return found, about
         if not self._has_warned:  # once, because any phone can ask for such a file again and again
             self._has_warned = True
-            _log.warning("%r is not served: it looks like a hidden file, a backup, a key or a store", found)
+            _log.warning("%r is not served: it looks like a hidden or shared file, a backup, a key or a store", found)
         return "", None
 
     def _is_private(self, path: str, found: str) -> bool:
@@ -99,7 +100,15 @@ class SiteFiles(StaticFiles):
             return True
         if self._uploads is not None and self._uploads != Path(folder) and real.is_relative_to(self._uploads):
             return True
+        if self._uploads == Path(folder) and real.is_file() and not self._is_part_of_page(real):
+            return True
         return real.is_file() and has_private_content(real)
+
+    def _is_part_of_page(self, path: Path) -> bool:
+        """Whether a file in a folder that is both served and shared is needed before a page can present its link."""
+        pages = (page for page in self._sources.folder.iterdir() if page.suffix.lower() in PAGE_TYPES)
+        is_shared = path.parent == self._uploads and path.suffix.lower() not in CODE_TYPES
+        return not is_shared or any(self._sources.names(page, path) for page in pages)
 
     def _list(self, path: str, scope: Scope) -> Response:
         """Return a page with links to the files in a folder. A site with a first page has no such lists, because its

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from zyre.errors import UsageError
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
 from zyre.valid_names import check_group
+from zyre.web.access import Access, Grant, NotAdmitted
 from zyre.web.invitation import Invitation
 from zyre.web.limit_settings import WebLimits
 from zyre.web.list_stores import FilesStore, PeopleStore
@@ -34,8 +36,10 @@ def state_file(folder: Path, group: str) -> Path:
 class Stores:
     """The stores of a site. ``files`` is its shared folder, and ``folder`` is where it keeps shared states."""
 
-    def __init__(self, node: BaseNode, limits: WebLimits, files: SharedFolder | None, folder: Path | None) -> None:
-        self._node, self._limits, self._folder = node, limits, folder
+    def __init__(
+        self, node: BaseNode, access: Access, limits: WebLimits, files: SharedFolder | None, folder: Path | None
+    ) -> None:
+        self._node, self._access, self._limits, self._folder = node, access, limits, folder
         self.files = {} if files is None else {"": files}
         """The shared folders, by the prefix of their page."""
         self.unstored: set[str] = set()
@@ -44,32 +48,38 @@ class Stores:
         """Groups with a state in which guests with limited rights write only to maps and counters."""
         self._stores: dict[str, Store] = {}
 
-    def open(self, name: str, invitation: Invitation, prefix: str = "") -> Store:
+    def open(self, name: str, invitation: Invitation, prefix: str = "", grant: Grant | None = None) -> Store:
         """Return a store: "files", or "state", "log" or "people" with a space and a group. Raises UsageError with a
         sentence for people if the link does not permit it."""
         kind, _, group = name.partition(" ")
         if name != "files" and not invitation.permits(group):
             raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
-        place = name + prefix if name == "files" else name
+        foreign = None if grant is None or grant.is_own else grant  # it may open only some files
+        place = f"{name}{prefix} {foreign}" if name == "files" else name
         store = self._stores.get(place)
         if store is None or store.task.done():
             self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
             if len(self._stores) >= _MOST:
                 raise UsageError(f"This site has {_MOST} states and logs, which is the limit.")
-            store = self._stores[place] = self._make(name, kind, group, prefix)
+            store = self._stores[place] = self._make(name, kind, group, prefix, foreign)
         return store
 
     def _is_kept(self, store: Store) -> bool:
-        if isinstance(store, PeopleStore) and not store.followers:
+        if isinstance(store, PeopleStore | FilesStore) and not store.followers:
             store.task.cancel()
             return False
         return not store.task.done()
 
-    def _make(self, name: str, kind: str, group: str, prefix: str) -> Store:
+    def _make(self, name: str, kind: str, group: str, prefix: str, foreign: Grant | None) -> Store:
         if name == "files":
             if prefix not in self.files:
                 raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
-            return FilesStore(name, self.files[prefix])
+            folder = self.files[prefix]
+            if foreign is not None:
+                return FilesStore(name, partial(self._visible_files, folder, foreign))
+            store = FilesStore(name, folder.files)
+            folder.on_upload = store.wake
+            return store
         check_group(group)
         if kind == "state":
             return StateStore(name, self._node, group, self._limits, self._path(group))
@@ -78,6 +88,13 @@ class Stores:
         if kind == "people":
             return PeopleStore(name, self._node, group)
         raise UsageError(f"There is no store {kind!r}.")
+
+    def _visible_files(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:
+        try:
+            is_visible = folder.visible(self._access.right(grant), grant.group)
+        except NotAdmitted:
+            return []
+        return [file for file in folder.files() if is_visible(file["name"])]
 
     def _path(self, group: str) -> Path | None:
         return None if self._folder is None or group in self.unstored else state_file(self._folder, group)

@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING
 from zyre.events import Event, Shout, Whisper
 from zyre.guests import Guest
 from zyre.node.base import BaseNode
+from zyre.web.access import Grant
 from zyre.web.calls import is_request
 from zyre.web.machine import runner_of
 from zyre.web.page_barriers import PageBarriers
 from zyre.web.page_session import Session
 from zyre.web.people import Person
+from zyre.web.received_links import Right
 from zyre.web.sessions import NO_NAME, Hello
 from zyre.web.tabs import Tab
 
@@ -48,7 +50,9 @@ class Visit:
     """One tab of a visitor: its session, the lock for the session, and its connection. ``connection`` is None while the
     page is disconnected."""
 
-    def __init__(self, visitor: Visitor, hello: Hello, session: Session) -> None:
+    def __init__(self, visitor: Visitor, hello: Hello, session: Session, grant: Grant, right: Right) -> None:
+        self.grant, self.right = grant, right
+        """The link of the page, and the right with which its session has begun."""
         self.visitor, self.session, self.lock = visitor, session, visitor.lock
         self.tab, self.prefix = hello.tab, hello.prefix
         self.connection: Connection | None = None

@@ -14,6 +14,7 @@ from zyre.web.media.previews import FILMS, serve_previews
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.page_files import Sharing
 from zyre.web.pages.films import conversion
+from zyre.web.pages.films.copies import Copies, item_of_call
 from zyre.web.pages.films.subtitles import as_webvtt, subtitles_of
 from zyre.web.results import home_folder
 
@@ -28,12 +29,19 @@ def _poster(film: Path) -> Path:
     return next((path for path in beside if path.is_file() and not path.is_symlink()), film)
 
 
+def _beside(film: Path) -> dict[str, list[Path]]:
+    return {"preview": [_poster(film)], "subtitles": list(subtitles_of(film).values())}
+
+
 def start(page: Page, folder: Path | None = None) -> None:
     """Show the films in ``folder``. Raises OSError."""
     if folder is None:
         (folder := home_folder("Films")).mkdir(parents=True, exist_ok=True)
     files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False))
     files.files()
+    page.keep_personal()
+    page.item_of_call = item_of_call
+    page.every(0.1, Copies(page, files, _beside).compare)
     whole = conversion.WholeFilms(page.data / "converted")
     serve_previews(page, _poster)
     page.on_end(whole.close)

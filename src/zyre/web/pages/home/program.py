@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from zyre.web.page import Caller, Page
+from zyre.web.page import Caller, Page, Stranger
 from zyre.web.page_site import tile_of
 
 __all__ = ["start"]
@@ -24,6 +24,8 @@ def start(page: Page, pages: Sequence[Page]) -> None:
 
     @page.call
     def tiles(guest: Caller) -> list[dict[str, str]]:
+        if isinstance(guest, Stranger):  # the status of a page tells of its files
+            return [tile | {"status": ""} for other, tile in shown.items() if not other.is_private]
         return list(shown.values())
 
     update()

@@ -30,6 +30,7 @@ from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
 from zyre.support.syncing import sync
+from zyre.web.access import NotAdmitted
 
 __all__ = ["Dav"]
 
@@ -185,9 +186,21 @@ class Dav:
                 raise ConnectionResetError
             return message
 
+        refusal: NotAdmitted | None = None
+
         async def send_safely(message: Message) -> None:
+            nonlocal refusal
             if message["type"] == "http.response.start" and scope["method"] == "GET":
                 message["headers"] = [*message["headers"], *_SANDBOX]
-            await send(message)
+            try:
+                await send(message)
+            except NotAdmitted as error:  # the thread of a2wsgi would block with the rest of the answer
+                refusal = error
 
         await self._threads({**scope, "zyre.folder": folder}, receive_all, send_safely)
+        if refusal is not None:
+            raise refusal
+
+    def close(self) -> None:
+        """Let the threads end."""
+        self._threads.executor.shutdown(wait=False)

@@ -33,7 +33,8 @@ def start(page: Page, folder: Path | None = None) -> None:
     folder = (folder or home_folder("Inbox")).resolve()
     folder.mkdir(parents=True, exist_ok=True)
     inbox = _Inbox(page, folder)
-    page.mounts["dav"] = Dav(folder, inbox.folder_of, inbox.on_file)
+    page.mounts["dav"] = dav = Dav(folder, inbox.folder_of, inbox.on_file)
+    page.on_end(dav.close)
     page.call(inbox.account)
     page.status = inbox.status
     if page.surroundings.is_direct:
@@ -41,7 +42,8 @@ def start(page: Page, folder: Path | None = None) -> None:
 
 
 class _Inbox:
-    """The accounts, by the uuid of their guest. Each has a user, a password and a folder."""
+    """The accounts, by the uuid of their guest. Each has a user, a password, a folder, and the key of the link with
+    which it was made. The password of a guest is valid only as long as the site has this link."""
 
     def __init__(self, page: Page, folder: Path) -> None:
         self._page, self._folder, self._path = page, folder, page.data / "accounts.secret"
@@ -50,11 +52,17 @@ class _Inbox:
         loss = "the passwords of the other accounts are no longer valid, but their files stay"
         remedy = "Their phones get new accounts on the page of the inbox"
         self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
+        self._key, former = page.surroundings.key, page.surroundings.former_key
+        if not all("link" in one for one in self._accounts.values()):  # of an earlier version
+            link = self._key if former is None else former
+            self._accounts = {uuid: {"link": link} | one for uuid, one in self._accounts.items()}
+            write_records(self._path, _TITLE, self._accounts)
         if HOST not in self._accounts:
             self._add(HOST, HOST, "")
 
     def _add(self, uuid: str, user: str, folder: str) -> None:
-        accounts = self._accounts | {uuid: {"user": user, "password": new_key(_PASSWORD), "folder": folder}}
+        account = {"user": user, "password": new_key(_PASSWORD), "folder": folder, "link": self._key}
+        accounts = self._accounts | {uuid: account}
         write_records(self._path, _TITLE, accounts)
         self._accounts = accounts
 
@@ -70,14 +78,17 @@ class _Inbox:
                 names = (f"{wish} {number}" if number > 1 else wish for number in count(1))
                 user = re.sub(r"[^a-z]", "", wish.lower())[:12] or "phone"
                 self._add(guest.uuid, user, next(name for name in names if name.casefold() not in taken))
-            own = self._accounts[guest.uuid]
+            elif (former := self._accounts[guest.uuid])["link"] != self._key:
+                self._add(guest.uuid, former["user"], former["folder"])
+            own = {field: self._accounts[guest.uuid][field] for field in ("user", "password", "folder")}
             return {**own, "arrived": self._arrived[self._folder / own["folder"]]}
 
     def folder_of(self, user: str, password: str) -> Path | None:
         """Return the folder of an account. Phones often begin a word with a capital, and add a space."""
         given = f"{user.strip()}:{password.strip()}".lower().encode()
-        for one in self._accounts.values():
-            if hmac.compare_digest(given, f"{one['user']}:{one['password']}".encode()):
+        for uuid, one in self._accounts.items():
+            is_valid = uuid == HOST or one["link"] == self._key
+            if is_valid and hmac.compare_digest(given, f"{one['user']}:{one['password']}".encode()):
                 return self._folder / one["folder"]
         return None
 

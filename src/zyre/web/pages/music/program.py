@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from zyre.support.plain_text import counted
 from zyre.web.page import Caller, Page, Refusal
+from zyre.web.page_files import Sharing
 from zyre.web.pages.music.loudspeaker import Loudspeaker
 
 __all__ = ["start"]
@@ -28,7 +29,7 @@ def start(page: Page, is_silent: bool = False) -> None:
     songs = page.data / "songs"
     shutil.rmtree(songs, ignore_errors=True)
     page.on_end(lambda: shutil.rmtree(songs, ignore_errors=True))
-    page.share(songs)
+    page.share(songs, Sharing(is_common=True))
     page.keep(page.node.files.share(songs, "songs of zyre web music"))
     speaker = Loudspeaker(not is_silent)
     page.on_end(speaker.stop)

@@ -7,12 +7,15 @@ document, and answers with the edits that the page lacks. So the page needs no l
 from __future__ import annotations
 
 import codecs
+import re
 import threading
 from collections import OrderedDict
+from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any, Final
 
+from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
 from zyre.support.plain_text import counted, safe
 from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes
@@ -20,6 +23,7 @@ from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base
 from zyre.web.pages.notes.merging import edits_between, merged_edits
 from zyre.web.results import home_folder, replace_file
+from zyre.web.ties import PAGE, digest_of
 
 __all__ = ["start"]
 
@@ -29,14 +33,29 @@ _LONGEST: Final = 500_000
 _PAUSE: Final = 0.25
 #: Number of changes that are remembered, because a page repeats one if it gets no answer.
 _REMEMBERED: Final = 10_000
+#: Characters from which a text that was typed in this run proves something. Two people can type the same first words,
+#: and a stranger could guess a text letter by letter.
+_TELLING: Final = 64
+#: A text that proves nothing: it is empty, or only a heading.
+_BLANK: Final = re.compile(r"\s*+(#.*+)?\s*+")
+#: Number of remembered texts by which other computers take part.
+_MOST_TIES: Final = 32
 _MARKS: Final = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
 
 
 def start(page: Page, path: Path | None = None) -> None:
-    """Let all write the file ``path``. Raises InvalidConfig, StoreError."""
+    """Let all write the file ``path``. Without one, the notes of a home page are common to all computers. Raises
+    InvalidConfig, StoreError."""
+    is_common = path is None and not page.surroundings.is_direct
     path = path or home_folder("Notes.md")
     page.group += " " + path.name[:50].encode("utf-8", "replace").decode()
+    if not is_common:
+        page.keep_personal()
     notes = _Notes(page, path)
+    if not is_common:
+        page.ties.on_match[page.group] = notes.on_match
+        notes.offer()
+        page.every(_PAUSE, notes.offer)
     page.call(notes.sync)
     page.status = notes.status
     page.on_end(notes.finish)
@@ -68,6 +87,9 @@ class _Notes:
             self._document.apply_update(base.document)
         self._saved = base.text if base else self._text() if is_base_lost else text
         """The text of the file when it was last equal to the document."""
+        self._first = text
+        self._ties = base.ties if base and (base.text, base.link) == (text, page.surroundings.key) else ()
+        """See ``Base``. Another link ends them, and so does a file that was changed while this program did not run."""
         self._has_written = False
         self._version = ""
         if self._read_at:
@@ -109,7 +131,37 @@ class _Notes:
 
     def _keep_base(self, text: str) -> None:
         self._saved = text
-        write_base(self._copy, Base(text, self._document.get_update()))
+        write_base(self._copy, Base(text, self._document.get_update(), self._page.surroundings.key, self._ties))
+
+    def offer(self) -> None:
+        """Let computers take part that have the present text, or have had the same text before."""
+        with self._guard:
+            text, digests = self._saved, [*map(bytes.fromhex, self._ties)]
+        if not _BLANK.fullmatch(text) and (text == self._first or len(text) >= _TELLING):
+            digests.append(digest_of(self._page.group, text))
+        self._page.set_contents(dict.fromkeys(digests, (PAGE,)))
+
+    def on_match(self, digests: list[bytes]) -> None:
+        """Prepare for a computer that has the same text."""
+        with self._guard:
+            digest = digest_of(self._page.group, self._saved)
+            if digest not in digests or any(one.hex() in self._ties for one in digests):
+                return
+            self._ties = (*self._ties, digest.hex())[-_MOST_TIES:]
+            self._begin_with(self._saved)
+            with suppress(OSError):  # the next change tries again, and reports it
+                self._keep_base(self._saved)
+
+    def _begin_with(self, text: str) -> None:
+        """Replace a text by the edit that all computers make for it. Equal texts that were written in different ways
+        would be there twice."""
+        update, trial, now = first_update(text), new_document(), self._text()
+        for one in (self._document.get_update(), update):
+            trial.apply_update(one)
+        if str(trial["text"]) != now:
+            self._merge(now, "")
+            self._document.apply_update(update)
+            self._merge(text, now)
 
     def _announce(self, text: str) -> str:
         version = blake2b(text.encode(), digest_size=8).hexdigest()

@@ -7,12 +7,14 @@ import shutil
 import threading
 import time
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from starlette.responses import Response, StreamingResponse
 
 from zyre.files.landing import take_name
+from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.media.archive import archive
 from zyre.web.media.places import SIDECAR
@@ -32,9 +34,10 @@ _UNDO: Final = 20.0
 def start(
     page: Page, folder: Path | None = None, group: str = "PHOTOS", hearts: bool = False, out: Path | None = None
 ) -> None:
-    """Show the files in ``folder``. With ``hearts``, guests vote on them, and other computers with the same group have
+    """Show the files in ``folder``. With ``hearts``, guests vote on them, and tied computers with the same group have
     the same files. Raises InvalidConfig."""
     page.group, page.stores_state = group, hearts
+    page.keep_personal()
     files = page.share(folder or home_folder("Photos"), Sharing(hides_place=True))
     wall = _Wall(page, files.folder, hearts)
     for function in (wall.about, wall.remove, wall.restore, wall.all):
@@ -42,12 +45,22 @@ def start(
     serve_previews(page)
     page.on_file = wall.on_file
     page.status = lambda: counted(len(files.latest), "picture") if files.latest else ""
-    page.keep(Arrivals(page.node, group, files))
+
+    def count() -> None:
+        with suppress(OSError):  # its drive is not there at the moment
+            files.files()
+
+    if page.ties.trusts_programs:  # any node can listen to a group
+        page.keep(Arrivals(page.node, group, files))
+    else:
+        count()
+        page.every(2, count)
     page.node.join(group)
     page.on_end(lambda: shutil.rmtree(files.folder / _TRASH, ignore_errors=True))
     page.every(1, wall.empty_trash)
     if hearts:
         given = page.state.map("hearts")
+        page.ties.close(f"{GROUP}photos {group}")
         page.keep(page.node.files.share(files.folder, f"photos {group}"))
 
         def rows() -> list[tuple[str, int]]:

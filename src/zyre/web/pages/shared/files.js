@@ -51,6 +51,7 @@ async function send(room, file, name, progress, id, isKnown = false) {
     } catch {
       throw new Error("This file was changed, moved or deleted. Choose it again.");
     }
+    if (!room.upload) throw new Error("This computer takes no files with this link. If your host is away, try again later.");
     const range = piece.byteLength ? `${have}-${have + piece.byteLength - 1}` : "*";
     try {
       answer = await fetch(`${room.upload}${encodeURIComponent(name)}?id=${id}&by=${room.page?.token ?? ""}`, {

@@ -139,6 +139,16 @@ const showConnection = (room) => {
   watch();
 };
 
+/** Names the computers of other people that take part in this page. */
+const showPartners = (room) => {
+  const line = make("p", { className: "soft zyre-partners", hidden: true });
+  notice.after(line);
+  room.subscribe(() => {
+    const text = room.partners?.length ? `Also taking part: ${room.partners.join(", ")}` : "";
+    if (text !== line.textContent) Object.assign(line, { textContent: text, hidden: !text });
+  });
+};
+
 /** Lets a page of a household open without its computer, with the files that it has loaded. */
 const keepOffline = async () => {
   await navigator.serviceWorker.register("zyre-worker.js");
@@ -172,6 +182,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
     addEventListener("error", ({ error }) => sayRefusal(error));
     showConnection(room);
+    showPartners(room);
     codes.then(({ useRoom }) => useRoom(room));
     document.body.classList.remove("entering");
     if (find("#room")) find("#room").hidden = false;

@@ -61,6 +61,8 @@ const identify = (single) => {
  * "refused". Counted frames wait until `release` is called. */
 export function connect({ home, key, single, WebSocket, hello, on }) {
   const page = random(8), identity = identify(single), unsent = [], waiting = [], events = new AbortController();
+  const passes = new Map(); // only `home` gets the key: each other gateway gets a pass that opens no other
+  const owners = new Set([home]); // the gateways that may get the files of this page
   let urls = [home], held = [], longest = 65536, rights;
   let total = 0, got = 0, seen = 0, acked = 0, tries = 0, taken = 0, takenSize = 0, wasOpen, isExpecting, socket, timer, end;
 
@@ -86,27 +88,53 @@ export function connect({ home, key, single, WebSocket, hello, on }) {
     // All tabs of a guest must use one gateway: otherwise, the gateways take the guest from each other for ever.
     const shared = identity.phone["zyre-gateway"], isShared = wasOpen && !tries && [home, ...urls].includes(shared);
     socket = new WebSocket((link.url = isShared ? shared : urls[tries % urls.length]));
+    link.pass = link.url === home ? key : passes.get(link.url);
     tries++;
     socket.binaryType = "arraybuffer";
     socket.onopen = () =>
-      socket.send(JSON.stringify({ type: "hello", guest: identity.guest, tab: identity.name, key, page, seen, ...hello() }));
+      socket.send(JSON.stringify({ type: "hello", guest: identity.guest, tab: identity.name, key: link.pass, page, seen, ...hello() }));
     socket.onmessage = ({ data }) => receive(read(data), data.length || data.byteLength);
     socket.onerror = () => {}; // without this, Node.js ends the program
     socket.onclose = ({ code, reason: why }) => {
       end = { code, why };
       if (code === 4001 && !single) identity.renew();
       disconnect();
-      if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), on({ type: "refused", why });
+      if (code === 4003 && link.url !== home && !events.signal.aborted) { // the page's own computer may come back
+        urls = [...new Set([home, ...urls])].filter((url) => url !== link.url);
+        if (urls.length === 1) on({ type: "refused", why });
+        later(0.2);
+      } else if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), on({ type: "refused", why });
       else if (!events.signal.aborted) later(Math.min(5, 0.1 * 2 ** tries) * (0.5 + Math.random())); // not all phones at once
     };
     later(8);
+  };
+
+  const noteGateways = ({ gateways, passes: given, foreign = [] }) => {
+    for (const url of gateways) {
+      // An earlier version gives no passes, but tells the other gateways the one that it has accepted.
+      passes.set(url, given ? given[url] || passes.get(url) || "" : passes.get(url) || link.pass);
+      if (foreign.includes(url) && url !== home) owners.delete(url);
+      else if (!link.isForeign) owners.add(url);
+    }
+    urls = [...new Set([link.url, ...gateways, home])];
+  };
+
+  // A stranger's computer lacks the files of this page, so the page returns when its own one answers.
+  const returnHome = async (from) => {
+    const isAway = () => socket === from && link.isOpen;
+    if (!isAway()) return;
+    const request = { method: "HEAD", cache: "no-store", signal: AbortSignal.timeout?.(5000) };
+    const answer = await fetch(new URL("zyre.css", home.replace("ws", "http")), request).catch(() => {});
+    if (!answer?.ok || !isAway()) return setTimeout(returnHome, 2000, from);
+    attempt(() => (identity.phone["zyre-gateway"] = home));
+    open();
   };
 
   const receive = (message, size) => {
     const { type } = message;
     isExpecting = false;
     later(25); // a gateway is never silent for over 10 s
-    if (message.gateways) urls = [link.url, ...message.gateways];
+    if (message.gateways) noteGateways(message);
     if (UNCOUNTED.includes(type)) return take(message, size);
     if (!("got" in message)) return held ? held.push([message, size]) : count(message, size);
     unsent.splice(0, message.got - got);
@@ -120,6 +148,7 @@ export function connect({ home, key, single, WebSocket, hello, on }) {
     link.isOpen = wasOpen = true;
     tries = taken = takenSize = 0;
     end = undefined;
+    if (link.isForeign) setTimeout(returnHome, 2000, socket);
     on(message);
   };
 
@@ -139,6 +168,7 @@ export function connect({ home, key, single, WebSocket, hello, on }) {
     page,
     identity,
     isOpen: false,
+    get isForeign() { return !owners.has(link.url); },
     /** Sends a message exactly once: now, or after the next connection. */
     send(type, fields, values = []) {
       if (values.length > 64) throw new RangeError("a message has at most 64 values");

@@ -7,7 +7,8 @@ const shown = new Set(); // elements with the codes
 /** Asks the gateway of a room from now on, so that the codes lead to another computer when the first has died. */
 export const useRoom = (joined) => (room = joined).on("welcome", () => shown.forEach(showCodes));
 
-const ask = async () => (await fetch(room?.places.code ?? "zyre.qr", { method: "POST", body: location.href })).json();
+const ownLink = () => (room ? `${location.href.split("#")[0]}#${room.places.key}` : location.href); // no other gateway gets the key
+const ask = async () => (await fetch(room?.places.code ?? "zyre.qr", { method: "POST", body: ownLink() })).json();
 const picture = (svg, alt) => make("img", { alt, src: "data:image/svg+xml," + encodeURIComponent(svg) });
 
 const address = (url) => make("code", {}, ...url.split(/(?=#)/).flatMap((part) => [part, make("wbr")])); // the key stays whole

@@ -173,6 +173,8 @@ export interface Room<Shown = Record<string, any>> {
   readonly peers: Map<string, Peer>;
   /** The uuid of the node that serves the page. */
   readonly gateway: string;
+  /** The names of other people's computers that take part in this page. */
+  readonly partners?: readonly string[];
   on<Type extends keyof Events>(type: Type, listener: (event: Events[Type] & { type: Type }) => unknown): this;
   shout(...values: unknown[]): void;
   shoutTo(group: string, ...values: unknown[]): void;

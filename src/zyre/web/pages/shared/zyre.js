@@ -23,7 +23,7 @@ export async function join(groups = [], options = {}) {
 
   const emit = (type, message) => listeners[type]?.forEach((listener) => safely(() => listener({ type, ...message })));
   const [everything, onChange] = makeStore(() => ({}));
-  const beside = (place) => place && new URL(place, link.url.replace("ws", "http")).href; // at the present gateway
+  const beside = (place) => place && new URL(`./${place}`, link.url.replace("ws", "http")).href; // at the present gateway
   const firstGroup = () => wanted[0] ?? room.groups[0];
 
   // Each store is opened once. After a refusal, it can be tried again.
@@ -75,7 +75,9 @@ export async function join(groups = [], options = {}) {
 
   const welcome = ({ files, upload, ...message }) => {
     if (message.fresh) room.peers.clear();
-    Object.assign(room, message, { places: { files, code: beside("zyre.qr") }, download: beside(files), upload: beside(upload) });
+    Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
+    room.places.isForeign = link.isForeign;
+    if (link.isForeign) room.upload = undefined;
     name = message.name;
     time.onWelcome();
     mirrors.forEach((mirror) => mirror.open());
@@ -92,6 +94,7 @@ export async function join(groups = [], options = {}) {
     if (type === "time" || type === "barrier") return time.receive(frame);
     if (store !== undefined) return mirrors.get(store)?.receive(frame);
     if (type === "refusal") return emit("refused", { what: frame.what, why: frame.error });
+    if (type === "gateways") (room.partners = frame.partners), onChange();
     if (type === "offline") mirrors.forEach((mirror) => (mirror.isCurrent = false)), onChange();
     if (type === "refused" && !frame.what) onRefused(new Error(frame.why));
     receiveMessage(frame);

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from collections import Counter
+from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any, Final
@@ -12,10 +13,12 @@ from typing import Any, Final
 from zyre.errors import InvalidConfig
 from zyre.support.plain_text import counted
 from zyre.support.textfiles import file_state, not_utf8, read_text
+from zyre.web.file_digests import FileDigests
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.talk.slides import Slide, read_slides
 from zyre.web.questions import answers_name, count_answers
 from zyre.web.results import Rows, save_results
+from zyre.web.ties import PAGE, Contents, digest_of
 
 __all__ = ["start"]
 
@@ -32,6 +35,8 @@ def start(page: Page, path: Path | None = None, out: Path | None = None) -> None
     """Show the slides in the file ``path``, by default an example. Raises InvalidConfig."""
     path = path or _EXAMPLE
     page.group += " " + path.stem[:_LONGEST_NAME].encode("utf-8", "replace").decode()
+    page.keep_personal()
+    page.item_of_call = lambda call, arguments: f"picture {arguments['name']}" if call == "picture" else PAGE
     talk = _Talk(page, path)
     page.call(talk.slides)
     page.call(talk.picture)
@@ -59,7 +64,8 @@ class _Talk:
     """The slides in a file, as it was last saved."""
 
     def __init__(self, page: Page, path: Path) -> None:
-        self._state, self._path = page.state, path
+        self._page, self._state, self._path = page, page.state, path
+        self._digests, self._example = FileDigests(), _read(_EXAMPLE)
         self._read: tuple[int, ...] | None = None
         self._slides: list[Slide] = []
         self._questions: dict[str, tuple[int, dict[str, Any]]] = {}
@@ -70,13 +76,27 @@ class _Talk:
         """Read the file if it has changed. Raises InvalidConfig, and then keeps the former slides."""
         if self._read != (read := file_state(self._path)):
             self._read = read
-            self._slides = slides = _read(self._path)
+            slides = _read(self._path)
+            self._page.set_contents(self._contents(slides))  # first, so that no stranger gets the new slides
+            self._slides = slides
             asked = {one.question["id"]: (number, one.question) for number, one in enumerate(slides, 1) if one.question}
             self._questions = self._questions | asked
             for number, slide in enumerate(slides, 1):
                 for name in (name for name in slide.pictures if not os.path.isfile(self._path.parent / name)):
                     _log.warning("slide %d: there is no picture %r beside %s", number, name, self._path)
             self._state["version"] = blake2b(ascii(slides).encode(), digest_size=8).hexdigest()
+        self._page.set_contents(self._contents(self._slides))
+
+    def _contents(self, slides: list[Slide]) -> Contents:
+        """Return the slides with their notes, and each picture. Every computer has the example."""
+        if slides == self._example:
+            return {}
+        contents = {(whole := digest_of(ascii(slides))): (PAGE,)}
+        for name in {name for slide in slides for name in slide.pictures}:
+            with suppress(OSError, ValueError):
+                if (path := self._path.parent / name).is_file():
+                    contents[digest_of(whole, name, self._digests.of(path))] = (f"picture {name}",)
+        return contents
 
     def slides(self, guest: Caller) -> list[dict[str, Any]]:
         """Return all slides."""

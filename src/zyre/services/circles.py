@@ -1,0 +1,41 @@
+"""Limits a shared state, a document or a shared folder to certain peers: its *circle*.
+
+In an open cluster, every node sees the name of a group and can join it. So a name keeps no node out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from zyre.identity import PeerId
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
+
+__all__ = ["Circles", "circles_of"]
+
+
+class Circles:
+    """The circles of one node, by the name of a group or a document. Other names are open to all peers."""
+
+    def __init__(self) -> None:
+        self.listeners: list[Callable[[str, PeerId], object]] = []
+        """Called with the name and the peer, after a peer was added to a circle or removed from it."""
+        self._peers: dict[str, frozenset[PeerId]] = {}
+
+    def admits(self, name: str, peer: PeerId) -> bool:
+        """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
+        return name not in self._peers or peer in self._peers[name]
+
+    def limit(self, name: str, peers: frozenset[PeerId] = frozenset()) -> None:
+        """Replace a circle. The first call must come before its content is opened."""
+        before, self._peers[name] = self._peers.get(name, peers), peers
+        for peer in before ^ peers:
+            for listener in tuple(self.listeners):
+                listener(name, peer)
+
+
+def circles_of(node: BaseNode) -> Circles:
+    """Return the circles of a node."""
+    return node._service(Circles, lambda node: Circles())
