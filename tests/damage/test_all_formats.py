@@ -12,6 +12,15 @@ HERE = Path(__file__).parent
 MODULES = sorted(path.stem for path in HERE.glob("*_formats.py") if not path.stem.startswith("test_"))
 FORMATS = [stored for name in MODULES for stored in importlib.import_module(f"tests.damage.{name}").FORMATS]
 MANY = pytest.param(500, marks=[pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)])
+#: zyre only reads these files, or writes them as drafts for a person.
+TYPED_BY_PEOPLE = {"scenario"}
+
+
+def test_each_format_of_the_manual_is_damaged_here():
+    page = (HERE.parents[1] / "docs" / "compatibility.md").read_text()
+    section = page.partition("## Stored formats")[2].partition("\n## ")[0]
+    _, *rows = (line.split("|")[1].strip() for line in section.splitlines() if line.startswith("| "))
+    assert set(rows) == {stored.row for stored in FORMATS} | TYPED_BY_PEOPLE
 
 
 @pytest.mark.parametrize("count", [len(KINDS), MANY])
