@@ -64,6 +64,7 @@ PEER_PORTS: Final = 64
 #: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
 #: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
 #: ``empty``        a message without frames arrives without frames (others get one empty frame, which libzyre needs)
+#: ``gaps``         a node tells a peer of messages that were lost between two connections
 #: ``goodbye``      a node that leaves says so over TCP, too, because the UDP beacon may get lost
 #: ``incarnation``  peers distinguish a restarted node from an unreachable one, and from a second node with its identity
 #: ``introduce``    peers introduce a new node to all peers that they know, if it could not find them by broadcast
@@ -79,7 +80,7 @@ PEER_PORTS: Final = 64
 SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
-        *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
+        *("gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

@@ -277,10 +277,10 @@ class Leaderless(FromPeer):
 
 @dataclass(frozen=True, slots=True)
 class Gap(FromPeer):
-    """Messages of a peer were lost, according to the numbers in the messages that do arrive. The peer is still present.
+    """Messages of a peer were lost. The peer is still present.
 
-    ``missed`` is the number of lost messages. Several messages that were sent together count as one here. The delivery
-    statistics of the sender (``fates``) count each of them.
+    ``missed`` is the number of lost messages, which may include messages of the protocol and of services. Several
+    messages that were sent together may count as one. The delivery statistics of the sender (``fates``) count each.
     """
 
     peer: PeerId

@@ -98,6 +98,7 @@ class Dispatch(Part):
     def _on_shout(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         group = zre.decode_shout_group(frames[1])
         if record.permitted is not None and not self._access_control.admits(record, group):
+            self._delivery.losses.on_forbidden(record, 1)
             return
         (record.books or record.account).heard += 1
         if type(frames) is LargeFrames:

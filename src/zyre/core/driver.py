@@ -466,9 +466,21 @@ class Driver:
         """Send a message to a group. Returns the number of peers that get it, and the peers with full queues."""
         if self._tap is not None:
             self._tap(self._clock.now(), "shout", (group, content))
+        self._date_shout()
         sent_and_blocked = self._outgoing.shout(group, content)
         self._perform()
         return sent_and_blocked
+
+    def _date_shout(self) -> None:
+        """A relayed shout needs its time. Small clusters do not pay for reading the clock."""
+        if self.machine.overlay.is_running:
+            self.machine.overlay.relay.now = self._clock.now()
+
+    def miss_shouts(self, group: str, shouts: int) -> None:
+        """Count shouts that are sent to the members of a group one by one, for members that may return."""
+        if self.machine.gaps.absences.members(group):
+            self._record("change", "miss_shouts", (group, shouts))
+            self.machine.gaps.absences.miss(group, shouts)
 
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
@@ -515,6 +527,7 @@ class Driver:
             behind = [(peer, 0) for peer in blocked]
         else:
             others += able
+            self.miss_shouts(group, len(contents))
         for peer in others:
             handled, sent_here = self.bundle(peer, group, contents)
             sent += sent_here
@@ -527,6 +540,7 @@ class Driver:
         them, and the members with full queues."""
         if self._tap is not None:
             self._tap(self._clock.now(), "shout_bundle", (group, contents))
+        self._date_shout()
         sent_and_blocked = self._bundles.shout_bundle(group, contents)
         self._perform()
         return sent_and_blocked

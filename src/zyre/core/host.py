@@ -480,6 +480,14 @@ class Host(ABC):
         with self.calling("gossip_connect") as driver:
             driver.on_gossip(key, contact)
 
+    def begin_shout(self, group: str) -> Roster:
+        """Return the members of a group, to each of which the caller sends one shout. Members that are taken for gone
+        get a Gap event for it when they return."""
+        if self.machine.gaps.absences.members(group):  # one lookup, which is safe without the lock
+            with self.calling("shout") as driver:
+                driver.miss_shouts(group, 1)
+        return self.roster.in_group(group)
+
     def refuse(self, messages: int) -> None:
         """Count messages that were not sent, because their receivers do not support reliable or durable messages."""
         with self.calling("shout") as driver:

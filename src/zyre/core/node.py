@@ -33,6 +33,7 @@ from zyre.core.messaging.bundles import Bundles
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.delivery_reports import DeliveryReports
 from zyre.core.messaging.durable_sender import DurableSender
+from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import Outgoing
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import Delivery
@@ -82,7 +83,7 @@ class NodeMachine:
         "_running", "_timer_handlers", "_timers", "_timing", "asides", "bundles", "cluster", "counters", "deadlines",
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
-        "transfers",
+        "gaps", "transfers",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -151,7 +152,8 @@ class NodeMachine:
         self.reliable = Reliable(shared, on_pressure=self._delivery_reports.on_pressure, await_entries=await_entries)
         self.durable = DurableSender(shared, self.reliable, await_entries)
         self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
-        self._delivery_reports.companions.append(self.transfers.look)
+        self.gaps = Gaps(shared, await_entries)
+        self._delivery_reports.companions += (self.transfers.look, self.gaps.look)
 
     def _make_groups(self, shared: Shared) -> None:
         """Create the components for groups, headers, leaders and locks."""
@@ -202,12 +204,13 @@ class NodeMachine:
             self.transfers,
             self.guests,
             self.overlay,
+            self.gaps,
         )
 
     def _make_overlay(self, shared: Shared, links: Links, collisions: Collisions) -> None:
         """Create the component for large clusters."""
         self.overlay = Overlay(
-            *(shared, self._membership, links, self._announcer),
+            *(shared, self._membership, links, self._announcer, self.gaps),
             on_twin=collisions.suspect,
             needed=(self.reliable.waiting, self.durable.waiting, self.transfers.waiting),
             has_guests=self.guests.has_own,
@@ -486,6 +489,9 @@ class NodeMachine:
                 return
             if sequence == record.received + 1:
                 record.received = sequence
+            elif record.ignores_former_link:
+                self.counters.violations[Violation.STRANGER] += 1
+                return
             elif missed := missed_before(record, sequence):
                 self.state_sync.on_missed(record, missed, now)
             self.counters.received += 1
@@ -521,6 +527,8 @@ class NodeMachine:
     def _receive_unnumbered(self, kind: int, frames: Sequence[bytes], now: float) -> None:
         """Handle a message that is exempt from the check of sequence numbers: LINK, HELLO, or an unknown message."""
         if kind == _LINK:
+            if frames[0] not in self.directory.by_frame and "gaps" in self.extensions:
+                self.overlay.on_former_link(frames[0])
             self.direct_links.receive(frames, now)
         elif kind == _HELLO:
             self.handshake.on_hello(frames, now)

@@ -24,6 +24,8 @@ __all__ = ["NodeProfile"]
 
 #: The extensions on which ``roster`` builds.
 _FOR_ROSTER: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "news", "tally"})
+#: The extensions on which ``gaps`` builds.
+_FOR_GAPS: Final = frozenset({"incarnation", "tally"})
 
 
 class NodeProfile(NamedTuple):
@@ -80,6 +82,8 @@ class NodeProfile(NamedTuple):
         offered = chosen_extensions(extensions) - (frozenset() if durable else {"durable"})
         if not offered >= _FOR_ROSTER or config.limits.peers <= config.limits.mesh:
             offered -= {"roster"}
+        if not offered >= _FOR_GAPS:
+            offered -= {"gaps"}
         if offered:  # a plain 36/ZRE node has no notices
             offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}
         return cls(

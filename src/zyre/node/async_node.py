@@ -246,7 +246,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         name = check_group(group)
         content = encode_content(frames, codec)
         if at is not None:
-            members = [peer.uuid for peer in self._host.roster.in_group(name)]
+            members = [peer.uuid for peer in self._host.begin_shout(name)]
             return Receipts(self._send_at(members, name, content, at, (mode, ttl)))
         if ttl is not None or self._mode(mode, name) != "best_effort":
             return await self._send_assured_to_all(name, content, self._mode(mode, name), ttl)

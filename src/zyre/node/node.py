@@ -255,7 +255,7 @@ class Node(BaseNode, Bulk, Caller):
         if send_batch is None:
             group = check_group(group)
         if at is not None:
-            members = [peer.uuid for peer in self._host.roster.in_group(group)]
+            members = [peer.uuid for peer in self._host.begin_shout(group)]
             return Receipts(self._send_at(members, group, content, at, (mode, ttl)))
         if ttl is None and self._mode(mode, group) == "best_effort":
             if send_batch is not None and send_batch.take(content):

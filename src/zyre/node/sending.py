@@ -106,7 +106,7 @@ class Sends:
         the message at once, best-effort.
         """
         require_ttl(mode, ttl)
-        members = self._host.roster.in_group(group)
+        members = self._host.begin_shout(group)
         nodes = members.nodes
         able = [peer.uuid for peer in nodes if mode in peer.extensions]
         if len(able) != len(nodes):

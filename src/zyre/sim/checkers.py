@@ -108,6 +108,9 @@ class Checker:
         frame of each of its messages at the receiver.
         """
 
+    def on_blocked(self, world: World, node: SimNode, peer: PeerId) -> None:
+        """Called when a full queue has not accepted the last whisper or shout of a ``node`` to a ``peer``."""
+
     def on_pause(self, world: World) -> None:
         """Called at regular intervals of virtual time, and at the end of the simulation."""
 
@@ -264,8 +267,10 @@ class ResourceLimits(Checker):
         ahead = at - node.box.clock.now()
         if at < NEVER and ahead > timing.expired + 1:
             self.fail(world, f"{node.name} has set a timer {ahead:.1f} s ahead")
+        # in a large cluster, calls without a time use that of the last periodic check
+        late = timing.ask if node.machine.overlay.is_running else _LATE
         # the timer is late, and not only because the clock was just changed
-        if ahead < -_LATE and node.box.clock.base < world.now():
+        if ahead < -late and node.box.clock.base < world.now():
             self.fail(world, f"{node.name} has a timer that is {-ahead:.1f} s overdue")
 
     def _check_memory(self, world: World, node: SimNode) -> None:
@@ -313,12 +318,13 @@ def all_checkers() -> tuple[Checker, ...]:
     """New instances of all checkers, for one simulation."""
     from zyre.sim.delivery_checkers import DurableDelivery, LargeMessages, ReliableDelivery, TrueReceipts
     from zyre.sim.event_checker import EventState, LeaderTerms
+    from zyre.sim.loss_checker import ReportedLosses
     from zyre.sim.message_accounts import GreetingLimit, MessageAccounts, Recipients
     from zyre.sim.protocol_checker import DeadPeers, OwnViolations
 
     telling = Lifecycle(), Restarts(), SenderOrder(), CrashReports(), EventState(), LeaderTerms()
     reckoning = MessageAccounts(), Recipients(), ReliableDelivery(), TrueReceipts(), LargeMessages(), DurableDelivery()
-    return (*telling, ResourceLimits(), GreetingLimit(), OwnViolations(), DeadPeers(), *reckoning)
+    return (*telling, ResourceLimits(), GreetingLimit(), OwnViolations(), DeadPeers(), *reckoning, ReportedLosses())
 
 
 def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOTHING) -> None:

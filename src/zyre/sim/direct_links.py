@@ -87,6 +87,8 @@ class DirectEnd:
         if self.is_broken or not self.is_open or not self.other.is_open:
             if self.is_leaving:
                 self.lose()
+            elif self.is_open and not self.is_broken and self.way.end(connected=True) is not None:
+                self.host.network.after_delay(self.tell_of_loss)  # TCP answers data for a closed end with a reset
             return  # ``reclaim`` returns the messages to the node
         if not self.other.is_read:
             return  # ``read`` sends the messages again

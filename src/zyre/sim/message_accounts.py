@@ -10,6 +10,9 @@ accepted must end in one of these ways:
    started at the address of a dead node. The node counts the message as a protocol violation ("stranger").
 4. It still waits in a queue.
 
+Relayed shouts, and Gap events for losses between two connections, belong to no single network message.
+``loss_checker`` checks them.
+
 Real nodes cannot detect a loss if no later message arrives. The simulator can, because it has caused the loss. So for
 all nodes together, the number of accepted messages must be equal to arrived + lost + waiting messages.
 
@@ -25,12 +28,14 @@ from dataclasses import fields
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from zyre.core.states import READY
 from zyre.events import Event, Gap, Shout, Whisper
 from zyre.fates import Fate, Fates
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
+from zyre.roster import Peer
 from zyre.sim.checkers import KEPT, Checker, is_large
 from zyre.sim.numbered_messages import number_of
-from zyre.wire import bundle, zre
+from zyre.wire import bundle, gaps, zre
 from zyre.wire.bundle import Content
 from zyre.wire.direct import LINK
 from zyre.wire.incarnations import read_incarnation
@@ -64,6 +69,8 @@ class MessageAccounts(Checker):
         """For each node, the groups for which the network lost a JOIN or LEAVE message of this node."""
         self._due: dict[SimNode, list[_Entry]] = defaultdict(list)
         """Events that a node's program must get for the messages that are being processed now."""
+        self._totalled: dict[SimNode, float] = {}
+        """When a node last got the total of a peer's messages."""
         self._last: dict[tuple[SimNode, bytes], int] = {}
         self._former: dict[tuple[SimNode, bytes], int] = {}
         """The last sequence number on a sender's previous connection, which may still deliver messages after a new one
@@ -90,7 +97,9 @@ class MessageAccounts(Checker):
         message_id, sequence = zre.unpack_header(header)
         if message_id == LINK:  # has no sequence number
             return
-        known = node.peers.get(identity[1:])
+        known = _accepted_sender(node, identity, message_id, sequence)
+        if message_id == gaps.TOTAL:
+            self._totalled[node] = world.now()
         previous = self._number_before(node, identity, header, is_known=known is not None)
         count = _carried(arguments[0][1:])
         self._told[identity] += count if known is not None else 0
@@ -152,7 +161,8 @@ class MessageAccounts(Checker):
             # one piece
             if (entry := _entry(event)) in due or not is_large(node, event)
         ]
-        if told != due:
+        further: tuple[type[Event], ...] = (Gap,) if self._totalled.get(node) == world.now() else ()
+        if not _agree(told, due, (Shout, Gap) if node.machine.overlay.is_running else further):
             self.fail(world, f"{node.name} got the events {told} for the messages {due}")
 
     def on_lost(self, world: World, sender: str, identity: bytes, messages: Sequence[Sequence[bytes]]) -> None:
@@ -186,6 +196,7 @@ class MessageAccounts(Checker):
             fates = node.host.statistics().fates
             waiting_here = sum(record.queue.messages for record in node.machine.directory if record.queue)
             taken = node.transport.data_taken + node.machine.counters.ledger.posted + waiting_here
+            taken += node.machine.counters.ledger.relayed
             if not fates.balanced or fates.offered - fates.refused != taken or min(_amounts(fates)) < 0:
                 self.fail(
                     world, f"the statistics of {node.name} do not add up: {fates}, but its links accepted {taken}"
@@ -217,7 +228,8 @@ _GIVEN: Final[dict[str, Callable[..., tuple[Iterable[PeerId], str, Sequence[Cont
 
 
 def _members(node: SimNode, group: str) -> list[PeerId]:
-    return [peer.uuid for peer in node.peers.in_group(group)]
+    """The known members of a group, and NOBODY for the group as a whole."""
+    return [NOBODY, *(peer.uuid for peer in node.peers.in_group(group))]
 
 
 def _lives_at(world: World, node: SimNode) -> Iterator[PeerId]:
@@ -255,6 +267,8 @@ class Recipients(Checker):
             if isinstance(event, (Whisper, Shout)) and number_of(event.content) is not None:
                 group = event.group if isinstance(event, Shout) else ""
                 what = group, event.content
+                if group and node.machine.overlay.is_running and (event.peer, NOBODY, *what) in self._given:
+                    continue  # a relayed shout also reaches members of which its sender does not know yet
                 if all((event.peer, life, *what) not in self._given for life in _lives_at(world, node)):
                     self.fail(world, f"{node.name} got {event}, which {event.name} did not send to it")
 
@@ -284,6 +298,26 @@ class GreetingLimit(Checker):
         if self._greetings[pair] > self._most:
             sender = PeerId.parse(pair[1][1:]).short
             self.fail(world, f"{node.name} was greeted {self._greetings[pair]} times in one second by {sender}")
+
+
+def _accepted_sender(node: SimNode, identity: bytes, message_id: int, sequence: int) -> Peer | None:
+    """The sender of a message, if the node has a connection to it. In a large cluster, to know it is not enough."""
+    record = node.machine.directory.by_frame.get(identity)
+    if record is None or record.state is not READY:
+        return None
+    is_former = record.ignores_former_link and (message_id == zre.HELLO or sequence != record.received + 1)
+    return None if is_former else record.to_public()
+
+
+def _agree(told: Sequence[_Entry], due: Sequence[_Entry], further: tuple[type[Event], ...]) -> bool:
+    """Whether the events are those that are due, in their order, and perhaps others of the ``further`` types."""
+    found = 0
+    for entry in told:
+        if found < len(due) and entry == due[found]:
+            found += 1
+        elif entry[0] not in further:
+            return False
+    return found == len(due)
 
 
 def _have_interfaces(world: World, node: SimNode, identity: bytes) -> bool:

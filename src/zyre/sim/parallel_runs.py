@@ -15,6 +15,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import TextIO
 
@@ -26,13 +27,14 @@ __all__ = ["main", "outcomes"]
 _LEGEND = "   seeds   wall s   virtual h   messages    events   failed"
 
 
-def outcomes(seeds: Iterable[int], jobs: int = 1) -> Iterator[Outcome]:
+def outcomes(seeds: Iterable[int], jobs: int = 1, *, sparse: bool = False) -> Iterator[Outcome]:
     """Simulate the random scenario of each seed. Yields the results in the order of the seeds."""
+    run_seed = partial(run, sparse=sparse)
     if jobs == 1:
-        yield from map(run, seeds)
+        yield from map(run_seed, seeds)
         return
     with ProcessPoolExecutor(jobs) as pool:
-        yield from pool.map(run, seeds, chunksize=20)
+        yield from pool.map(run_seed, seeds, chunksize=20)
 
 
 def main(arguments: list[str] | None = None, out: TextIO = sys.stdout) -> int:
@@ -42,7 +44,7 @@ def main(arguments: list[str] | None = None, out: TextIO = sys.stdout) -> int:
     totals: Counter[str] = Counter()
     begin = time.perf_counter()
     print(_LEGEND, file=out)
-    for outcome in outcomes(options.seeds, options.jobs):
+    for outcome in outcomes(options.seeds, options.jobs, sparse=options.sparse):
         totals.update(seeds=1, seconds=outcome.seconds, messages=outcome.messages, events=outcome.events)  # type: ignore[call-overload]
         if outcome.failed:
             failures.append(outcome)
@@ -50,7 +52,7 @@ def main(arguments: list[str] | None = None, out: TextIO = sys.stdout) -> int:
         if totals["seeds"] % 500 == 0:
             print(_line(totals, len(failures), begin), file=out, flush=True)
     print(_line(totals, len(failures), begin), file=out, flush=True)
-    _explain(failures, options.keep, out)
+    _explain(failures, options.keep, out, sparse=options.sparse)
     return 1 if failures else 0
 
 
@@ -59,10 +61,10 @@ def _line(totals: Counter[str], failed: int, begin: float) -> str:
     return f"{totals['seeds']:8} {wall:8.1f} {hours:11.1f} {totals['messages']:10} {totals['events']:9} {failed:8}"
 
 
-def _explain(failures: list[Outcome], keep: Path | None, out: TextIO) -> None:
+def _explain(failures: list[Outcome], keep: Path | None, out: TextIO, *, sparse: bool) -> None:
     """For each broken rule, reduce the first failing scenario to what is necessary, and print it."""
     for rule, seed in {outcome.rule: outcome.seed for outcome in reversed(failures)}.items():
-        history, outcome = shrink_seed(seed)
+        history, outcome = shrink_seed(seed, sparse=sparse)
         text = write(Scenario(history, about=f"What was wrong: {outcome.rule}: {outcome.what} (from seed {seed})"))
         print(f"\n# {rule}, from seed {seed}\n{text}", file=out, flush=True)
         if keep is not None:
@@ -75,6 +77,7 @@ def _options() -> argparse.ArgumentParser:
     parser.add_argument("--seeds", type=_range, default=range(200), metavar="FIRST:END", help="default 0:200")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="processes, default 1")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="write small failing scenarios there")
+    parser.add_argument("--sparse", action="store_true", help="clusters that relay their shouts")
     return parser
 
 

@@ -292,6 +292,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "stop_connecting": Driver.stop_connecting,
     "recall": Driver.connect_earlier_peers,
     "gossiped": Driver.on_gossip,
+    "miss_shouts": Driver.miss_shouts,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,
     "put_guest": Driver.put_guest,  # in journals of earlier versions

@@ -31,7 +31,7 @@ class SimSending:
 
     __slots__ = (
         "_scheduler", "_driver", "_require_running", "_wakers", "given", "group_batches", "is_closing", "patience",
-        "peer_batches",
+        "on_blocked", "peer_batches",
     )  # fmt: skip
 
     def __init__(
@@ -46,6 +46,8 @@ class SimSending:
         """
         self.is_closing = False
         """Whether the node is about to stop, and accepts no more messages of its program."""
+        self.on_blocked: Callable[[PeerId], object] = lambda peer: None
+        """Is told of each peer with no room for a best-effort message."""
         self._driver = driver
         self._scheduler = scheduler
         self._require_running = require_running
@@ -55,9 +57,14 @@ class SimSending:
         self.given += outcome not in _NOT_SENT
         return outcome
 
+    def _count_best_effort(self, peer: PeerId, outcome: Outcome) -> Outcome:
+        if outcome is Outcome.BLOCKED:
+            self.on_blocked(peer)
+        return self._count(outcome)
+
     def whisper_nowait(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
         self._require_running("whisper")
-        return self._count(self._driver.whisper(peer, content))
+        return self._count_best_effort(peer, self._driver.whisper(peer, content))
 
     def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> bool:
         return self._retry(peer, partial(self.whisper_nowait, peer, content)) is Outcome.SENT
@@ -72,11 +79,13 @@ class SimSending:
         self._require_running("shout")
         sent, blocked = self._driver.shout(group, content)
         self.given += len(self._driver.roster.in_group(group)) - len(blocked)
+        for peer in blocked:
+            self.on_blocked(peer)
         return sent, blocked
 
     def shout_to_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         self._require_running("shout")
-        return self._count(self._driver.shout_to(peer, group, content))
+        return self._count_best_effort(peer, self._driver.shout_to(peer, group, content))
 
     def shout(self, group: str, content: tuple[bytes, ...]) -> int:
         sent, blocked = self.shout_nowait(group, content)
@@ -88,6 +97,8 @@ class SimSending:
         self._require_running("shout" if group else "whisper")
         handled, sent = self._driver.bundle(peer, group, contents)
         self.given += handled
+        if handled < len(contents):
+            self.on_blocked(peer)
         return handled, sent
 
     def shout_many_nowait(self, group: str, contents: Sequence[Content]) -> tuple[int, list[tuple[PeerId, int]]]:
@@ -95,6 +106,8 @@ class SimSending:
         sent, behind = self._driver.shout_many(group, contents)
         left = sum(len(contents) - handled for _, handled in behind)
         self.given += len(self._driver.roster.in_group(group)) * len(contents) - left
+        for peer, _ in behind:
+            self.on_blocked(peer)
         return sent, behind
 
     def post_nowait(self, peer: PeerId, group: str, content: tuple[bytes, ...], sink: Sink) -> Outcome:

@@ -31,9 +31,11 @@ from zyre.sim.checkers import (
 from zyre.sim.conditions import LAN
 from zyre.sim.delivery_checkers import check_durable_messages, check_receipts
 from zyre.sim.history import History, begin
+from zyre.sim.loss_checker import check_losses
 from zyre.sim.message_accounts import MessageAccounts
 from zyre.sim.random_history import random_history
 from zyre.sim.shrink import shrink
+from zyre.sim.sparse_history import sparse_history
 from zyre.sim.world import World
 
 __all__ = ["Outcome", "examine", "fails_like", "run_phases", "run", "shrink_seed", "check_stays_quiet"]
@@ -65,9 +67,9 @@ class Outcome:
         return bool(self.rule)
 
 
-def run(seed: int) -> Outcome:
-    """Simulate the random scenario that belongs to a seed."""
-    return examine(random_history(seed))
+def run(seed: int, *, sparse: bool = False) -> Outcome:
+    """Simulate the random scenario that belongs to a seed; with ``sparse``, that of a large cluster."""
+    return examine(sparse_history(seed) if sparse else random_history(seed))
 
 
 def examine(history: History, checkers: Iterable[Checker] | None = None) -> Outcome:
@@ -118,6 +120,7 @@ def run_phases(
         check_agreement(world, unheard)
         check_leaders(world, unheard)
         check_fates(world)
+        check_losses(world)
         check_receipts(world)
         check_durable_messages(world)
 
@@ -143,9 +146,9 @@ def fails_like(rule: str) -> Callable[[History], bool]:
     return lambda history: examine(history).rule == rule
 
 
-def shrink_seed(seed: int) -> tuple[History, Outcome]:
+def shrink_seed(seed: int, *, sparse: bool = False) -> tuple[History, Outcome]:
     """Reduce the failing scenario of a seed to what is necessary. Returns the smaller scenario and its outcome."""
-    history = random_history(seed)
+    history = sparse_history(seed) if sparse else random_history(seed)
     small = shrink(history, fails_like(examine(history).rule))
     return small, examine(small)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
@@ -164,6 +165,7 @@ class World:
             SimStore(self.agenda) if store is True else store or None,
         )
         node = SimNode(self, host)
+        host.sending.on_blocked = partial(self._on_blocked, node)
         self.nodes.append(node)
         self._by_host[host] = node
         self.chart.names[name] = None
@@ -397,6 +399,10 @@ class World:
     def _on_lost(self, sender: SimTransport, messages: Sequence[Sequence[bytes]]) -> None:
         for checker in self.checkers:
             checker.on_lost(self, sender.host.name, sender.identity, messages)
+
+    def _on_blocked(self, node: SimNode, peer: PeerId) -> None:
+        for checker in self.checkers:
+            checker.on_blocked(self, node, peer)
 
     def _tap_for(self, profile: NodeProfile) -> Tap | None:
         """A function that passes each input of a node to the checkers and the checksum. None if neither needs it."""

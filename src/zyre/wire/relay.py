@@ -8,13 +8,17 @@ Each process numbers its relayed shouts from 1. A stream is the UUID and the inc
      99 BEGIN    the answer to a FETCH without a number: "for you, the stream begins with this number"
     100 AFTER    "I send you nothing until you have my shouts up to this number"
     101 REACHED  the answer to AFTER
+
+Fields with a default belong to the extension ``gaps``. Nodes without it ignore them, and pass them on.
 """
 
 from __future__ import annotations
 
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
-from zyre.wire.codec import Number4, ShortStr, raw
+from zyre.errors import DecodeError
+from zyre.wire.codec import Layout, Number4, Number8, ShortStr, raw
+from zyre.wire.gaps import Total
 
 __all__ = [
     "AFTER",
@@ -24,10 +28,12 @@ __all__ = [
     "MESSAGE_NAMES",
     "REACHED",
     "RELAYED",
+    "Begin",
     "Fetch",
     "Heads",
     "Position",
     "Relayed",
+    "without_contents",
 ]
 
 RELAYED: Final = 96
@@ -58,21 +64,34 @@ class Relayed(NamedTuple):
     """Whether other nodes may still store the previous shout. Otherwise a new receiver begins with this one."""
     group: ShortStr
     served: bytes
-    """The UUIDs of the members that get the shouts from the sender itself, 16 bytes each."""
+    """The UUIDs of the peers to which the sender shouts over a connection, 16 bytes each."""
     entry: bytes
     """The sender's entry, if it has changed since the previous shout. So its Join event comes before the shout."""
     contents: tuple[tuple[bytes, ...], ...]
+    places: tuple[Number8, ...] = ()
+    """For each of ``served``: the position of the first shout among all messages to that peer, from 1; otherwise 0."""
+    totals: tuple[Total, ...] = ()
+    """For peers that may have lost earlier messages, and have no connection."""
 
 
 class Position(NamedTuple):
-    """The content of BEGIN, AFTER and REACHED."""
+    """The content of AFTER and REACHED."""
 
     stream: Stream
     number: Number4
 
 
+class Begin(NamedTuple):
+    stream: Stream
+    number: Number4
+    ages: tuple[tuple[Number4, Number8], ...] = ()
+    """Numbers of shouts, each with its least age in milliseconds. With these, the receiver chooses the beginning."""
+
+
 class Heads(NamedTuple):
     positions: tuple[Position, ...]
+    ages: tuple[Number8, ...] = ()
+    """For each position: the least age of that shout in milliseconds."""
 
 
 class Fetch(NamedTuple):
@@ -81,3 +100,16 @@ class Fetch(NamedTuple):
     stream: Stream
     number: Number4
     milliseconds: Number4
+
+
+_RELAYED: Final = Layout(Relayed)
+
+
+def without_contents(fields: bytes) -> bytes:
+    """The fields of RELAYED with zeros in place of the program's frames, for a journal. Empty if they are damaged."""
+    try:
+        copy = _RELAYED.decode(fields)
+    except DecodeError:
+        return b""
+    blank = tuple(tuple(bytes(len(frame)) for frame in content) for content in copy.contents)
+    return _RELAYED.encode(copy._replace(contents=blank))

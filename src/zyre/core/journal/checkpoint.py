@@ -37,6 +37,7 @@ from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
 from zyre.support.frozen_dict import FrozenDict
+from zyre.wire.relay import without_contents
 
 __all__ = ["ADDED", "RENAMED", "RENAMED_MEMBERS", "freeze", "thaw"]
 
@@ -49,6 +50,10 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.messaging.durable_stream.DurableOutbox.renumbered": lambda stored: set(),
     "zyre.core.messaging.durable_stream.DurableInbox.highest": lambda stored: 0,
     "zyre.core.messaging.reliable_stream.IncomingStream.life": lambda stored: 0,
+    "zyre.core.overlay.link.Link.heads_at": lambda stored: stored.sent_at,
+    "zyre.core.overlay.stream.Stream.marks": lambda stored: (),
+    "zyre.core.overlay.stream.Stream.older": lambda stored: 0,
+    "zyre.core.overlay.stream.Stream.shown": lambda stored: 0,
 }
 
 Frozen: TypeAlias = Any
@@ -62,6 +67,7 @@ _CONTENTS: Final = frozenset(
     {
         *("UnackedMessage.content", "DurableMessage.content", "SentMessage.content", "Waiting.content"),
         *("Series.contents", "OutgoingTransfer.frames", "IncomingTransfer.ready", "IncomingTransfer.buffer"),
+        "Stream.copies",
     }
 )
 #: Attributes that a checkpoint leaves out, by class: functions outside of the core, which are no state of the node.
@@ -194,6 +200,8 @@ class _Freezer:
 
 def _blank(content: Any) -> Any:
     """Replace the frames of messages by zeros of the same size."""
+    if isinstance(content, dict):  # the copies of relayed shouts
+        return {number: (at, without_contents(fields)) for number, (at, fields) in content.items()}
     if isinstance(content, BytesIO):
         return BytesIO(bytes(len(content.getbuffer())))
     return bytes(len(content)) if isinstance(content, bytes) else type(content)(map(_blank, content))

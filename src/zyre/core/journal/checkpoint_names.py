@@ -84,6 +84,7 @@ core.presence.verification core.presence.crash_check
 _REMOVED: Final = ("core.second_choice",)
 
 _CLASSES: Final = """
+core.overlay.relay.Stream core.overlay.stream.Stream
 core.absentees.Absentees core.elections.election_messages.RecentlyDeparted
 core.admission.Greeting core.admission.hello.ReceivedHello
 core.admission.Speech core.admission.hello.HelloFields

@@ -46,13 +46,14 @@ from zyre.core.own_addresses import Interface, Locality
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.wire import guests
+from zyre.wire import guests, relay
 from zyre.wire.batch import BATCH
 from zyre.wire.bundle import BUNDLE, Content
 from zyre.wire.chunk import CHUNK, decode_chunk
 from zyre.wire.direct import LINK, without_secrets
 from zyre.wire.durable import LETTERS
 from zyre.wire.services import MARK
+from zyre.wire.zre import HEADER_SIZE
 
 __all__ = ["Kind", "decode_payload", "encode_answer", "input_encoders"]
 
@@ -66,6 +67,7 @@ _ELIDED: Final = 0x80000000
 #: memory.
 _LONGEST_BLANK: Final = 1 << 24
 _CHUNK: Final = bytes((CHUNK,))
+_RELAYED: Final = bytes((relay.RELAYED,))
 _LINK: Final = bytes((LINK,))
 _COMBINED: Final = tuple(bytes((message_id,)) for message_id in (BATCH, BUNDLE, LETTERS, CHUNK))
 #: Number of frames of a received message that are always recorded: the sender's identity and the header. The behaviour
@@ -124,8 +126,15 @@ def _pack_sizes(frames: Sequence[bytes], kept: int) -> bytes:
 
 def _pack_arrived(frames: Sequence[bytes]) -> bytes:
     """Encode a received message without the contents of the application's messages."""
-    frames = _divided(frames)
+    frames = _divided((*frames[:1], *_without_relayed(frames[1:])))
     return _pack_sizes(frames, _frames_to_record(frames))
+
+
+def _without_relayed(frames: Sequence[bytes]) -> Sequence[bytes]:
+    """Remove the contents of a relayed shout, which are in the same frame as its header."""
+    if not frames or frames[0][2:3] != _RELAYED:
+        return frames
+    return (bytes(frames[0][:HEADER_SIZE]) + relay.without_contents(frames[0][HEADER_SIZE:]), *frames[1:])
 
 
 def _without_secrets(frames: Sequence[bytes]) -> Sequence[bytes]:
@@ -138,7 +147,7 @@ def _without_secrets(frames: Sequence[bytes]) -> Sequence[bytes]:
 
 def encode_answer(number: int, messages: Sequence[Sequence[bytes]], contents: bool) -> bytes:
     """Encode the payload of an ANSWER record: a number, and the messages that a broken direct connection returns."""
-    packed = (_pack_frames(frames) if contents else _pack_sizes(frames, 1) for frames in messages)
+    packed = (_pack_frames(frames) if contents else _pack_sizes(_without_relayed(frames), 1) for frames in messages)
     return _U64.pack(number) + _pack_frames(tuple(packed))
 
 

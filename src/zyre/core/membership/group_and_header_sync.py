@@ -164,6 +164,7 @@ class StateSync(Part):
         self._groups.accept_any_status(record)
         self._request_state(record, now)
         self._delivery.report_loss(record)
+        self._delivery.losses.on_interruption(record, max(0, missed))
         if missed < 0:
             self._counters.violations[Violation.SEQUENCE_BACKWARDS] += 1
             return
@@ -201,6 +202,7 @@ class StateSync(Part):
         own_hello, groups = self._own_hello, self._groups
         tell = state_sync.Tell(own_hello.version, groups.status, tuple(groups.own), own_hello.public_headers)
         self._delivery.send(record, state_sync.TELL, encode_extension(tell))
+        self._delivery.on_missed_by(record)
         groups.repeat_arrivals(record, record.groups)
 
     def _on_tell(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:

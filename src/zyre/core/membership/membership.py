@@ -81,6 +81,9 @@ class LargeCluster:
         """Handle the HELLO of a listed peer. Returns False if the peer must be admitted as a new one."""
         return False
 
+    def hold(self, record: PeerRecord) -> None:
+        """Called before such a HELLO as in ``on_resumed`` is handled: messages to the peer may have to wait."""
+
     def on_resumed(self, record: PeerRecord, now: float) -> None:
         """Called when the same process of a connected peer has sent HELLO again."""
 
@@ -285,6 +288,7 @@ class Membership(Part):
             elif action is Action.REPLACE:
                 self._depart(greeting.peer, action)
             elif action is Action.RESUME and previous is not None:
+                self.large.hold(previous)
                 self._resume(previous, hello_fields, now)
                 self.large.on_resumed(previous, now)
 
@@ -356,6 +360,7 @@ class Membership(Part):
         """Mark a peer as connected that the program already knows as ``known``."""
         record.state, record.is_own_kind, record.incarnation = READY, True, incarnation
         record.name, record.extensions, record.headers = known.name, known.extensions, known.headers
+        record.is_first_link = False
         self._groups.attach(record, tuple(sorted(known.groups)))
         for tell in self._entry_listeners:
             tell(record, now)
@@ -499,7 +504,9 @@ class Membership(Part):
         That also ends an endless exchange between two plain 36/ZRE nodes that each take the other's HELLO for a
         restart.
         """
-        record.received = hello_fields.sequence
+        if hello_fields.sequence != record.received + 1:
+            self._delivery.losses.on_interruption(record)
+        record.received, record.is_first_link = hello_fields.sequence, False
         self.failure_detector.heard(record, now)
         self.peer_updates.take_headers(record, hello_fields.headers)
         self.peer_updates.take_groups(record, hello_fields.groups, hello_fields.status)
@@ -535,6 +542,8 @@ class Membership(Part):
         if record.state is ABSENT:
             return
         entered = record.state is READY
+        if entered:
+            self._delivery.losses.on_exit(record.to_public(), record.incarnation, reason)
         self._close(record, flush=reason == "revoked")
         self._groups.remove(record)
         if entered:

@@ -7,13 +7,14 @@ messages (``window_of``). Peers without the extension get the messages one by on
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
 from zyre.core.admission.access import AccessControl
 from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.messaging.outgoing import RelayShouts
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
@@ -32,8 +33,7 @@ class Bundles(Part):
 
     __slots__ = ("_bursting", "_access_control", "_guests", "_happenings", "_window", "relay")
 
-    relay: Callable[[str, Sequence[Sequence[bytes]]], int]
-    """Serves the members of a group that have no connection; see ``overlay.relay``."""
+    relay: RelayShouts
 
     def __init__(self, shared: Shared, access_control: AccessControl, guests: GuestMessages) -> None:
         super().__init__(shared)
@@ -92,21 +92,26 @@ class Bundles(Part):
     def shout_bundle(self, group: str, contents: Sequence[Content]) -> tuple[int, tuple[PeerId, ...]]:
         """Send shouts as one frame to each member that supports bundles. Returns the number of members that get them,
         and the members with full queues."""
+        sent, blocked = self.relay(group, contents, self._shout_to_connected)
+        return sent, tuple(blocked)
+
+    def _shout_to_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
         fields, body = bundle.encode_bundle(group, contents)
-        sent, blocked = self.relay(group, contents) if self._directory.listed else 0, []
+        sent, blocked = 0, []
         for record in self._groups.connected(group).values():
             if _understands(record):
                 outcome = self._delivery.offer_bundle(record, len(contents), fields, body)
                 sent += outcome is Outcome.SENT
                 if outcome is Outcome.BLOCKED:
                     blocked.append(record.peer)
-        return sent, tuple(blocked)
+        return sent, blocked
 
     # -- receiving several messages as one -----------------------------------------------------------------------
 
     def _on_bundle(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         found = bundle.decode_bundle(frames[1], frames[2:])
         if found.group and record.permitted is not None and not self._access_control.admits(record, found.group):
+            self._delivery.losses.on_forbidden(record, found.messages)
             return
         record.account.heard += found.messages
         self._happenings.append(ReceivedBundle(record.peer, record.name, found))

@@ -96,7 +96,7 @@ class ChunkedTransfers(Part):
         octets = sum(map(len, contents))
         if not kept:
             if transfer_queue.queue and transfer_queue.octets + octets > self._limits.kept_bytes:
-                return self._shed() if record.shedding_large else Outcome.BLOCKED
+                return self._delivery.shed(record, 1) if record.shedding_large else Outcome.BLOCKED
             self._counters.ledger.keep()
             transfer_queue.offered += 1
         self._numbers += 1
@@ -117,11 +117,6 @@ class ChunkedTransfers(Part):
                 return
             fields, octets = chunk.encode_chunk(piece)
             self._delivery.transmit_whole(record, chunk.CHUNK, fields, (octets,))
-
-    def _shed(self) -> Outcome:
-        self._counters.dropped["peer_slow"] += 1
-        self._counters.ledger.refuse()
-        return Outcome.SHED
 
     def look(self, now: float) -> bool:
         """If a peer has acknowledged nothing since the last call, send the message to this peer again from the last
@@ -186,6 +181,8 @@ class ChunkedTransfers(Part):
             transfer_queue.delivered += fate is Fate.DELIVERED
             transfer_queue.refused += fate is Fate.REFUSED
             self._counters.ledger.settle(1, fate)
+            if fate is Fate.REFUSED and record.overlay is not None:
+                self._delivery.losses.skip(record, 1)
             return
         record.carrying = any(other.kept for other in transfer_queue.queue)
         waiting = (self._reliable, self._durable)
@@ -266,6 +263,7 @@ class ChunkedTransfers(Part):
         self._done.pop(record.peer, None)
         transfer_queue = self._queues.pop(record.peer, None)
         if transfer_queue is not None:
+            self._delivery.losses.skip(record, sum(not one.kept for one in transfer_queue.queue))
             self._end(transfer_queue, Fate.LOST)
 
     def _end(self, transfer_queue: TransferQueue, fate: Fate) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final
+from typing import Final, TypeAlias
 
 from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.outcome import Outcome
@@ -13,9 +13,15 @@ from zyre.core.peers.sequence import LOWEST_MODULUS
 from zyre.core.states import READY
 from zyre.identity import PeerId
 from zyre.wire import zre
+from zyre.wire.bundle import Content
 from zyre.wire.zre import pack_sequence
 
-__all__ = ["Outgoing"]
+__all__ = ["Outgoing", "RelayShouts", "ShoutToConnected"]
+
+#: Sends shouts to the connected members of a group. Returns how many get them, and the members with full queues.
+ShoutToConnected: TypeAlias = Callable[[str, Sequence[Content]], tuple[int, list[PeerId]]]
+#: Calls such a function, and also serves the members without a connection; see ``overlay.relay``.
+RelayShouts: TypeAlias = Callable[[str, Sequence[Content], ShoutToConnected], tuple[int, list[PeerId]]]
 
 #: The header of a WHISPER without its sequence number.
 _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
@@ -26,8 +32,7 @@ class Outgoing(Component):
 
     __slots__ = ("_guest_groups", "_guests", "relay")
 
-    relay: Callable[[str, Sequence[Sequence[bytes]]], int]
-    """Serves the members of a group that have no connection; see ``overlay.relay``."""
+    relay: RelayShouts
 
     def __init__(self, shared: Shared, guests: GuestMessages) -> None:
         super().__init__(shared)
@@ -73,14 +78,15 @@ class Outgoing(Component):
         """Send a message to all members of a group. Returns the number of receivers, and the peers with full queues.
         Some members are guests, which have no node of their own. The nodes that represent them get the message for
         them."""
-        relayed = self.relay(group, (content,)) if self._directory.listed else 0
-        members = self._groups.connected(group).values()
-        sent, blocked = self._delivery.offer_to_all(members, zre.SHOUT, zre.encode_shout(group), content)
-        sent += relayed
+        sent, blocked = self.relay(group, (content,), self._shout_to_connected)
         if group in self._guest_groups:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
         return sent, tuple(blocked)
+
+    def _shout_to_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
+        members = self._groups.connected(group).values()
+        return self._delivery.offer_to_all(members, zre.SHOUT, zre.encode_shout(group), contents[0])
 
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""

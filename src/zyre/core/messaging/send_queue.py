@@ -31,13 +31,15 @@ from zyre.core.peers.outqueue import (
     window_of,
 )
 from zyre.core.peers.peer import PeerRecord
+from zyre.events import ExitReason
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
+from zyre.roster import Peer
 from zyre.wire import bundle, chunk, delivery_reports, durable, leases, relay, reliable, roster, state_sync, zre
 from zyre.wire.direct import Step, decode_link, is_link
 
-__all__ = ["Delivery", "MessagesLost"]
+__all__ = ["Delivery", "LossCounter", "MessagesLost"]
 
 _DATA: Final = (zre.WHISPER, zre.SHOUT, bundle.BUNDLE)
 #: Protocol messages that are dropped while the connection is full. A late heartbeat or acknowledgement is useless, and
@@ -87,6 +89,33 @@ class MessagesLost(NamedTuple):
     peer: PeerId
 
 
+class LossCounter:
+    """Is told of everything by which best-effort messages can be lost. Implemented by ``gaps.Gaps``."""
+
+    __slots__ = ()
+
+    def on_closing(self, record: PeerRecord, queued: int) -> None:
+        """Called before the connection to a peer is closed, with the number of queued messages that are dropped."""
+
+    def skip(self, record: PeerRecord, messages: int) -> None:
+        """Count lost messages that never were in the peer's queue."""
+
+    def doubt(self, record: PeerRecord) -> None:
+        """Note that a peer needs the total of this node's messages, because it may have lost some."""
+
+    def tell_total(self, record: PeerRecord) -> None:
+        """Send this total, if the peer needs it and its connection has room."""
+
+    def on_interruption(self, record: PeerRecord, reported: int = 0) -> None:
+        """Called when the sequence numbers of a peer end, or have caused a Gap event for ``reported`` messages."""
+
+    def on_forbidden(self, record: PeerRecord, messages: int) -> None:
+        """Count messages that have arrived, but that the peer may not send."""
+
+    def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason) -> None:
+        """Called before a peer is removed."""
+
+
 class Delivery:
     """Numbers and queues the messages to all peers, and collects them for the I/O layer. Also numbers the
     connections."""
@@ -106,6 +135,7 @@ class Delivery:
         "effects",
         "end_direct",
         "large",
+        "losses",
         "not_data",
         "on_refused",
         "send_chunked",
@@ -130,6 +160,7 @@ class Delivery:
         ZeroMQ) to it; set by DirectLinks."""
         self.end_direct: Callable[[PeerRecord, bool], None] = self._do_without_direct
         """Called before a connection (link) is closed; set by DirectLinks."""
+        self.losses = LossCounter()
         self._counters = counters
         self._links = 0
         self.not_data = 0
@@ -151,8 +182,19 @@ class Delivery:
         """Do nothing, in a node without direct connections."""
 
     def report_loss(self, record: PeerRecord) -> None:
+        """Handle a sign that messages from or to a peer may be lost."""
+        self.tell_services(record.peer)
+        self.on_missed_by(record)
+
+    def on_missed_by(self, record: PeerRecord) -> None:
+        """Repeat the counts by which a peer finds out which messages it lacks."""
+        self.losses.doubt(record)
+        if record.overlay is not None:
+            record.overlay.heads_told = 0
+
+    def tell_services(self, peer: PeerId) -> None:
         """Tell the services of this node that messages from or to a peer may be lost."""
-        if (loss := MessagesLost(record.peer)) not in self.asides:
+        if (loss := MessagesLost(peer)) not in self.asides:
             self.asides.append(loss)
 
     def new_link(self) -> int:
@@ -170,11 +212,13 @@ class Delivery:
         self._counters.sent += 1
         self.not_data += 1
         self.effects.append(_new(Send, (record.link, self._greeting)))
-        if record.queue is not None:
+        if record.queue is not None or record.owes_total:
             self.send_queued(record)
 
-    def close(self, record: PeerRecord, *, flush: bool = False) -> None:
-        """Close the connection to a peer. The outcome of messages that the peer has not confirmed is then unknown."""
+    def close(self, record: PeerRecord, *, flush: bool = False, queued: int = 0) -> None:
+        """Close the connection to a peer. The outcome of messages that the peer has not confirmed is then unknown.
+        ``queued`` is the number of messages that were dropped from its queue."""
+        self.losses.on_closing(record, queued)
         self._counters.ledger.retire(record)
         if record.congested:
             self.wake_waiting()
@@ -288,11 +332,13 @@ class Delivery:
         """Refuse messages because the peer's queue is full. Callers that wait are woken when the queue has room."""
         record.queue = OutQueue() if record.queue is None else record.queue
         record.queue.sender_waits, record.queue.large_waits = True, is_large
-        return self._shed(record, messages) if record.shedding else Outcome.BLOCKED
+        return self.shed(record, messages) if record.shedding else Outcome.BLOCKED
 
     def send_queued(self, record: PeerRecord, most: int = _HANDFUL, octets: int = 0) -> None:
         """Send the first messages of a peer's queue: at most ``most`` messages and ``octets`` bytes (0 means the usual
         limit)."""
+        if record.owes_total:
+            self.losses.tell_total(record)
         is_held = record.on_hold or record.awaits_count
         if record.queue is None or is_held or (record.queue and self._fills_window(record)):
             return
@@ -377,9 +423,12 @@ class Delivery:
             self.want_direct(record)
         self.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, record.account.question()))
 
-    def _shed(self, record: PeerRecord, messages: int) -> Outcome:
+    def shed(self, record: PeerRecord, messages: int) -> Outcome:
+        """Drop messages for a slow peer. In a large cluster it gets a Gap event, as it would for relayed shouts."""
         self._counters.dropped["peer_slow"] += messages
         self._counters.ledger.refuse(messages)
+        if record.overlay is not None:
+            self.losses.skip(record, messages)
         return Outcome.SHED
 
     def _end_shedding(self, record: PeerRecord) -> None:
@@ -459,11 +508,11 @@ class Delivery:
 
     def part(self, record: PeerRecord, *, flush: bool) -> None:
         """Close the connection to a peer that is gone. Messages in its queue are counted as dropped."""
-        if record.queue:
-            self._counters.dropped["absent"] += record.queue.messages
-            self._counters.ledger.refuse(record.queue.messages)
+        if queued := record.queue.messages if record.queue else 0:
+            self._counters.dropped["absent"] += queued
+            self._counters.ledger.refuse(queued)
         record.queue = None
-        self.close(record, flush=flush)
+        self.close(record, flush=flush, queued=queued)
 
     def send_past(self, record: PeerRecord, message_id: int, fields: bytes) -> None:
         """Send a protocol message although other messages to the peer are being held back. It still waits for

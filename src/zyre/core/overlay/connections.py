@@ -37,8 +37,12 @@ __all__ = ["Connections"]
 _IDLE: Final = 60.0
 #: A connection that was never used stays for this share of ``Timing.ask``: a new node gets its first entries on it.
 _UNUSED: Final = 0.8
+#: A HELLO is repeated after this multiple of ``Timing.handshake``. Earlier repetitions would add to an overload.
+_UNANSWERED: Final = 2.0
 #: Messages that a new HELLO makes unnecessary.
 _IN_HELLO: Final = (zre.HELLO, zre.JOIN, zre.LEAVE)
+#: No sequence number follows this one.
+_NO_SEQUENCE: Final = -2
 
 
 class Connections(Component):
@@ -168,6 +172,11 @@ class Connections(Component):
         link.holds = True
         self._delivery.hold(link.record)
 
+    def hold_if_free(self, link: Link) -> None:
+        """Hold messages back until ``release``, unless they already wait for new keys."""
+        if link.holds or not link.record.on_hold:
+            self._hold(link)
+
     def release(self, link: Link, now: float) -> None:
         """Send the messages that were held back, unless there is still a reason to wait."""
         record = link.record
@@ -192,10 +201,17 @@ class Connections(Component):
             if link.token:
                 if now >= link.asked_at + self._timing.handshake:  # the answer is lost, and the peer may have closed
                     self._reopen(link, now)
+            elif link.record.awaits_hello and self._is_hello_lost(link, now):
+                self._reopen(link, now)
             elif link.is_wanted or link.flags & roster.KEEP or link.record.peer < self._own:
                 continue  # only one of the two nodes asks
             elif max(link.opened_at, link.asked_at) <= unused and self._is_idle(link.record):
                 self._ask_to_rest(link, now)
+
+    def _is_hello_lost(self, link: Link, now: float) -> bool:
+        """Whether a member runs, but does not answer. Its other signs of life would keep the messages waiting."""
+        runs = link.record.phase is ALIVE or link.record.answered_at > link.opened_at
+        return runs and now >= link.opened_at + _UNANSWERED * self._timing.handshake
 
     def _is_used(self, link: Link, now: float) -> bool:
         record = link.record
@@ -252,17 +268,21 @@ class Connections(Component):
         """Handle a further HELLO of a connected member, which had closed its connection, and lost what it knew of
         it."""
         link.token, link.told, link.is_new, link.heads_told, link.others_told = 0, None, True, 0, 0
-        if link.holds or not link.record.on_hold:
-            self._hold(link)
         self.on_answered(link, now)
+
+    def ignore_rest(self, link: Link, now: float) -> None:
+        """Accept nothing more from a connection that the peer has closed, because its messages are accounted for."""
+        if not link.record.awaits_hello:
+            self._reopen(link, now)
+        link.record.received = _NO_SEQUENCE
 
     def _reopen(self, link: Link, now: float) -> None:
         record = link.record
         backlog = tuple(held for held in record.backlog if held[0] not in _IN_HELLO)
+        self._hold(link)
         self._membership.reopen(record, record.endpoint)
         record.backlog, record.awaits_hello, record.awaits_count = backlog, True, False
         link.token, link.told, link.is_new, link.opened_at = 0, None, True, now
-        self._hold(link)
 
     def close(self, record: PeerRecord, entry: Entry, *, flush: bool) -> None:
         """Close the connection to a peer that stays present. ``entry`` describes the peer from now on."""

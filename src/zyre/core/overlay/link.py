@@ -19,7 +19,7 @@ class Link:
     __slots__ = (
         "accused", "after", "asked_at", "depth", "differs_since", "flags", "heads_told", "holds", "is_active",
         "is_chosen", "is_new", "is_wanted", "opened_at", "others_told", "record", "root", "sent_at", "token", "told",
-        "traffic", "unsent", "used_at",
+        "heads_at", "traffic", "unsent", "used_at",
     )  # fmt: skip
 
     def __init__(self, record: PeerRecord, now: float) -> None:
@@ -48,7 +48,7 @@ class Link:
         self.unsent: list[bytes] = []
         self.told: tuple[int, bytes, int] | None = None
         """Flags, root and depth in the last STATUS."""
-        self.sent_at = -NEVER
+        self.sent_at = self.heads_at = -NEVER
         self.heads_told = 0
         self.others_told = 0
         # questions during which messages to the peer are held back

@@ -20,12 +20,13 @@ from enum import Enum
 from itertools import chain, islice
 from typing import Final
 
-from zyre.core.admission.hello import HelloFields
+from zyre.core.admission.hello import HelloFields, read_identity
 from zyre.core.beacon import FoundPeer, Source
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import FewDescriptors
 from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import LargeCluster, Membership
+from zyre.core.messaging.gaps import Gaps
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.density import Density
 from zyre.core.overlay.entry import RINGS
@@ -92,6 +93,7 @@ class Overlay(Part, LargeCluster):
         membership: Membership,
         links: Links,
         announcer: Announcer,
+        gaps: Gaps,
         *,
         on_twin: Callable[[Endpoint, float], None],
         needed: tuple[Callable[[], Iterable[PeerId]], ...],
@@ -110,8 +112,8 @@ class Overlay(Part, LargeCluster):
         self.needs_few_beacons = False
         """Whether this node has found its place in a large cluster."""
         self.density = Density(profile.config)
-        self.relay = relay = Relay(shared)
-        self.table = table = relay.table = Table(shared, membership, relay.is_awaited)
+        self.relay = relay = Relay(shared, gaps)
+        self.table = table = relay.table = Table(shared, membership, gaps, relay.is_awaited)
         self.connections = connections = relay.connections = Connections(shared, membership, table, links)
         self.exchange = exchange = relay.exchange = Exchange(shared, table, connections)
         self._watch = Watch(shared, table, connections, exchange, announcer.announce_now)
@@ -147,7 +149,7 @@ class Overlay(Part, LargeCluster):
 
     def start(self, locality: Locality, now: float) -> None:
         self._is_able = self._is_able and locality.bound.is_tcp
-        self._started_at = now
+        self._started_at = self.relay.started_at = now
         if self._is_able:
             self._membership.await_entries(self)
 
@@ -306,6 +308,16 @@ class Overlay(Part, LargeCluster):
     def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
         self._greetings.on_answer(record, now)
         return self.connections.on_hello(record, hello_fields, now)
+
+    def on_former_link(self, identity: bytes) -> None:
+        """Connect to a listed peer that asks about a direct connection. It has missed the end of its link, and would
+        send nothing else until it gets an answer."""
+        if (peer := read_identity(identity)) is not None:
+            self.connections.open(peer, self.connections.now)
+
+    def hold(self, record: PeerRecord) -> None:
+        if record.overlay is not None:
+            self.connections.hold_if_free(record.overlay)
 
     def on_resumed(self, record: PeerRecord, now: float) -> None:
         if record.overlay is not None:

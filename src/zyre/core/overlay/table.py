@@ -18,6 +18,7 @@ from typing import Final
 
 from zyre.core.effects import Probe
 from zyre.core.membership.membership import Membership
+from zyre.core.messaging.gaps import Gaps
 from zyre.core.overlay.entry import Entry, notice
 from zyre.core.overlay.rings import Rings
 from zyre.core.part import Component, Shared
@@ -51,10 +52,10 @@ class Table(Component):
     ``is_awaited`` tells whether last messages of a member that has left are still on their way.
     """
 
-    def __init__(self, shared: Shared, membership: Membership, is_awaited: Callable[[Entry], bool]) -> None:
+    def __init__(self, shared: Shared, membership: Membership, gaps: Gaps, is_awaited: Callable[[Entry], bool]) -> None:
         super().__init__(shared)
         profile = shared.profile
-        self._membership = membership
+        self._membership, self._gaps = membership, gaps
         self._is_awaited = is_awaited
         self._own, self.extensions = profile.identity, profile.extensions
         self._timing, self._limits = profile.config.timing, profile.config.limits
@@ -71,6 +72,8 @@ class Table(Component):
         self.lived = 0.0
         self.lost_at = -_REMEMBERED
         """When a member was last suspected or gone."""
+        self.doubted_at = -NEVER
+        """When a member was last waited for because of its silence."""
         self.added = 0
         """Number of members that became known as alive so far."""
         self.about_self: Entry | None = None
@@ -80,6 +83,8 @@ class Table(Component):
         self._doubted: dict[PeerId, float] = {}
         """Present peers without a valid entry, each with the time at which it counts as gone."""
         self._answered_at = self._patient_until = -_REMEMBERED
+        self._restarted: dict[PeerId, float] = {}
+        """Connected peers with the entry of another process, each with the time of its arrival."""
         self._gone: dict[PeerId, float] = {}
         self.avoided: dict[PeerId, float] = {}
         """Members that run, but that this node cannot reach, each with the time until which it is no neighbour."""
@@ -181,6 +186,10 @@ class Table(Component):
     def _announce(self, entries: list[Entry]) -> None:
         self._events += chain.from_iterable(map(_events, entries))
         self._directory.on_listed()
+        absent = self._gaps.absences.peers
+        for entry in entries if absent else ():
+            if entry.peer in absent and entry.public is not None:
+                self._gaps.on_return(entry.public, entry.incarnation)
         if self._groups.watched:
             joins = (event for entry in entries for event in entry.events if isinstance(event, Join))
             self._groups.changes += (Arrival(join.group, join.peer) for join in joins)
@@ -221,7 +230,10 @@ class Table(Component):
             return
         record = self._directory.by_id.get(peer)
         if record is not None and record.state is READY:
-            if not record.awaits_hello or record.incarnation == entry.incarnation:
+            if record.incarnation == entry.incarnation:
+                return
+            if not record.awaits_hello:
+                self._restarted.setdefault(peer, self.lived)
                 return
             self._membership.discard(record, "replaced")
         if peer in listed and listed[peer].incarnation != entry.incarnation:
@@ -290,8 +302,10 @@ class Table(Component):
 
     def unlist(self, peer: PeerId, reason: ExitReason) -> None:
         """Remove a listed peer. The program gets an Exit event."""
-        public = self._directory.listed.pop(peer).public
+        entry = self._directory.listed.pop(peer)
+        public = entry.public
         assert public is not None
+        self._gaps.on_exit(public, entry.incarnation, reason)
         self._directory.on_listed()
         self._events.append(Exit(peer, public.name, reason))
         self._counters.exits[reason] += 1
@@ -323,12 +337,28 @@ class Table(Component):
         if is_growing:
             self._answered_at = lived
         if self._doubted:
+            self.doubted_at = lived
             self._end_doubts()
+        if self._restarted:
+            self._show_restarted()
         while self._gone and lived >= self._gone[peer := next(iter(self._gone))] + _REMEMBERED:
             del self._gone[peer], self.entries[peer]
         for peer in [peer for peer, until in self.avoided.items() if lived >= until] if self.avoided else ():
             del self.avoided[peer]
             self.rings.is_outdated = True
+
+    def _show_restarted(self) -> None:
+        """List new processes that have not replaced the connection to their predecessor by a HELLO of their own."""
+        for peer, since in list(self._restarted.items()):
+            entry, record = self.entries.get(peer), self._directory.by_id.get(peer)
+            if entry is None or entry.state is not _ALIVE or (record and record.incarnation == entry.incarnation):
+                del self._restarted[peer]
+            elif record is None:
+                del self._restarted[peer]
+                self._show(entry)
+            elif 0 < record.incarnation < entry.incarnation and self.lived >= since + self._timing.ask:
+                self._membership.discard(record, "replaced")
+                self._show(entry)
 
     def _end_doubts(self) -> None:
         timing, due = self._timing, self.lived

@@ -90,7 +90,7 @@ class Ledger:
     """The outcomes of all messages that a node has sent. The counts of each connected peer are in its ``Account``, and
     ``fates`` adds them to the result. When a peer disconnects, its counts are added here."""
 
-    __slots__ = ("delivered", "ends", "kept", "lost", "offered", "posted", "refused", "unknown")
+    __slots__ = ("delivered", "ends", "kept", "lost", "offered", "posted", "refused", "relayed", "unknown")
 
     def __init__(self) -> None:
         self.offered = 0
@@ -98,6 +98,7 @@ class Ledger:
         self.refused = 0
         self.lost = 0
         self.unknown = 0
+        self.relayed = 0
         self.posted = 0
         """Number of reliable, durable and large messages that this node has accepted so far. It stores such messages
         until their outcome is known."""
@@ -129,6 +130,7 @@ class Ledger:
     def relay(self, messages: int) -> None:
         """Count shouts that other nodes pass on. Their receivers confirm nothing."""
         self.offered += messages
+        self.relayed += messages
         self.unknown += messages
 
     def retire(self, record: PeerRecord) -> None:

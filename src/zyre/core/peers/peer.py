@@ -55,6 +55,10 @@ class _RareAttributes:
     previous_link_received = -1
     """Last sequence number on the peer's previous connection, if the same process of the peer has connected again;
     otherwise -1."""
+    is_first_link = True
+    """Whether the peer's connection is the one that has caused its Enter event, and has brought no total yet."""
+    owes_total = False
+    """Whether the peer is told the total of this node's messages as soon as its connection has room."""
     replacements = 0
     """How many times in a row the peer has connected again within a short time."""
     # signs of life of the peer
@@ -123,6 +127,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         membership/group_and_header_sync        confirmed
         messaging/send_queue                    sent on_hold shedding
         messaging/chunks                        shedding_large
+        messaging/gaps                          is_first_link owes_total
         overlay/connections                     overlay awaits_hello
         peers/groups                            groups status
         peers/sequence                          received peer_sequence previous_link_received
@@ -222,7 +227,8 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         """Switch to a new connection, on which nothing was sent yet."""
         self.endpoint, self.link = endpoint, link
         self.sent = 0
-        self.blocked = self.congested = self.shedding = False
+        self.blocked = self.overlay is not None and self.overlay.holds
+        self.congested = self.shedding = False
         self.backlog = ()
         self.elsewhere_since = NEVER
         self.snapshot = None
@@ -282,6 +288,12 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
             return False
         moved = self.elsewhere_since == OUR_ADDRESS_CHANGED or not locality.is_attached_to(self.endpoint)
         return moved and locality.is_attached_to(endpoint)
+
+    @property
+    def ignores_former_link(self) -> bool:
+        """Whether a message out of sequence is dropped, because it belongs to a connection that this node has closed.
+        The peer's next total counts it."""
+        return self.awaits_hello and "gaps" in self.extensions
 
     @property
     def wants_goodbye(self) -> bool:

@@ -99,3 +99,5 @@ class Verification(Part):
             self._failure_detector.trust_link(record, now)
             if record.incarnation and (is_news or (doubted and not record.doubted)):
                 self._delivery.send(record, zre.HELLO, self._own_hello.hello_to(record.endpoint, answer=""))
+                self._delivery.on_missed_by(record)  # a HELLO hides a gap in the sequence numbers
+                self._delivery.losses.tell_total(record)

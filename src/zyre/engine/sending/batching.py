@@ -172,6 +172,7 @@ def _shout_past(
 
     Returns the number of messages that were sent and, for members that did not get all of them, how many they got.
     """
+    driver.miss_shouts(group, len(contents))
     sent, behind = 0, []
     for members in driver.machine.bundles.members(group):
         for peer in members:

@@ -1,0 +1,72 @@
+"""Counts the shouts that peers miss while this node takes them for gone.
+
+Such a peer may only be paused or cut off. It may never have removed this node, so no Exit event warns its program.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from zyre.identity import PeerId
+from zyre.roster import Peer
+
+__all__ = ["Absences"]
+
+
+@dataclass(slots=True)
+class MissedGroup:
+    members: int = 0
+    shouts: int = 0
+
+
+class Absence(NamedTuple):
+    incarnation: int
+    shouts: tuple[tuple[str, int], ...]
+    """Each group of the peer, with its count of shouts when the peer was removed."""
+
+
+class Absences:
+    """The peers that were removed without a goodbye: the latest ``most``, or as many as the cluster had."""
+
+    __slots__ = ("_most", "groups", "peers")
+
+    def __init__(self, most: int) -> None:
+        self._most = most
+        self.peers: dict[PeerId, Absence] = {}
+        self.groups: dict[str, MissedGroup] = {}
+
+    def begin(self, peer: Peer, incarnation: int, cluster_size: int) -> tuple[PeerId, ...]:
+        """Count for a peer from now on. Returns the peers that are forgotten to make room."""
+        groups = {name: self.groups.setdefault(name, MissedGroup()) for name in sorted(peer.groups)}
+        for group in groups.values():
+            group.members += 1
+        self.peers[peer.uuid] = Absence(incarnation, tuple((name, group.shouts) for name, group in groups.items()))
+        self._most = max(self._most, cluster_size)
+        if len(self.peers) <= self._most:
+            return ()
+        self._remove(oldest := next(iter(self.peers)))
+        return (oldest,)
+
+    def end(self, peer: Peer, incarnation: int) -> int | None:
+        """Return the number of shouts that a returning peer has missed; None if it is another process."""
+        absence = self.peers[peer.uuid]
+        missed = sum(self.groups[name].shouts - before for name, before in absence.shouts if name in peer.groups)
+        self._remove(peer.uuid)
+        return missed if absence.incarnation == incarnation else None
+
+    def _remove(self, peer: PeerId) -> None:
+        for name, _ in self.peers.pop(peer).shouts:
+            self.groups[name].members -= 1
+            if not self.groups[name].members:
+                del self.groups[name]
+
+    def members(self, group: str) -> int:
+        """Number of absent members of a group. Can be read without the node's lock."""
+        missed = self.groups.get(group)
+        return 0 if missed is None else missed.members
+
+    def miss(self, group: str, shouts: int) -> None:
+        """Count shouts that only the present members of a group get."""
+        if group in self.groups:
+            self.groups[group].shouts += shouts

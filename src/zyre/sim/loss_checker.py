@@ -1,0 +1,211 @@
+"""Follows each best-effort message from the sending program to the receiving one, whichever way it takes.
+
+A message is owed to a node that knows the sender, if the sender knows the node as a receiver, or did until it removed
+the node. The node's program must then get the message, or a later Gap event that counts it, or the sender's Exit event.
+A shout is no longer owed when the node leaves the group.
+
+The checker uses the calls and events of programs, not the numbers of the protocol.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from zyre.events import Enter, Event, Exit, Gap, Join, Leave, Shout, Whisper
+from zyre.identity import PeerId
+from zyre.sim.checkers import KEPT, Checker, is_large
+from zyre.wire.bundle import Content
+from zyre.wire.gaps import EXTENSION
+from zyre.wire.services import is_service_message
+
+if TYPE_CHECKING:
+    from zyre.sim.world import SimNode, World
+
+__all__ = ["ReportedLosses", "check_losses"]
+
+#: A message must be accounted for when this multiple of ``Timing.expired`` has passed without a fault.
+_PATIENCE: Final = 6.0
+
+#: For each sending method, a function that finds the receiver (None for all members), the group and the messages.
+_CALLS: Final[dict[str, Callable[..., tuple[PeerId | None, str, Sequence[Content]]]]] = {
+    "whisper": lambda peer, content: (peer, "", (content,)),
+    "shout": lambda group, content: (None, group, (content,)),
+    "shout_to": lambda peer, group, content: (peer, group, (content,)),
+    "bundle": lambda peer, group, contents: (peer, group, contents),
+    "shout_bundle": lambda group, contents: (None, group, contents),
+}
+
+
+class _Sent(NamedTuple):
+    group: str
+    digest: int
+    at: float
+
+
+@dataclass(slots=True)
+class _Way:
+    """The messages of one process to another one. Each is known by its position among all messages of the sender."""
+
+    groups: set[str] = field(default_factory=set)
+    """The groups of the receiver, as the sender last knew them."""
+    owed: dict[int, None] = field(default_factory=dict)
+    gaps: list[tuple[int, int]] = field(default_factory=list)
+    """For each Gap event: the number of messages that were sent before it, and its count."""
+    latest: int = -1
+    """The last message that was meant for the receiver."""
+    next: int = 0
+    """Earlier messages must not arrive any more."""
+
+    def first_unreported(self) -> int | None:
+        gaps, before, left = iter(self.gaps), 0, 0
+        for position in self.owed:
+            while not left or before <= position:
+                before, left = next(gaps, (-1, 0))
+                if before < 0:
+                    return position
+            left -= 1
+        return None
+
+
+class ReportedLosses(Checker):
+    """Checks that no message between nodes with this ``extension`` is lost in silence. In a large cluster, it also
+    checks that the whispers and shouts of a sender arrive once, and in their common order."""
+
+    rule = "a message arrives, or a Gap or an Exit"
+    wants_inputs = True
+
+    def __init__(self, extension: str = EXTENSION) -> None:
+        self._extension = extension
+        self._sent: dict[SimNode, list[_Sent]] = defaultdict(list)
+        self._ways: dict[SimNode, dict[SimNode, _Way]] = defaultdict(dict)
+        """By sender and receiver, since the receiver's first Enter event at the sender."""
+        self._present: dict[SimNode, dict[PeerId, SimNode]] = defaultdict(dict)
+        """For each node, the process of each present peer."""
+        self._processes: dict[tuple[PeerId, int], SimNode] = {}
+        self._troubled_at = 0.0
+
+    def _way(self, sender: SimNode, receiver: SimNode) -> _Way:
+        ways = self._ways[sender]
+        return ways.get(receiver) or ways.setdefault(receiver, _Way())
+
+    # -- calls of programs ---------------------------------------------------------------------------------------
+
+    def on_input(self, world: World, node: SimNode, what: str, arguments: tuple[Any, ...]) -> None:
+        if what in _CALLS:
+            self._on_send(world, node, *_CALLS[what](*arguments))
+        elif what == "start" and self._extension in node.host.profile.extensions:
+            self._processes[node.uuid, node.host.profile.incarnation] = node
+        elif what == "leave":
+            for sender in self._present[node].values():
+                way, sent = self._way(sender, node), self._sent[sender]
+                way.owed = {position: None for position in way.owed if sent[position].group != arguments[0]}
+
+    def _on_send(self, world: World, node: SimNode, to: PeerId | None, group: str, contents: Sequence[Content]) -> None:
+        if not group and is_service_message(contents[0]):
+            return
+        sent, ways = self._sent[node], self._ways[node]
+        position = len(sent)  # messages of one call count as one in a Gap event, so the first stands for all
+        sent += (_Sent(group, _digest(content), world.now()) for content in contents)
+        if to is not None:
+            receiver = self._present[node].get(to)
+            ways = {} if receiver is None else {receiver: ways[receiver]}
+        for receiver, way in ways.items():
+            way.latest = position
+            is_member = not group or (group in way.groups and group in receiver.machine.own_groups)
+            is_known = self._present[receiver].get(node.uuid) is node
+            if is_member and is_known and receiver.alive and not _may_refuse(node, receiver, contents[0]):
+                way.owed[position] = None
+
+    def on_blocked(self, world: World, node: SimNode, peer: PeerId) -> None:
+        if (receiver := self._present[node].get(peer)) is not None:
+            way = self._way(node, receiver)
+            way.owed.pop(way.latest, None)
+
+    # -- events --------------------------------------------------------------------------------------------------
+
+    def on_events(self, world: World, node: SimNode, events: list[Event]) -> None:
+        present = self._present[node]
+        for event in events if self._extension in node.host.profile.extensions else ():
+            if isinstance(event, Enter):
+                self._on_enter(node, event.peer)
+            if not isinstance(event, (Whisper, Shout)):
+                self._troubled_at = world.now()
+            if (other := present.get(event.peer)) is not None:
+                self._on_event(world, node, other, event)
+
+    def _on_enter(self, node: SimNode, peer: PeerId) -> None:
+        directory = node.machine.directory
+        known = directory.listed.get(peer) or directory.by_id.get(peer)
+        if known is not None and (other := self._processes.get((peer, known.incarnation))) is not None:
+            self._present[node][peer] = other
+            self._way(node, other).groups.clear()
+            if self._present[other].get(node.uuid) is not node:  # each has removed the other, so they begin again
+                self._way(other, node).groups.clear()
+
+    def _on_event(self, world: World, node: SimNode, other: SimNode, event: Event) -> None:
+        match event:
+            case Join(group=group):
+                self._way(node, other).groups.add(group)
+            case Leave(group=group):
+                self._way(node, other).groups.discard(group)
+            case Exit():
+                del self._present[node][event.peer]
+                self._way(other, node).owed.clear()
+            case Gap(missed=missed):
+                self._way(other, node).gaps.append((len(self._sent[other]), missed))
+            case Whisper() | Shout() if not isinstance(event, KEPT):
+                self._on_message(world, node, other, event)
+
+    def _on_message(self, world: World, node: SimNode, sender: SimNode, event: Whisper | Shout) -> None:
+        way, sent = self._way(sender, node), self._sent[sender]
+        message = event.group if isinstance(event, Shout) else "", _digest(event.content)
+        way.owed.pop(next((position for position in way.owed if sent[position][:2] == message), -1), None)
+        if not node.machine.overlay.is_running or is_large(node, event):  # small messages may overtake a large one
+            return
+        later = (position for position in range(way.next, len(sent)) if sent[position][:2] == message)
+        position = next(later, None)
+        if position is None:
+            self.fail(world, f"{node.name} got {event} twice, out of order, or although it was not sent")
+        else:
+            way.next = position + 1
+
+    # -- the verdict ---------------------------------------------------------------------------------------------
+
+    def on_pause(self, world: World) -> None:
+        nodes = world.alive
+        if world.network.blocked or any(node.host.stalled or not node.box.is_sound for node in nodes):
+            self._troubled_at = world.now()
+        due = world.now() - _PATIENCE * max((node.host.profile.config.timing.expired for node in nodes), default=0.0)
+        if self._troubled_at < due and not any(node.machine.has_queued or node.machine.receivers() for node in nodes):
+            self.check(world, due)
+
+    def check(self, world: World, due: float) -> None:
+        """Check the messages that were sent until the time ``due``."""
+        for sender, sent in self._sent.items():
+            for receiver, way in self._ways[sender].items():
+                position = way.first_unreported() if way.owed and receiver.alive else None
+                if position is not None and (lost := sent[position]).at <= due:
+                    what = f"shout to {lost.group}" if lost.group else "whisper"
+                    self.fail(world, f"{receiver.name} lacks the {what} that {sender.name} sent at {lost.at:.3f} s")
+
+
+def _digest(content: Sequence[bytes]) -> int:
+    return hash(tuple(map(bytes, content)))
+
+
+def _may_refuse(sender: SimNode, receiver: SimNode, content: Content) -> bool:
+    """Whether a message in a small cluster may count as refused, which only the statistics tell."""
+    record = sender.machine.directory.by_id.get(receiver.uuid)
+    if record is None or record.overlay is not None:
+        return False
+    return record.shedding or sum(map(len, content)) > sender.limits.chunk_window
+
+
+def check_losses(world: World) -> None:
+    """Check that all messages are accounted for, when the network has been quiet for a while. Raises CheckFailed."""
+    for checker in world.checkers:
+        if isinstance(checker, ReportedLosses):
+            checker.check(world, world.now())
