@@ -1,0 +1,91 @@
+"""Random histories of large clusters, with all checkers. More: ``python -m zyre.sim.swarm --sparse --seeds 0:5000``."""
+
+from dataclasses import replace
+
+import pytest
+
+from zyre.core.messaging.gaps import Gaps
+from zyre.core.overlay.relay import Relay
+from zyre.core.overlay.stream import Stream
+from zyre.events import Gap
+from zyre.sim import CheckFailed, all_checkers
+from zyre.sim.history import begin
+from zyre.sim.loss_checker import ReportedLosses
+from zyre.sim.sparse_history import is_healthy, sparse_history
+from zyre.sim.swarm import run_phases
+
+BATCH = 25
+#: Most clusters agree this many seconds after their faults. Only the others are simulated for their whole time.
+SOON = 8.0
+FAILED_ONCE = {
+    4: "a neighbour that had restarted with its identity was never listed again",
+    11: "after a lost HELLO, the peer's other messages kept the connection waiting for ever",
+    29: "a paused node asked in vain about a direct connection that its peer had closed",
+    36: "after a lost HELLO, beacons kept the connection waiting for ever",
+    57: "the simulated TCP did not reset a connection with a closed end",
+    63: "a checker took the timer of a call without a time for overdue",
+    73: "the checker expected shouts before two nodes had met again",
+}
+
+
+def simulate(history):
+    world = begin(history, all_checkers(), trace=False)
+    run_phases(history, world)
+    return world
+
+
+def play(seed):
+    history = sparse_history(seed)
+    try:
+        world = simulate(replace(history, settle=SOON))
+    except CheckFailed:
+        world = simulate(history)
+    if is_healthy(seed):
+        assert not [event for node in world.nodes for event in node.events if isinstance(event, Gap)], seed
+    return world
+
+
+def relays(world):
+    return any(node.machine.counters.ledger.relayed for node in world.nodes)
+
+
+def test_a_few_histories_break_no_rule():
+    assert sum(relays(play(seed)) for seed in range(4)) >= 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", FAILED_ONCE)
+def test_a_history_that_failed_once(seed):
+    play(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.full
+@pytest.mark.parametrize("first", range(0, 1000, BATCH))
+def test_a_thousand_histories_break_no_rule(first):
+    assert sum(relays(play(seed)) for seed in range(first, first + BATCH)) > BATCH // 2
+
+
+def begin_anywhere(stream):
+    stream.older = stream.head
+    return True
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("owner", "method", "defect", "words"),
+    [
+        (Gaps, "_compare", lambda *arguments: None, "lacks the"),
+        (Stream, "can_begin", begin_anywhere, "lacks the shout"),
+        (Relay, "_index_in", lambda *arguments: None, "twice"),
+    ],
+    ids=["no totals", "streams begin too late", "copies of direct shouts"],
+)
+def test_the_checker_finds_a_defect(owner, method, defect, words, monkeypatch):
+    def search():
+        for history in map(sparse_history, range(30)):
+            run_phases(history, begin(history, [ReportedLosses()], trace=False))
+
+    monkeypatch.setattr(owner, method, defect)
+    with pytest.raises(CheckFailed, match=words):
+        search()
