@@ -3,7 +3,7 @@
 import pytest
 
 from tests.cli.command import run
-from tests.pages.content import photo
+from tests.pages.content import PLACE, photo
 from tests.pages.test_vote import table
 from tests.support.nodes import until
 from tests.web.browser import PROJECTOR
@@ -91,6 +91,7 @@ def test_guests_get_neither_notes_nor_answers_nor_other_files(web, guest, tmp_pa
     assert {*mia.call("slides")[1]} == {"title", "html", "question"}
     assert speaker.call("slides")[1]["right"] == ["Mars"]
     assert [mia.post("picture", name=name).status_code for name in ("my lake.jpg", "slides.md")] == [200, 409]
+    assert PLACE not in mia.post("picture", name="my lake.jpg").content
     assert mia.write({"slide": 3})
     (tmp_path / "slides.md").write_text("# Saved again")
     until(lambda: mia.call("slides")[0]["title"] == "Saved again")
@@ -110,6 +111,9 @@ def test_the_room_takes_part_in_a_talk(web, browser, tmp_path):
     speaker.says("smile")
     projector.until(f"document.querySelector('aside code')?.innerText === {host.url!r}")
     assert "smile" not in projector.text()
+    projector.call("Emulation.setDeviceMetricsOverride", width=800, height=600, deviceScaleFactor=1, mobile=False)
+    projector.until("innerWidth === 800 && !document.querySelector('#notes').checkVisibility()")
+    projector.call("Emulation.setDeviceMetricsOverride", width=1280, height=720, deviceScaleFactor=1, mobile=False)
     speaker.tap("Next")
     mia.tap("Moon")
     projector.says("1 vote")

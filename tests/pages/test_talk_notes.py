@@ -69,3 +69,18 @@ def test_text_that_only_resembles_a_note_stays(caplog):
     (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats -->\n```\n%% d\ne -->\n```")
     assert (slide.notes, "line 4: the room sees this line" in caplog.text) == ("a", True)
     assert all(word in slide.html for word in ("A --&gt; B", "5%%", " c ", "coats", "%% d"))
+
+
+@pytest.mark.slow
+def test_no_other_route_leads_to_the_source(web, guest, tmp_path):
+    (source := tmp_path / "talk.md").write_text("# One\n![](talk.md) ![](same.png)\n<!-- secret -->")
+    (tmp_path / "same.png").hardlink_to(source)
+    (tmp_path / "index.html").write_text("<title>Own</title>")
+    host = web("--only", "talk,photos", "--talk", source, "--photos", tmp_path, "--add", tmp_path)
+    room, wall = guest(host.url, "talk"), guest(host.url, "photos")
+    own = room.base.replace("/talk/", f"/{tmp_path.name}/")
+    assert room.http.get(own).status_code == 200
+    answers = [wall.post("all"), room.post("slides")]
+    for name in ("talk.md", "same.png"):
+        answers += [room.post("picture", name=name), wall.file(name), room.http.get(own + name)]
+    assert [answer.url for answer in answers if b"secret" in answer.content] == []

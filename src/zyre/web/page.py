@@ -98,6 +98,8 @@ class Page:
         self.calls: dict[str, Callable[..., Any]] = {}
         self.mounts: dict[str, ASGIApp] = {}
         self.files: SharedFolder | None = None
+        self.hidden: list[Path] = []
+        """Files that no page of this site serves, also if they lie in its folder. Add them in ``start``."""
         self.on_file: Callable[[Caller, str], None] = lambda guest, name: None
         """Called with the guest that has uploaded a file, and its name. It must not wait."""
         self.on_event: Callable[[Event], None] = lambda event: None

@@ -137,7 +137,7 @@ class _Mounted:
         self._calls = Calls(page, app.gateway)
         if page.files is not None:
             app.gateway.stores.files[prefix] = page.files
-            page.files.on_name = self._on_file
+            page.files.on_name, page.files.hidden = self._on_file, page.hidden
         if not page.stores_state:
             app.gateway.stores.unstored.add(page.group)
         if page.rights == "maps":
@@ -152,6 +152,7 @@ class _Mounted:
             pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
         else:
             pages = _PageFiles(source, None if files is None else files.folder)
+        pages.hidden = self._page.hidden
         mounts = [Mount(f"/{path}", self._with_link(app)) for path, app in self._page.mounts.items()]
         return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", Public(pages))]
 
@@ -186,6 +187,9 @@ def serve_pages(
     """Serve the first page at the link, and the others below it. Returns the site, and the link for its host. Raises
     InvalidConfig, AddressInUse, NetworkError."""
     first, *others = pages
+    hidden = [path for page in pages for path in page.hidden]
+    for page in pages:
+        page.hidden = hidden
     groups = {page: _groups_of(page) for page in pages}
     free = frozenset(group for page in pages if page.rights == "all" for group in groups[page])
     guarded = {page.group for page in pages if page.rights != "all"}

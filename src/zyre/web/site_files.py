@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from html import escape
 from pathlib import Path
 from typing import Final
@@ -18,7 +18,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from zyre.support.left_out import LeftOut, is_own_file
-from zyre.web.file_listing import PRIVATE
+from zyre.web.file_listing import PRIVATE, is_among
 from zyre.web.media_types import content_type
 from zyre.web.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.private_files import has_private_content, has_private_name
@@ -54,6 +54,8 @@ class SiteFiles(StaticFiles):
         super().__init__(directory=folder, html=True)
         self.edit_page: Callable[[Path], bytes] | None = None
         """Returns the content that a browser gets in place of an HTML file."""
+        self.hidden: Collection[Path] = ()
+        """Further private files."""
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
         self._sources = Sources(folder)
@@ -102,7 +104,7 @@ class SiteFiles(StaticFiles):
             return True
         if self._uploads == Path(folder) and real.is_file() and not self._is_part_of_page(real):
             return True
-        return real.is_file() and has_private_content(real)
+        return real.is_file() and (is_among(real, self.hidden) or has_private_content(real))
 
     def _is_part_of_page(self, path: Path) -> bool:
         """Whether a file in a folder that is both served and shared is needed before a page can present its link."""

@@ -11,9 +11,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import InvalidConfig
+from zyre.support.left_out import LeftOut
 from zyre.support.plain_text import counted
 from zyre.support.textfiles import file_state, not_utf8, read_text
 from zyre.web.file_digests import FileDigests
+from zyre.web.file_listing import is_among
+from zyre.web.media.file_answer import FileAnswer
+from zyre.web.media.places import Withheld, WithoutPlace
+from zyre.web.media.previews import PICTURES
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.talk.slides import Slide, read_slides
 from zyre.web.questions import answers_name, count_answers
@@ -40,6 +45,7 @@ def start(page: Page, path: Path | None = None, out: Path | None = None) -> None
     talk = _Talk(page, path)
     page.call(talk.slides)
     page.call(talk.picture)
+    page.hidden.append(path)
     page.status = talk.status
     page.every(_LOOK, talk.load)
     save_results(page, out, ("slide", "question", "answer", "votes"), talk.rows)
@@ -70,6 +76,7 @@ class _Talk:
         self._slides: list[Slide] = []
         self._questions: dict[str, tuple[int, dict[str, Any]]] = {}
         """All questions with the numbers of their slides. Answers stay if their question is taken out."""
+        self._withheld = LeftOut("not shown on its slide")
         self.load()
 
     def load(self) -> None:
@@ -103,12 +110,18 @@ class _Talk:
         fields = ("title", "html", "question", *(("right", "notes") if guest.is_host else ()))
         return [{name: getattr(slide, name) for name in fields} for slide in self._slides]
 
-    def picture(self, guest: Caller, name: str) -> Path:
-        """Return a file that a slide shows."""
+    def picture(self, guest: Caller, name: str) -> FileAnswer:
+        """Return a picture that a slide shows. A photo is sent without its place."""
         path = self._path.parent / name
         if not any(name in slide.pictures for slide in self._slides) or not path.is_file():
             raise Refusal("The slides have no such picture.")
-        return path
+        if is_among(path, [self._path]) or path.suffix.lower() in (".md", ".markdown", ".txt"):
+            raise Refusal("This file is no picture.")
+        try:
+            return FileAnswer(path, WithoutPlace(path) if name.lower().endswith(PICTURES) else None)
+        except Withheld as reason:
+            self._withheld.add(name, str(reason))
+            raise Refusal(f"This picture is not sent: {reason}.") from None
 
     def status(self) -> str:
         """Return the number of the slide, and of the answers to it."""
