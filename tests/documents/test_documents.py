@@ -209,7 +209,8 @@ def test_a_program_ends_while_an_edit_arrives():
         arrives = threading.Event()
         def observe(event):
             arrives.set()
-            for _ in range(2000): time.sleep(0.001)
+            end = time.monotonic() + 1  # well below the time that the exit waits, also on a busy machine
+            while time.monotonic() < end: time.sleep(0.001)
         n = node(); n.start(); met(n)
         n.document("notes")["text"].observe(observe)
         n.join("READY")

@@ -35,9 +35,9 @@ def test_a_revoked_peer_is_disconnected_by_all_nodes(lab, member):
     one, two, three, bad = nodes
     revoke(lab, "bad", one)
     for node in (one, two, three):
-        refused = expect(node, zyre.Refused, peer=bad.uuid)
-        assert (refused.code, refused.name) == ("revoked", "bad")
-        expect(node, zyre.Exit, peer=bad.uuid, reason="revoked")
+        # An address is reported once. If a handshake from it is refused first, the event has no name.
+        assert expect(node, zyre.Refused, code="revoked").name in ("bad", "")
+        expect(node, zyre.Exit, peer=bad.uuid, name="bad", reason="revoked")
     until(lambda: not bad.peers, "nobody stays with it")
     for name in ("three", "bad"):
         until(lambda name=name: (lab.root / name / "revoked").exists(), "each keeps the list")

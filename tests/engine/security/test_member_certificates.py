@@ -13,6 +13,7 @@ from tests.peers import raw
 from tests.peers.harness import unused_port
 from tests.support.clusters import LabCluster
 from tests.support.nodes import SOON, drain, expect, maker, until
+from tests.support.patience import tolerance
 from zyre.core.effects import PeerRefused
 from zyre.engine.security.authority import load_member, save_revoked
 from zyre.engine.security.member_certificates import MemberProtection, MemberRecords, SignedProof
@@ -134,8 +135,8 @@ def test_certificates_contain_permissions(nodes, lab):
 @pytest.mark.slow
 def test_the_number_of_strangers_is_limited(nodes):
     """Each connection with an unknown key takes a place until libzmq closes it. Members are not affected."""
-    limits = zyre.Limits(strangers=8)
-    one = nodes("one", config=zyre.NodeConfig(timing=SOON.timing, limits=limits))
+    timing = zyre.Timing(beacon=0.1, handshake=tolerance(1.5))  # a handshake that times out is no refusal
+    one = nodes("one", config=zyre.NodeConfig(timing=timing, limits=zyre.Limits(strangers=8)))
     with zmq.Context() as context, ExitStack() as stack:
         for _ in range(60):
             # One attempt each, so that the refused ones are over after a while.
