@@ -5,13 +5,14 @@ PYTHON ?= python3
 VENV   ?= .venv
 BIN    := $(VENV)/bin
 
-.PHONY: demo test program program-check docs npm install-check lowest lab lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test program program-check docs npm install-check lowest lab full test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
 	@echo "make test    the quick tests, in a few minutes"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
-	@echo "make lab     the slow ones, many of them on networks with faults (Linux); ZYRE_TEST_SEEDS=all plays more histories"
+	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
+	@echo "make full    the long runs: chaos, large clusters, the one file, further systems; ZYRE_TEST_SEEDS=all plays more"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
 	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
@@ -42,13 +43,18 @@ PROGRAM_TESTS ?= tests/program
 program-check: program $(VENV)/.test
 	ZYRE_TEST_PROGRAM=dist/zyre $(PYTEST) $(PROGRAM_TESTS)
 
-# Three processes, because tests mostly wait, each with a private network of its own. WORKERS=0 runs the tests in pytest's
+# Five processes, because tests mostly wait, each with a private network of its own. WORKERS=0 runs the tests in pytest's
 # own process, for a debugger.
-WORKERS ?= 3
+WORKERS ?= 5
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 
-test: $(VENV)/.test
+test: $(VENV)/.compiled
 	$(PYTEST) -m "not slow"
+
+# Compiles the tests once. In a new clone, each of the processes would spend 15 s on that.
+$(VENV)/.compiled: $(VENV)/.test
+	@-$(BIN)/python -m pytest --collect-only >/dev/null
+	@touch $@
 
 docs: $(VENV)/.docs
 	$(BIN)/python docs/site/build.py
@@ -72,13 +78,19 @@ lowest: | python-version
 
 ON_EVERY_SYSTEM = tests/test_node.py tests/engine/direct tests/files/test_data_connection.py
 
-# Pulled cables, resets, partitions and other tests that take long, many with libzyre in networks made for them.
-lab: $(VENV)/.test
+# Tests run in private networks, so their foreign peers are installed before.
+test-peers: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
 	@-$(BIN)/python -m tests.web.npm_setup
 	@-$(BIN)/python -m tests.pages.nmcli_setup
+
+lab: $(VENV)/.compiled test-peers
+	$(PYTEST) -m "slow and not full"
+
+# All tests that `make test` and `make lab` leave out.
+full: $(VENV)/.compiled test-peers program-check
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
-	$(PYTEST) -m "slow or hypothesis" --hypothesis-profile=thorough
+	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
 	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
 

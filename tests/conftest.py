@@ -31,7 +31,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
     signal.signal(signal.SIGHUP, lambda number, frame: None)
 
-# Hypothesis tries a few examples of each property in `make test` and many in `make lab`, in every run the same ones.
+# Hypothesis tries a few examples of each property in `make test` and many in `make full`, in every run the same ones.
 # `make fuzz` and `make swarm` search for new ones. A busy machine is no reason to fail.
 ALWAYS = settings(deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("quick", ALWAYS, max_examples=20)
@@ -77,7 +77,11 @@ def pytest_report_header():
     return "private network: " + ("yes" if NETWORK else f"no, {NETWORK.reason}")
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
+    for item in items:
+        if item.get_closest_marker("full"):
+            item.add_marker(pytest.mark.slow)
     if not NETWORK:
         _skip(items, {"lan", "interop"}, f"needs a private network: {NETWORK.reason}")
 

@@ -2,7 +2,7 @@
 
     python -m tests.support.histories eventlog 0 10000
 
-`make lab` plays only the first of them.
+`make full` plays only the first of them.
 """
 
 import argparse

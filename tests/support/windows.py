@@ -1,6 +1,6 @@
 """Gives Python on Linux the behaviour of Python on Windows, as far as zyre depends on it.
 
-``ZYRE_TEST_SYSTEM=windows pytest ...`` runs tests with it, and ``make lab`` does so for the main ones. Programs that
+``ZYRE_TEST_SYSTEM=windows pytest ...`` runs tests with it, and ``make full`` does so for the main ones. Programs that
 tests start are not affected. docs/compatibility.md lists what was tried on which system.
 """
 

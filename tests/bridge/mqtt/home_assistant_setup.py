@@ -1,6 +1,6 @@
 """Install Home Assistant once, with pip into ``.cache/home-assistant`` under the repository's root.
 
-Tests run in a private network, so `make lab` runs ``python -m tests.bridge.mqtt.home_assistant_setup`` before them.
+Tests run in a private network, so `make full` runs ``python -m tests.bridge.mqtt.home_assistant_setup`` before them.
 """
 
 import os
