@@ -5,6 +5,7 @@ import os
 import shutil
 import threading
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from tests.support.nodes import PATIENCE, until
 
 import zyre
 import zyre.bridge
+from zyre.filemq.inbox import Inbox
 from zyre.files.pieces import PIECE
 from zyre.recording.playing import schedule
 from zyre.recording.reading import Reader
@@ -146,3 +148,12 @@ def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
     for name in ("desk", "hall"):
         found = {path.name: path.read_text() for path in (folder / name).glob("*.txt")}
         assert found == EXPECTED["share"], name
+
+
+def test_a_subscription_still_knows_the_files_of_its_server(tmp_path):
+    folder = shutil.copytree(SAMPLES.with_name("0dfd30be") / "filemq", tmp_path / "copy")
+    with closing(Inbox(folder)) as inbox:
+        inbox.save()
+    assert not (folder / ".zyre-filemq.json").exists()
+    with closing(Inbox(folder)) as inbox:
+        assert inbox.delete("plan.txt") == folder / "plan.txt"

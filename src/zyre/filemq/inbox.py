@@ -1,7 +1,7 @@
 """Writes the files that a server sends into the folder of a subscription. Each file appears there only when it is
 complete.
 
-``.zyre-filemq.json`` in that folder lists the received files with their digests. So a later subscription need not read
+``.zyre-filemq.list`` in that folder lists the received files with their digests. So a later subscription need not read
 the files to tell the server which ones it has. Files that did not come from the server are never deleted.
 """
 
@@ -13,19 +13,25 @@ import hashlib
 import json
 import logging
 import os
-from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.files.names import forbids_characters, free_name, place
+from zyre.support.checked_text import read_records, write_records
+from zyre.support.damage import give_up
 from zyre.support.drives import DriveFolder
 from zyre.support.filelock import lock
 from zyre.support.plain_text import safe
 
 __all__ = ["Inbox"]
 
-_RECORD: Final = ".zyre-filemq.json"
+_RECORD: Final = ".zyre-filemq.list"
+_TITLE: Final = "zyre filemq 1"
+_LOSS: Final = "some received files count as your own, and stay if the server deletes them"
+_REMEDY: Final = "The server sends the files that it still has again"
+#: The list of earlier versions, which has no checksums.
+_EARLIER_RECORD: Final = ".zyre-filemq.json"
 _LOCK: Final = ".zyre-filemq.lock"
 _PART: Final = ".zyre-filemq.part"
 
@@ -70,17 +76,25 @@ class Inbox:
             self._lock.close()
             raise UsageError(f"another subscription writes to {folder}: give each a folder of its own") from None
         self._forbids = forbids_characters(folder)
-        self._received = dict(self._load())
-        self._is_saved = True
+        self._received = self._load()
+        self._is_saved = not (folder / _EARLIER_RECORD).exists()
         self._part: IO[bytes] | None = None
 
-    def _load(self) -> Iterator[tuple[str, _Received]]:
+    def _load(self) -> dict[str, _Received]:
         try:
-            for name, row in json.loads((self.folder / _RECORD).read_text("utf-8")).items():
-                size, mtime_ns, digest = row
-                yield str(name), _Received(int(size), int(mtime_ns), str(digest))
-        except (OSError, ValueError, TypeError, AttributeError):
-            return  # the list is missing or damaged: the server sends all files again
+            rows = read_records(self.folder / _RECORD, _TITLE, loss=_LOSS, remedy=_REMEDY)
+            return self._load_earlier() if rows is None else {name: _Received(*row) for name, row in rows.items()}
+        except OSError:  # without a list, the server sends all files again
+            return {}
+
+    def _load_earlier(self) -> dict[str, _Received]:
+        path = self.folder / _EARLIER_RECORD
+        try:
+            rows = json.loads(path.read_text("utf-8")).items()
+            return {name: _Received(int(size), int(mtime_ns), str(digest)) for name, (size, mtime_ns, digest) in rows}
+        except (ValueError, TypeError, AttributeError, OverflowError):
+            give_up(path, "it is no list of files", loss=_LOSS, remedy=_REMEDY)
+            return {}
 
     def refresh(self) -> None:
         """Update ``digests``, the list of files that the client has and does not need again. Files that were changed or
@@ -101,9 +115,8 @@ class Inbox:
         """Write the list of received files to the disk, if it has changed. Raises OSError."""
         if not self._is_saved:
             self._drive.make()
-            fresh = self.folder / (_RECORD + ".new")
-            fresh.write_text(json.dumps(self._received), "utf-8")
-            fresh.replace(self.folder / _RECORD)
+            write_records(self.folder / _RECORD, _TITLE, self._received)
+            (self.folder / _EARLIER_RECORD).unlink(missing_ok=True)
             self._is_saved = True
 
     # -- files -------------------------------------------------------------------------------------------------------
