@@ -197,7 +197,10 @@ class MessageAccounts(Checker):
             waiting_here = sum(record.queue.messages for record in node.machine.directory if record.queue)
             taken = node.transport.data_taken + node.machine.counters.ledger.posted + waiting_here
             taken += node.machine.counters.ledger.relayed
-            if not fates.balanced or fates.offered - fates.refused != taken or min(_amounts(fates)) < 0:
+            # a stopping node gives held messages to links that may be full, and counts them as unknown
+            unsure = fates.unknown if not node.alive and node.machine.overlay.connections.links else 0
+            is_taken = taken <= fates.offered - fates.refused <= taken + unsure
+            if not fates.balanced or not is_taken or min(_amounts(fates)) < 0:
                 self.fail(
                     world, f"the statistics of {node.name} do not add up: {fates}, but its links accepted {taken}"
                 )

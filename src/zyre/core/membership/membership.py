@@ -24,6 +24,7 @@ from zyre.core.presence.indirect_probe import IndirectProbe
 from zyre.core.states import (
     ABSENT,
     ADMIT,
+    ALIVE,
     GREET,
     ON_FOUND,
     ON_HELLO,
@@ -358,6 +359,8 @@ class Membership(Part):
 
     def admit_listed(self, record: PeerRecord, known: Peer, incarnation: int, now: float) -> None:
         """Mark a peer as connected that the program already knows as ``known``."""
+        if record.phase is not ALIVE:  # the program was not told of the silence after an earlier greeting
+            self.failure_detector.heard(record, now)
         record.state, record.is_own_kind, record.incarnation = READY, True, incarnation
         record.name, record.extensions, record.headers = known.name, known.extensions, known.headers
         record.is_first_link = False

@@ -72,6 +72,7 @@ class Bundles(Part):
         if record is None or (group and group not in record.groups):
             self._counters.dropped["absent"] += len(contents)
             self._counters.ledger.refuse(len(contents))
+            self._delivery.losses.skip_listed(peer, len(contents))
             return Outcome.ABSENT
         if _understands(record):
             fields, body = bundle.encode_bundle(group, contents)

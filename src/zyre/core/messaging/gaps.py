@@ -98,7 +98,7 @@ class Gaps(Part, LossCounter):
         if missed is None:
             self._forget(peer.uuid)
         elif missed or (peer.uuid in self._pairs and self._pairs[peer.uuid].sent):
-            self.skip_listed(peer, incarnation, missed)
+            self._skip_unconnected(peer.uuid, incarnation, missed)
 
     def entered(self, record: PeerRecord, now: float) -> None:
         if record.peer in self.absences.peers:
@@ -136,11 +136,14 @@ class Gaps(Part, LossCounter):
             self._pair_of(record).skipped += messages
             self.doubt(record)
 
-    def skip_listed(self, peer: Peer, incarnation: int, messages: int) -> None:
-        """Count messages for a peer to which there is no connection."""
-        if EXTENSION in peer.extensions:
-            self._pair(peer.uuid, incarnation).skipped += messages
-            self._cut_off[peer.uuid] = None
+    def skip_listed(self, peer: PeerId, messages: int) -> None:
+        entry = self._directory.listed.get(peer)
+        if entry is not None and entry.public is not None and EXTENSION in entry.public.extensions:
+            self._skip_unconnected(peer, entry.incarnation, messages)
+
+    def _skip_unconnected(self, peer: PeerId, incarnation: int, messages: int) -> None:
+        self._pair(peer, incarnation).skipped += messages
+        self._cut_off[peer] = None
 
     def accepted(self, record: PeerRecord) -> int:
         """Number of messages that the queues for a peer's process have accepted so far."""

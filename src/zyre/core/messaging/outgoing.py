@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 
 from zyre.core.guests.messages import GuestMessages
@@ -44,14 +44,17 @@ class Outgoing(Component):
         if record is None or record.state is not READY:
             record = self._directory.receiver(peer)
             if record is None:
+                self._delivery.losses.skip_listed(peer, 1)
                 return self._guests.whisper(peer, content)
         return self._delivery.offer(record, zre.WHISPER, b"", content)
 
-    def tell(self, peers: Iterable[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
+    def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
         """Send one message of a service to several peers. Returns how many of them are connected, and those with full
         queues."""
         receiver = self._directory.receiver
         records = [record for peer in peers if (record := receiver(peer)) is not None]
+        for peer in peers if len(records) < len(peers) else ():
+            self._delivery.losses.skip_listed(peer, 1)
         return len(records), self._delivery.offer_to_all(records, zre.WHISPER, b"", content)[1]
 
     def number_whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> tuple[int, tuple[bytes, bytes]] | None:
@@ -92,6 +95,7 @@ class Outgoing(Component):
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
         record = self._directory.receiver(peer)
         if record is None or group not in record.groups:
+            self._delivery.losses.skip_listed(peer, 1)
             return self._guests.shout_to(peer, group, content)
         return self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
 

@@ -100,6 +100,9 @@ class LossCounter:
     def skip(self, record: PeerRecord, messages: int) -> None:
         """Count lost messages that never were in the peer's queue."""
 
+    def skip_listed(self, peer: PeerId, messages: int) -> None:
+        """Count refused messages if their receiver is listed, and no connection to it could be opened."""
+
     def doubt(self, record: PeerRecord) -> None:
         """Note that a peer needs the total of this node's messages, because it may have lost some."""
 

@@ -156,8 +156,7 @@ class Relay(Component):
             if self.connections.reach(peer) is None:
                 self._counters.dropped["absent"] += shouts
                 self._counters.ledger.refuse(shouts)
-                if (entry := self._directory.listed.get(peer)) is not None and entry.public is not None:
-                    self._gaps.skip_listed(entry.public, entry.incarnation, shouts)
+                self._gaps.skip_listed(peer, shouts)
 
     def _publish(self, group: str, contents: Sequence[Content], places: Mapping[bytes, int], now: float) -> None:
         """Add a copy to this node's stream. ``places`` has the served peers; see ``Relayed``."""

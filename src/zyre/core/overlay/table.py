@@ -366,6 +366,8 @@ class Table(Component):
             due -= max(0.0, timing.unreachable - timing.expired)
         for peer, deadline in list(self._doubted.items()):
             entry = self.entries.get(peer)
-            if deadline <= due or (entry is not None and entry.shouts and not self._is_awaited(entry)):
+            if self.is_alive(peer):  # it was removed meanwhile, and has entered again
+                del self._doubted[peer]
+            elif deadline <= due or (entry is not None and entry.shouts and not self._is_awaited(entry)):
                 del self._doubted[peer]
                 self._remove(peer, "expired" if entry is None else entry.reason, is_overdue=True)
