@@ -131,7 +131,7 @@ def test_no_picture_moves_under_a_finger(web, browser, tmp_path):
 @pytest.mark.slow
 def test_hearts_count_across_two_computers(web, browser, tmp_path):
     photo(tmp_path / "north" / "goal.jpg"), photo(tmp_path / "south" / "cup.jpg")
-    north, south = (web("photos", tmp_path / name, "--hearts") for name in ("north", "south"))
+    north, south = (web("photos", tmp_path / name, "--hearts", "--key", "w7hq3mzk") for name in ("north", "south"))
     mia, ben = browser.open(north.url), browser.open(south.url)
     for phone in (mia, ben):
         phone.until(f"{NAMES}.length === 2")
