@@ -273,6 +273,22 @@ def test_a_write_keeps_a_time_that_is_up_to_two_hours_ahead(ahead, is_corrected)
     assert bob.replica.get(KEYS[0]).time == (bob.clock() + (0 if is_corrected else ahead)) * 1e6
 
 
+def test_a_first_write_with_a_date_in_the_past_counts_with_its_true_time():
+    """Regression test: the first value of a computer that started before NTP lost against a much older one."""
+    network = StateNetwork(writers=2, delay=0)
+    alice, bob = network.writers
+    alice.ahead = -600
+    bob.put({KEYS[0]: b"earlier"})
+    network.run_for(5)
+    alice.put({KEYS[0]: b"alice", KEYS[1]: b"alice"})
+    network.run_for(5)
+    bob.put({KEYS[1]: b"later"})
+    network.run_for(5)
+    alice.ahead = 0
+    network.run_for(5)
+    assert [one.replica.get(key).value for one in (alice, bob) for key in KEYS[:2]] == [b"alice", b"later"] * 2
+
+
 def test_the_sum_with_more_increments_stays_whatever_the_times_say():
     """A member that was away when the writer's clock was set back has an old sum with a later time."""
     old, new = replica.Replica(1, "old"), replica.Replica(2, "new")

@@ -13,6 +13,7 @@ from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.state.replica import Replica, Slot
 from zyre.state.wire import Body, Changes, Check, Closed, Flag, Have, Head, Listing, encode_body, encode_head
+from zyre.state.wrong_clocks import SECOND, clocks_differ
 
 __all__ = ["GroupSync"]
 
@@ -69,6 +70,9 @@ class GroupSync(DigestExchange[StatePartner]):
         self._refused: dict[PeerId, None] = {}
         """Members with a wrong clock."""
         self._retry_at = NEVER
+        self._settings: list[tuple[int, int]] | None = []
+        """For each setting of the clock, the time of the first write with it, and the clock's distance from monotonic
+        time. None after the first exchange with a member."""
 
     @property
     def agreeing(self) -> int:
@@ -126,14 +130,40 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def write(self, values: dict[Slot, bytes | None], now: float) -> None:
         """Write several keys at once; the value None deletes a key."""
-        self.replica.write(values, self._time())
+        time = self._time()
+        self.replica.write(values, time)
+        self._note_setting(time, now)
         self._plan(values, now)
 
     def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
         """Like ``write``, with this ``time`` of the cluster. Partners confirm the write when they have it."""
         self.replica.write(values, time)
+        self._note_setting(self._time(), now)
         self._flags = Flag.RECEIPT
         self._plan(values, now)
+
+    def _note_setting(self, time: int, now: float) -> None:
+        if self._settings is not None:
+            distance = time - round(now * SECOND)
+            if not self._settings or clocks_differ(self._settings[-1][1], distance):
+                self._settings.append((self.replica.latest, distance))
+
+    def leave_past(self, time: int, now: float) -> None:
+        """Before the first exchange, repeat the writes that were made while the clock was behind, with their true
+        times. Otherwise older values of other members would replace them."""
+        settings, self._settings = self._settings, None
+        if not settings:
+            return
+        replica, distance = self.replica, time - round(now * SECOND)
+        writes: dict[int, dict[Slot, bytes | None]] = {}
+        for slot, item in (*replica.items(), *replica.deleted.items()):
+            if item.life == replica.life:
+                then = next((then for first, then in reversed(settings) if first <= item.time), distance)
+                if then < distance and clocks_differ(then, distance):
+                    writes.setdefault(min(time, item.time + distance - then), {})[slot] = item.value
+        for true_time, values in sorted(writes.items()):
+            replica.write(values, true_time)
+            self._plan(values, now)
 
     def _plan(self, values: dict[Slot, bytes | None], now: float) -> None:
         self._unsent.update(dict.fromkeys(values))

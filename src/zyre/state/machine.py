@@ -99,6 +99,7 @@ class StateMachine(GroupMachine[GroupSync]):
         is_wrong = clocks_differ(head.time, time)
         if not is_wrong:  # otherwise this node's own clock may be wrong, and must not be used for corrections
             self._leave_future(sync, time)
+            sync.leave_past(time, now)
         if is_wrong or has_future_writes(body, time):
             self.wrong_clocks[peer] = (head.time - time) / SECOND
             sync.refuse(peer, now)
