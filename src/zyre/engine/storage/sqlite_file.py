@@ -166,6 +166,8 @@ class SqliteFile(SealedTables):
             raise self._foreign()
         about = dict(ask("SELECT key, value FROM about"))
         self._require_version(about)
+        if self._path.stat().st_size % PAGE:  # SQLite fills the last page with zeros
+            raise Damaged("its end is cut off")
         if self.format.records.name not in former or (about and not self._take_former_mark(about)):
             raise Damaged("it does not say what it has")
         self._require_owner(about)

@@ -60,6 +60,9 @@ class Pages:
                 page = self._file.read(PAGE)
         return page.ljust(PAGE, b"\0")
 
+    def is_cut(self, number: int) -> bool:
+        return number not in self._later and number * PAGE > self.size
+
     def free(self) -> set[int]:
         """The pages that are not in use. They can still have deleted rows."""
         found: set[int] = set()

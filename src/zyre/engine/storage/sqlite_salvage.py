@@ -138,7 +138,7 @@ class Salvage:
             page = self._pages.read(number)
             for start in sorted(pointers(page)) if number not in free and page[0] else ():
                 cell = self._pages.cell(page, start) if start >= content_start(page) else None
-                if cell is not None and cell.values and not _runs_into_zeros(page, cell):
+                if cell is not None and cell.values and not _runs_into_zeros(self._pages, page, cell):
                     row = [cell.id if cell.values[0] is None else cell.values[0], *cell.values[1:]]
                     if [table for table in format.former_tables if format.fits_former(table, row)] == [name]:
                         yield row
@@ -155,9 +155,9 @@ def _latest(copies: Iterable[_Copy]) -> list[_Copy]:
     return list({(copy.table, copy.id): copy for copy in ordered}.values())
 
 
-def _runs_into_zeros(page: bytes, cell: Cell) -> bool:
+def _runs_into_zeros(pages: Pages, page: bytes, cell: Cell) -> bool:
     """Whether a cut or a zeroed block may have changed a row without a checksum. No cell is followed by zeros."""
     after = min(cell.end + 4, PAGE)
-    if not any(page[after - 4 : after]):
+    if not any(page[after - 4 : after]) or any(map(pages.is_cut, cell.overflow)):
         return True
     return any(isinstance(value, bytes) and _ZEROED_SECTOR in value for value in cell.values)
