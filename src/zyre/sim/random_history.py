@@ -269,8 +269,8 @@ def _with_letters(history: History, dice: _Dice) -> History:
 
 
 def _with_backups(history: History, dice: _Dice) -> History:
-    """Send more durable messages than the receiver can read, and restore backups of both stores meanwhile, also with a
-    date that is days behind."""
+    """Send more durable messages than the receiver can read, and restore backups of both stores. Some restarts
+    have a date that is days behind."""
     chance = dice.chance
     sender, receiver = pair = dice.two()
     members = tuple(

@@ -145,6 +145,16 @@ def test_a_kill_at_any_step_of_a_repair_loses_nothing_more(tmp_path, monkeypatch
         assert JOBS.read(tmp_path) == expected
 
 
+def test_a_repair_that_cannot_be_written_leaves_everything_for_the_next_start(tmp_path):
+    KILLED[1].write(tmp_path)
+    flip(next(tmp_path.glob("*-wal")), 5000)
+    (tmp_path / "store.db.jobs-repair").mkdir()
+    with pytest.raises(StoreError, match=r"is damaged .* Make room"):
+        JOBS.read(tmp_path)
+    (tmp_path / "store.db.jobs-repair").rmdir()
+    assert len(JOBS.read(tmp_path)) == 200
+
+
 def test_messages_are_stored_after_damage_while_the_node_runs(tmp_path, caplog):
     """The store is larger than SQLite's cache."""
     path, reports = tmp_path / "store.db", []

@@ -42,6 +42,7 @@ class SqliteFile(SealedTables):
     def __init__(self, format: Format, path: str, *, timeout: float, owner: str | None = None) -> None:
         super().__init__(format)
         self.repairs = 0
+        self._needs_repair = False
         self._name = path
         self._path = Path(os.path.realpath(path))
         self._log = self._beside("wal")
@@ -58,8 +59,7 @@ class SqliteFile(SealedTables):
                 if not self.recover(error):
                     raise
         except BaseException as error:
-            self.connection.close()
-            self._tally.close()
+            self._disconnect()
             if isinstance(error, (OSError, sqlite3.Error)) and not isinstance(error, StoreError):
                 raise self._obstacle(error) from error
             raise
@@ -72,14 +72,27 @@ class SqliteFile(SealedTables):
     def close(self) -> None:
         """Close the file. Changes since the last commit are dropped."""
         self.rollback()
-        if self._tallied != self.commits:
+        if self._tallied != self.commits and not self._needs_repair:
             with suppress(sqlite3.Error):  # on a full disk, the next start checks the rows without a tally
                 self.begin()
                 self.commit()
-        self.connection.close()
-        self._tally.close()
+        self._disconnect()
         if not self._log.exists():
             self._tally.remove()
+
+    def _disconnect(self) -> None:
+        """SQLite deletes the log, even if it could not read all of it. A later repair needs the rest."""
+        log = self._keep_log() if self._needs_repair else None
+        self.connection.close()
+        self._tally.close()
+        if log is not None:
+            log.replace(self._log)
+            log.unlink(missing_ok=True)  # both names are still there if they were links to one file
+
+    def _keep_log(self) -> Path | None:
+        with suppress(OSError):
+            return keep_copy(self._log, link=True) if self._log.stat().st_size else None
+        return None
 
     def _beside(self, suffix: str) -> Path:
         return Path(f"{self._path}-{suffix}")
@@ -205,11 +218,12 @@ class SqliteFile(SealedTables):
             return False
         why = error if isinstance(error, Damaged) else "SQLite cannot read it"  # SQLite's words may quote the file
         loss = f"its {self.format.noun} cannot be used"
+        self._needs_repair = True
         if self.repairs >= _MOST_REPAIRS:
             raise damage_error(self._name, why, loss=loss, remedy="Replace the disk, and start the node again")
         try:
             self._repair(why)
-            self.repairs += 1
+            self.repairs, self._needs_repair = self.repairs + 1, False
             self._open()
         except StoreError:
             raise
@@ -231,9 +245,8 @@ class SqliteFile(SealedTables):
         """The connection stays open until the files are copied, because closing it moves the log into the file."""
         with self._path.open("rb") as file:
             loss = self._write_draft(Salvage(self.format, file, read_frames(self._log)))
-        kept = log = None
+        kept, log = None, self._keep_log()
         with suppress(OSError):  # no room, or an unreadable sector: the file itself is kept instead
-            log = keep_copy(self._log) if self._log.exists() and self._log.stat().st_size else None
             kept = keep_copy(self._path)
         self._beside("repair").replace(self._beside("repaired"))
         self._sync_folder()
