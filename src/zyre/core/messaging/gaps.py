@@ -187,12 +187,14 @@ class Gaps(Part, LossCounter):
 
     def unreached(self) -> list[PeerId]:
         """The peers that need a total, and have no connection that could carry it."""
+        if not self._cut_off:
+            return []
         records = ((peer, self._directory.by_id.get(peer)) for peer in self._cut_off)
         return [peer for peer, record in records if record is None or record.state is not READY or record.awaits_hello]
 
     def take_totals(self) -> tuple[Total, ...]:
         """The totals for these peers. The caller relays them."""
-        peers = self.unreached() if self._cut_off else ()
+        peers = self.unreached()
         for peer in peers:
             del self._cut_off[peer]
         return tuple(map(self._total_for, peers))

@@ -341,8 +341,8 @@ class Relay(Component):
         for link in self.connections.links.values() if self._serial else ():
             if link.after:
                 self.connections.send(link, relay.AFTER, encode_extension(Position(self._name, link.after)))
-            is_due = link.sent_at == now or now >= link.heads_at + self._timing.ask
-            if is_due and link.is_active and link.heads_told != self._serial and not link.record.awaits_hello:
+            lacks_heads = link.heads_told != self._serial and link.is_active and not link.record.awaits_hello
+            if lacks_heads and (link.sent_at == now or now >= link.heads_at + self._timing.ask):
                 self._send_heads(link, now)
         for name, stream in list(self._behind.items()):
             self._deliver(name, stream, now)

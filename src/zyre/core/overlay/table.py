@@ -366,7 +366,7 @@ class Table(Component):
             due -= max(0.0, timing.unreachable - timing.expired)
         for peer, deadline in list(self._doubted.items()):
             entry = self.entries.get(peer)
-            if self.is_alive(peer):  # it was removed meanwhile, and has entered again
+            if self.is_alive(peer):  # the peer has entered again after its removal
                 del self._doubted[peer]
             elif deadline <= due or (entry is not None and entry.shouts and not self._is_awaited(entry)):
                 del self._doubted[peer]
