@@ -114,10 +114,14 @@ def test_a_stranger_gets_only_the_content_that_it_has_already(person, guest, tmp
     films, talk, notes = (guest(at(ann, bob.url), page) for page in ("films", "talk", "notes"))
     assert [one["name"] for one in films.file().json()] == [item[0] for item in stored(films, "files")] == ["both.mp4"]
     assert [films.file(name).status_code for name in ("both.mp4", "own.mp4")] == [200, 404]
+    assert films.call("about", name="both.mp4")
     assert {films.post(call, name="own.mp4").status_code for call in ("about", "preview", "converted")} == {403}
     assert films.post("subtitles", name="both.mp4", label="Subtitles").status_code == 403
     assert [talk.post("picture", name=name).status_code for name in ("both.png", "own.png")] == [200, 403]
     until(lambda: text_of(notes) in ("annbob", "bobann"))  # the common notes of the home page
+    for name in ("Zyre/Films/both.mp4", "both.png"):
+        (tmp_path / "ann" / name).write_text("now private")
+    assert not any(one.is_success for one in (films.file("both.mp4"), talk.post("picture", name="both.png")))
     (tmp_path / "ann/slides.md").write_text("# My salary")
     until(lambda: talk.post("slides").status_code == 403)
 
@@ -279,3 +283,13 @@ def test_a_household_needs_the_link_and_keeps_its_secret_from_guests_and_neighbo
     with zyre.Node("neighbour", interface="lo", port=port) as neighbour:
         host.record("refused")
         assert not neighbour.peers
+
+
+@pytest.mark.full
+def test_another_key_ends_both_links_for_good(web):
+    (first := web("talk")).record("host")
+    first.stop()
+    for more in (["--key", "family"], []):
+        again = web("talk", *more)
+        assert not any(opens(at(again, url)) for url in (first.url, first.host_url))
+        again.stop()

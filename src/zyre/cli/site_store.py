@@ -23,11 +23,13 @@ from zyre.errors import StoreError
 from zyre.support.checked_text import read_or_give_up, write_checked
 from zyre.support.filelock import lock
 from zyre.support.textfiles import user_path
+from zyre.web.link_history import last_key
 from zyre.web.server import new_key
 
 __all__ = ["SiteStore", "open_site_store"]
 
 _HOME: Final = "~/.zyre-pages"
+_HISTORY: Final = "zyre-history.secret"
 _TITLE: Final = "zyre links 1"
 
 
@@ -43,21 +45,28 @@ class SiteStore(NamedTuple):
     @property
     def history(self) -> Path | None:
         """The file for ``links_in_use``."""
-        return self.data and self.data.with_name("zyre-history.secret")
+        return self.data and self.data.with_name(_HISTORY)
 
 
 @contextmanager
 def open_site_store(
-    name: str, content: str, given: str | None, is_fresh: bool = False, has_new_keys: bool = False
+    name: str,
+    content: str,
+    given: str | None,
+    is_fresh: bool = False,
+    has_new_keys: bool = False,
+    key: str | None = None,
 ) -> Iterator[SiteStore]:
     """Lock the folder ``given``, or the default one for a site with this ``name`` and the paths in ``content``. With
-    ``is_fresh``, delete the data in it, but not the keys. Raises StoreError."""
+    ``is_fresh``, delete the data in it, but not the keys. A chosen ``key`` that differs from that of the last start
+    replaces the stored keys, so that they never come back. Raises StoreError."""
     with ExitStack() as stack:
         try:
             folder = _lock_default(name, content, stack, has_new_keys) if given is None else _lock(Path(given), stack)
             data = folder / "zyre-data"
             if is_fresh and data.exists():
                 shutil.rmtree(data)
+            has_new_keys |= key is not None and last_key(folder / _HISTORY) not in (None, key)
             store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys))
         except BlockingIOError:
             raise StoreError(f"the store {given} is in use by another 'zyre web'") from None

@@ -130,7 +130,9 @@ def run_folder(
     path, develop, files = Path(folder).resolve(), not options.pop("no_reload"), options.pop("files")
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
-        kept = stack.enter_context(open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False))
+        kept = stack.enter_context(
+            open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False, settings.key)
+        )
         is_kept = settings.keeps_link(path.is_file())
         key = settings.key if settings.key is not None else kept.guest_key if is_kept else new_key()
         host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
@@ -172,7 +174,7 @@ def run_pages(
     with ExitStack() as stack:
         screen = stack.enter_context(Screen(settings.as_json, settings.events))
         kept = stack.enter_context(
-            open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False)
+            open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False, key=settings.key)
         )
         data = kept.data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
         data.mkdir(exist_ok=True)

@@ -8,12 +8,21 @@ from typing import Final
 from zyre.support.textfiles import file_state
 from zyre.web.ties import digest_of
 
-__all__ = ["FileDigests"]
+__all__ = ["FileDigests", "file_item"]
 
 #: A file of over 16 MiB is known by its size and this many blocks, from its first byte to its last. Whole films would
 #: take hours to read, and only a computer with the film has all these blocks.
 _BLOCKS: Final = 64
 _BLOCK: Final = 256 << 10
+
+
+def file_item(*paths: Path) -> str:
+    """Return the item that a stranger needs for files; see ``ties``. It changes with them, so a proof never opens a
+    later content. Get it before their digests."""
+    try:
+        return ascii([(str(path), file_state(path)) for path in paths])
+    except ValueError:  # no file can have this name
+        return ""
 
 
 class FileDigests:

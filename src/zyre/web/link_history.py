@@ -17,7 +17,7 @@ from typing import Any, Final
 from zyre.errors import StoreError
 from zyre.support.checked_text import read_records, write_records
 
-__all__ = ["LinkHistory", "links_in_use", "seal_of"]
+__all__ = ["LinkHistory", "last_key", "links_in_use", "seal_of"]
 
 _TITLE: Final = "zyre link history 1"
 #: Number of sets of links that are remembered. Other computers keep a link only until their own next start.
@@ -67,9 +67,18 @@ def links_in_use(
                 write_records(path, _TITLE, records | {token: {"keys": list(keys), "ended": True}})
 
 
-def _begin(path: Path, keys: list[str], replaced: list[str], is_passing: bool) -> tuple[str, dict[str, Any]]:
+def last_key(path: Path) -> str | None:
+    """Return the key for guests of the last start, if it is known. Raises OSError."""
+    return next((str(record["keys"][0]) for record in reversed(_read(path).values())), None)
+
+
+def _read(path: Path) -> dict[str, Any]:
     loss, remedy = "other computers may still accept a replaced link", "Start 'zyre web' again on all of them"
-    stored = read_records(path, _TITLE, loss=loss, remedy=remedy) or {}
+    return read_records(path, _TITLE, loss=loss, remedy=remedy) or {}
+
+
+def _begin(path: Path, keys: list[str], replaced: list[str], is_passing: bool) -> tuple[str, dict[str, Any]]:
+    stored = _read(path)
     present = {"keys": keys, "ended": False}
     token = next((token for token, record in stored.items() if record == present), _new_token())
     earlier = [(other, one if is_passing else one | {"ended": True}) for other, one in stored.items() if other != token]

@@ -71,7 +71,8 @@ class Calls:
             arguments = _checked(function, await _arguments(request), set(request.query_params))
         except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
             return PlainTextResponse(f"The call {name!r} is wrong: {error}.", 400)
-        if page.item_of_call and not right.standing.has(page.group, page.item_of_call(name, arguments)):
+        item_of = None if right.standing.is_tied else page.item_of_call
+        if item_of and not right.standing.has(page.group, item_of(name, arguments)):
             raise NotAdmitted(_FOREIGN)
         try:
             if inspect.iscoroutinefunction(function):

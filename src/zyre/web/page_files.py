@@ -37,6 +37,7 @@ from zyre.files.names import place
 from zyre.support.left_out import LeftOut
 from zyre.support.textfiles import user_path
 from zyre.web.access import Access, Grant, NotAdmitted
+from zyre.web.file_digests import file_item
 from zyre.web.file_listing import Listing, Sharing, is_among
 from zyre.web.gate import entry_of
 from zyre.web.limit_settings import WebLimits
@@ -44,7 +45,7 @@ from zyre.web.media.file_answer import FileAnswer
 from zyre.web.media.places import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
 from zyre.web.received_links import Right
 
-__all__ = ["SharedFolder", "Sharing", "file_item"]
+__all__ = ["SharedFolder", "Sharing"]
 
 #: Folder for incomplete uploads.
 _PARTIAL: Final = ".zyre-uploads"
@@ -58,11 +59,6 @@ _REMEMBERED: Final = 1000
 
 _RANGE: Final = re.compile(r"bytes (?:(\d{1,15})-(\d{1,15})|\*)/(\d{1,15})\Z")
 _ID: Final = re.compile(r"[0-9a-f]{16,64}\Z")
-
-
-def file_item(name: str) -> str:
-    """Return the item that the link of a stranger needs for a file; see ``ties``."""
-    return f"file {name}"
 
 
 class SharedFolder:
@@ -112,7 +108,8 @@ class SharedFolder:
 
     def visible(self, right: Right, group: str) -> Callable[[str], bool]:
         """Return a function that tells by a file's name whether a link to the page of ``group`` opens the file."""
-        return lambda name: self.is_common or right.standing.has(group, file_item(name))
+        has_all = self.is_common or right.standing.is_tied
+        return lambda name: has_all or right.standing.has(group, file_item(self.folder / name))
 
     def _enter(self, request: Request) -> Callable[[str], bool]:
         """Present the token of a download; see ``visible``. Raises NotAdmitted."""

@@ -8,23 +8,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.web.file_digests import FileDigests
+from zyre.web.file_digests import FileDigests, file_item
 from zyre.web.page import Page
-from zyre.web.page_files import SharedFolder, file_item
+from zyre.web.page_files import SharedFolder
 from zyre.web.ties import PAGE, Standing, digest_of
 
-__all__ = ["Copies", "item_of_call"]
+__all__ = ["Copies"]
 
 #: Number of films that are read before other computers are told, so that a large library does not delay the end.
 _AT_ONCE: Final = 20
 #: Seconds between two looks at the folder: at least ``_LOOK``, and ``_REST`` times the processor time of a look.
 _LOOK: Final = 1.0
 _REST: Final = 20
-
-
-def item_of_call(call: str, arguments: Mapping[str, Any]) -> str:
-    """Return the item that a call needs. Subtitles and posters are files of their own."""
-    return f"{call} {arguments['name']}" if call in ("subtitles", "preview") else file_item(arguments["name"])
 
 
 class Copies:
@@ -37,6 +32,13 @@ class Copies:
         self._most = 0
         self._strangers: list[Standing] = []
         self._next_look = 0.0
+
+    def item_of_call(self, call: str, arguments: Mapping[str, Any]) -> str:
+        """Return the item that a call needs. Subtitles and posters are files of their own."""
+        with suppress(OSError):
+            if (path := self._files.find(arguments["name"])) is not None:
+                return file_item(path, *self._beside(path).get(call, ()))
+        return ""
 
     def compare(self) -> None:
         """Update the contents of the page, if that is due. Raises OSError."""
@@ -56,8 +58,8 @@ class Copies:
         self._most = min(len(alike), self._most + _AT_ONCE)
         for name in alike[: self._most]:
             with suppress(OSError):  # it was deleted a moment ago, or cannot be read
-                film = digest_of(name, self._digests.of(path := self._files.folder / name))
-                contents[film] = (PAGE, file_item(name))
-                for call, paths in self._beside(path).items():
-                    contents[digest_of(film, call, *map(self._digests.of, paths))] = (f"{call} {name}",)
+                path = self._files.folder / name
+                for beside in ([], *self._beside(path).values()):
+                    item = file_item(path, *beside)
+                    contents[digest_of(name, *map(self._digests.of, (path, *beside)))] = (PAGE, item)
         page.set_contents(contents)

@@ -14,7 +14,7 @@ from zyre.web.media.previews import FILMS, serve_previews
 from zyre.web.page import Caller, Page, Refusal
 from zyre.web.page_files import Sharing
 from zyre.web.pages.films import conversion
-from zyre.web.pages.films.copies import Copies, item_of_call
+from zyre.web.pages.films.copies import Copies
 from zyre.web.pages.films.subtitles import as_webvtt, subtitles_of
 from zyre.web.results import home_folder
 
@@ -40,8 +40,9 @@ def start(page: Page, folder: Path | None = None) -> None:
     files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False))
     files.files()
     page.keep_personal()
-    page.item_of_call = item_of_call
-    page.every(0.1, Copies(page, files, _beside).compare)
+    copies = Copies(page, files, _beside)
+    page.item_of_call = copies.item_of_call
+    page.every(0.1, copies.compare)
     whole = conversion.WholeFilms(page.data / "converted")
     serve_previews(page, _poster)
     page.on_end(whole.close)

@@ -14,7 +14,7 @@ from zyre.errors import InvalidConfig
 from zyre.support.left_out import LeftOut
 from zyre.support.plain_text import counted
 from zyre.support.textfiles import file_state, not_utf8, read_text
-from zyre.web.file_digests import FileDigests
+from zyre.web.file_digests import FileDigests, file_item
 from zyre.web.file_listing import is_among
 from zyre.web.media.file_answer import FileAnswer
 from zyre.web.media.places import Withheld, WithoutPlace
@@ -41,7 +41,9 @@ def start(page: Page, path: Path | None = None, out: Path | None = None) -> None
     path = path or _EXAMPLE
     page.group += " " + path.stem[:_LONGEST_NAME].encode("utf-8", "replace").decode()
     page.keep_personal()
-    page.item_of_call = lambda call, arguments: f"picture {arguments['name']}" if call == "picture" else PAGE
+    page.item_of_call = lambda call, arguments: (
+        file_item(path.parent / arguments["name"]) if call == "picture" else PAGE
+    )
     talk = _Talk(page, path)
     page.call(talk.slides)
     page.call(talk.picture)
@@ -102,7 +104,8 @@ class _Talk:
         for name in {name for slide in slides for name in slide.pictures}:
             with suppress(OSError, ValueError):
                 if (path := self._path.parent / name).is_file():
-                    contents[digest_of(whole, name, self._digests.of(path))] = (f"picture {name}",)
+                    item = file_item(path)
+                    contents[digest_of(whole, name, self._digests.of(path))] = (item,)
         return contents
 
     def slides(self, guest: Caller) -> list[dict[str, Any]]:
