@@ -13,21 +13,22 @@ from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from tests.support.windows import stat_like_windows
 from zyre.filemq import publisher
+from zyre.files.source import Changed, FixedSource
 from zyre.localsend import Device
 from zyre.share.changed_files import Look, Survey
 from zyre.web.limit_settings import WebLimits
 from zyre.web.page_files import SharedFolder, Sharing
 
 
-def by_send(folder, copy, monkeypatch):
+def by_send(folder, copy, monkeypatch, accept="always"):
     with meeting("a", "b") as (a, b):
-        b.files.receive(copy, accept="always")
+        b.files.receive(copy, accept=accept)
         assert send(a, "b", folder).results == {"b": "done"}
 
 
-def by_localsend(folder, copy, monkeypatch):
+def by_localsend(folder, copy, monkeypatch, accept="always"):
     with Device("a", interface="lo", encrypted=False) as a, Device("b", interface="lo", encrypted=False) as b:
-        b.receive(copy, "always")
+        b.receive(copy, accept)
         assert a.send("b", folder).wait(PATIENCE)
 
 
@@ -73,6 +74,26 @@ def test_a_file_arrives_or_is_named_also_on_windows(way, tmp_path, monkeypatch, 
     assert b"renamed" in arrived
     wanted = ("hidden", "#odd#", "fifo", "pipe", *links, "symbolic link")
     assert [word for word in wanted if word.encode() not in arrived and word not in said] == []
+
+
+@pytest.mark.parametrize("way", [by_send, pytest.param(by_localsend, marks=pytest.mark.lan)])
+@pytest.mark.parametrize("renamed", ["source", "source/inner", "source/inner/a"])
+def test_a_file_that_is_renamed_while_the_offer_waits_arrives(way, renamed, tmp_path, monkeypatch):
+    def accept(offer):
+        (tmp_path / renamed).rename(tmp_path / f"{renamed} new")
+        return True
+
+    way(write(tmp_path / "source", **{"inner/a": b"a", "b": b"b"}), tmp_path / "copy", monkeypatch, accept)
+    assert sorted(path.read_bytes() for path in (tmp_path / "copy").rglob("*") if path.is_file()) == [b"a", b"b"]
+
+
+@pytest.mark.parametrize(("moved", "written"), [("../a", "b"), ("a~", "a"), ("b", "b")])
+def test_a_file_that_was_taken_out_replaced_or_changed_is_not_followed(moved, written, tmp_path):
+    source = FixedSource([folder := write(tmp_path / "source", a=b"a")])
+    (folder / "a").rename(folder / moved)
+    (folder / written).write_bytes(b"other")
+    with pytest.raises(Changed):
+        source.read(0, 1, 0, 1)
 
 
 def test_a_locked_file_is_named_and_published_later(tmp_path, monkeypatch, caplog):

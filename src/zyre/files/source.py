@@ -8,6 +8,7 @@ import stat
 import threading
 import unicodedata
 from collections.abc import Container, Iterable, Iterator
+from contextlib import suppress
 from itertools import islice
 from typing import Final
 
@@ -19,7 +20,7 @@ from zyre.files.wire import Entry
 from zyre.support.left_out import LeftOut, special_kind
 from zyre.support.textfiles import stat_of_open
 
-__all__ = ["BLOCK", "MOST_LOOKS", "Changed", "Source"]
+__all__ = ["BLOCK", "MOST_LOOKS", "Changed", "FixedSource", "Source"]
 
 #: Size limit in bytes of a reply with the content of files. Other messages of the program may have to wait until a
 #: whole reply was sent.
@@ -47,6 +48,7 @@ class Source:
             raise InvalidConfig("send needs at least one file or folder")
         self._tops = _different([os.path.basename(root) for root in self._roots])
         """The name of each root for the receiver."""
+        self._root_identities = [_identity(root) for root in self._roots]
         self._links = links
         self.left_out = LeftOut("not sent")
         """Symbolic links, devices, sockets, and files that cannot be read or have vanished."""
@@ -59,11 +61,14 @@ class Source:
         """The packs of small files, by the number of the list of files. Only needed if the files are sent to a
         group."""
 
+    def _current_roots(self) -> list[str]:
+        return [_after_rename(*root) for root in zip(self._roots, self._root_identities, strict=True)]
+
     def _look(self) -> tuple[list[Entry], list[str]]:
         """List all files with their sizes and times. Contents are only read when a receiver asks for them."""
         entries, paths, left_out = [], [], {}
         unreadable: dict[str, str] = {}
-        for root, name in zip(self._roots, self._tops, strict=True):
+        for root, name in zip(self._current_roots(), self._tops, strict=True):
             top = _composed(name, self._tops)
             try:
                 root_about = os.stat(root)
@@ -142,6 +147,10 @@ class Source:
         entries = self.listing(look)
         return self._packs_of(look).size if number == len(entries) else max(0, entries[number].size)
 
+    def _locate(self, look: int, number: int) -> tuple[Entry, str]:
+        entries, paths = self._listings[look]
+        return entries[number], paths[number]
+
     def read(self, look: int, number: int, offset: int, length: int) -> bytes:
         """Return a part of file ``number`` in list ``look``, or a whole pack of small files; see ``size_of``. Raises
         OSError. Raises Changed if the size or time of the file differ from the list."""
@@ -149,7 +158,7 @@ class Source:
         if number == len(entries):
             pack = self._packs_of(look).files[offset // PIECE]
             return b"".join(self.read(look, file, 0, entries[file].size) for file in pack)
-        entry, path = entries[number], self._listings[look][1][number]
+        entry, path = self._locate(look, number)
         wanted = max(0, min(length, entry.size - offset))
         try:
             descriptor = os.open(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
@@ -167,6 +176,58 @@ class Source:
         if len(data) != wanted:
             raise Changed(entry.name)
         return data
+
+
+class FixedSource(Source):
+    """A source for a protocol that cannot change its list. A file that is renamed, or moved within the sent folders, is
+    read from its new place."""
+
+    def __init__(self, paths: Iterable[str | os.PathLike[str]]) -> None:
+        super().__init__(paths)
+        entries, listed = self._listings[0]
+        self._identities = [_identity(path) for path in listed]
+        self._places = {
+            identity: (path, entry.stamp)
+            for identity, path, entry in zip(self._identities, listed, entries, strict=True)
+        }
+        """The path and the stamp of each file at the last search."""
+
+    def _locate(self, look: int, number: int) -> tuple[Entry, str]:
+        entry, path = super()._locate(look, number)
+        identity = self._identities[number]
+        if not identity or os.path.lexists(path):  # an editor that saves a file may rename its outdated version
+            return entry, path
+        with self._guard:
+            if identity in self._places and not os.path.lexists(self._places[identity][0]):
+                self._search()
+            path, stamp = self._places.get(identity, (path, entry.stamp))
+        return entry._replace(stamp=stamp), path
+
+    def _search(self) -> None:
+        self._places = {}
+        for root in self._current_roots():
+            with suppress(OSError):
+                for path, _, about in _walk(root, "", os.stat(root), {}):
+                    if stat.S_ISREG(about.st_mode):
+                        self._places[_identity(path)] = path, about.st_ctime_ns
+
+
+def _identity(path: str) -> tuple[int, ...]:
+    """Return the properties that a rename keeps, or nothing if they are unknown. The inode alone is not enough, because
+    a new file can get that of a deleted one."""
+    try:
+        about = os.stat(path)
+    except OSError:
+        return ()
+    return (about.st_dev, about.st_ino, about.st_size, about.st_mtime_ns) if about.st_ino else ()
+
+
+def _after_rename(path: str, identity: tuple[int, ...]) -> str:
+    """Return the new path of a file or folder that has got another name in its folder, and otherwise ``path``."""
+    if identity and not os.path.lexists(path):
+        with suppress(OSError), os.scandir(os.path.dirname(path)) as items:
+            return next((item.path for item in items if _identity(item.path) == identity), path)
+    return path
 
 
 def _is_hole(descriptor: int, offset: int, length: int) -> bool:

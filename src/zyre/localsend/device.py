@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from zyre.engine.network.interfaces import Selection, choose_interfaces
 from zyre.errors import AddressInUse, DecodeError, InvalidConfig, InvalidPeer, NetworkError
-from zyre.files.source import Source
+from zyre.files.source import FixedSource
 from zyre.localsend.certificate import Identity
 from zyre.localsend.discovery import Multicast
 from zyre.localsend.http_client import Connection
@@ -264,7 +264,7 @@ class Device(Background):
 
         Raises InvalidPeer if there is no such device, InvalidConfig for a path that cannot be read.
         """
-        source = Source(paths)
+        source = FixedSource(paths)
         receiver = self.find(target) if isinstance(target, str) else target
         self._outgoing = [one for one in self._outgoing if not one.ended]
         transfer = Outgoing(self._own, self._context, receiver, source, pin)
@@ -294,7 +294,7 @@ class Device(Background):
 
         Browsers warn of the certificate: use Device(encrypted=False) for them. Raises InvalidConfig.
         """
-        self._sharing = Sharing(Source(paths), lambda: self._own, self._check_pin)
+        self._sharing = Sharing(FixedSource(paths), lambda: self._own, self._check_pin)
         self._own = replace(self._own, shares=True)
         return f"{'https' if self._own.encrypted else 'http'}://{self._multicast.addresses[0]}:{self.port}"
 
