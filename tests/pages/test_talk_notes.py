@@ -25,6 +25,13 @@ OTHERS = {
     "remark": "???\nsecret\n<!--\n---\n-->\nsecret",
     "alone": "Note:\nsecret\n\nsecret",
     "named": "Speaker notes: secret",
+    "bold": "**Speaker Notes:** secret",
+    "heading": "## Speaker notes\nsecret",
+    "quote": "> \N{MICROPHONE} __Presenter\u2019s note__: secret",
+    "brackets": "- *(Speaker note - secret)*",
+    "exported": "### Notes:\nsecret",
+    "remark in one line": "??? secret",
+    "mistyped": "<-- secret -->",
     "arrow": "<!-- sales --> secret\n---\nsecret -->",
     "arrow at the end": "<!--\nsales -->\nsecret\n-->",
     "nested": "<!-- secret <!-- secret -->\nsecret -->",
@@ -69,6 +76,11 @@ def test_text_that_only_resembles_a_note_stays(caplog):
     (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats -->\n```\n%% d\ne -->\n```")
     assert (slide.notes, "line 4: the room sees this line" in caplog.text) == ("a", True)
     assert all(word in slide.html for word in ("A --&gt; B", "5%%", " c ", "coats", "%% d"))
+
+
+@pytest.mark.parametrize("line", ["<!-- Speaker notes: a -->", "Speaker notes help", "## Notes", "a <-- b --> c"])
+def test_the_slide_continues_after(line):
+    assert "shown" in read_slides(f"# One\n{line}\n\nshown\n\n---\n# Two")[0].html
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ _FLAGS: Final = re.MULTILINE | re.IGNORECASE
 _GAP: Final = r"(?:[^\S\n]|[\u200b-\u200f\u2060\ufeff\xad])*"
 _DASH: Final = r"[-\u2010-\u2015\u2212]"
 #: The marks of an HTML comment, also as word processors change them, and as their export to Markdown escapes them.
-_OPEN: Final = rf"(?:\\?<|&lt;){_GAP}\\?!{_GAP}(?:\\?{_DASH}){{1,2}}|<--!"
+_OPEN: Final = rf"(?:\\?<|&lt;){_GAP}\\?!{_GAP}(?:\\?{_DASH}){{1,2}}|<--!|^<--(?= ?\w.*-->)"
 _CLOSE: Final = rf"(?:\\?{_DASH}\\?{_DASH}|[\u2013\u2014])!?{_GAP}(?:\\?>|&gt;)"
 _MARK: Final = re.compile(rf"(?P<open>{_OPEN})|{_CLOSE}(?P<last>(?={_GAP}$))?", _FLAGS)
 #: Word processors turn the end of a comment into an arrow.
@@ -38,10 +38,18 @@ _BLOCKS: Final = {
     "reference": (r"\[(?://|comment|note)\]: *(?:#|<>) *\(", r"\)", r"\("),
     "quoted_reference": (r"\[(?://|comment|note)\]: *(?:#|<>)", "$", "(?!)"),
 }
+#: Emphasis, brackets, emoji, and the marks of headings, quotes and lists.
+_ORNAMENT: Final = r"(?:[^\w\n`<{%^\\&:]|_)*+"
+#: Each begins a note that lasts until the next slide.
+_LABELS: Final = (
+    rf"{_GAP}\?\?\?(?!\?)",
+    rf"{_GAP}(?:###+ )?notes?:{_GAP}$",
+    rf"{_ORNAMENT}(?:speaker|presenter)(?:['\u2019]?s)?[-_ \xa0]?notes?[*_)\]]*{_GAP}(?::[*_]*|{_DASH}|$)",
+)
 _BEGINNINGS: Final = {
     "fence": r"^[ \t>]*(?:(?:[-*+]|\d+[.)]) +)?(?P<marks>`{3,}(?!.*`)|~{3,}(?!.*~))",
     "comment": _OPEN,
-    "rest": rf"^{_GAP}(?:(?:\?\?\?|notes?:){_GAP}$|(?:speaker|presenter)(?:'s)?[ _]notes?:)",
+    "rest": f"^(?:{'|'.join(_LABELS)})",
     "doubt": r"^notes?:",
     **{name: patterns[0] for name, patterns in _BLOCKS.items()},
 }
