@@ -161,6 +161,7 @@ def withheld():
         "walk.gpx": f'<gpx><wpt lat="{NORTH}" lon="{EAST}"/></gpx>'.encode(),
         "walk.csv": f"12:00;{NORTH};{EAST}".encode("utf-16"),
         "walk.log": b"$GPRMC,120000,A,4722.376912,N",
+        "decimal commas.csv": f"a.jpg;{NORTH};{EAST}".replace(".", ",").encode(),
         "sidecar.txt": xmp(encoding="utf-16"),
         "packed.gz": gzip.compress(picture(exif=exif()), 0),
         "scan.pdf": b"%PDF-1.7\nstream\n" + picture(exif=exif()),

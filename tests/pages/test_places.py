@@ -48,6 +48,24 @@ def test_places_in_the_notes_of_photo_programs_are_removed(tmp_path):
     assert all(word in data for word in (b'Rating="4"', b"<dc:title>Lake</dc:title>", b"Boat"))
 
 
+@pytest.mark.parametrize(
+    "place",
+    [
+        *("47,3769° N 8,5417° O", "Breite: 47,3769\nLänge: 8,5417", "?ll=47.3769%2C8.5417", "?y=47.3769&x=-8.5417"),
+        *("N 47° 22.614 E 008° 32.502", "47°22\u201937\u201dN 8°32\u201930\u201dE", "47%C2%B022'36.8N"),
+    ],
+)
+def test_coordinates_are_found_as_people_and_links_write_them(tmp_path, place):
+    kept = b"Mia, 14.07.2024 to 16.07.2024, f/2.8, 1,2000,3,4000,5: "
+    remove_place(path := photo(tmp_path / "a.jpg", (8, 8), xmp=XMP.replace(b"Lake", kept + place.encode())))
+    title = path.read_bytes().split(b"dc:title>")[1]
+    assert title.startswith(kept)
+    assert not set(title.removeprefix(kept)) & set(b"0123456789")
+    (tmp_path / "a.txt").write_bytes(place.encode())
+    with pytest.raises(Withheld):
+        place_patches(tmp_path / "a.txt")
+
+
 def test_compressed_notes_of_a_png_are_removed(tmp_path):
     notes = PngImagePlugin.PngInfo()
     notes.add_itxt("XML:com.adobe.xmp", XMP.decode(), zip=True)
