@@ -107,6 +107,7 @@ FORMAT: Final = Format(
     others=(CONTENTS,),
     index="CREATE INDEX turns ON jobs (groupname, state, priority DESC, id)",
     synchronous="NORMAL",
+    log_pages=2000,  # commits wait for the disk only when the log is moved
     noun="jobs",
     remedy="Put the jobs again that are missing or listed as failed, and check the disk",
     former_tables={"about": ("tt",), "jobs": ("itiiiiirrbttb",), "contents": ("ib",)},

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.patience import PATIENCE
-from zyre.core.effects import Keep
+from zyre.core.effects import Discard, Keep
 from zyre.engine.storage import durable_messages as store_module
 from zyre.engine.storage.downtime import Moment
 from zyre.engine.storage.durable_messages import SqliteStore
@@ -121,6 +121,7 @@ def test_a_value_of_a_wrong_type_is_damage(store, caplog, damage):
     """SQLite keeps values of any type in any column. One of the wrong type once let open() wait forever."""
     store.open()
     store.write(Keep(1, OTHER, 7, 1, "", (b"x",), 60.0))
+    store.write(Discard(2, OTHER, 1))
     assert store.flush(PATIENCE)
     close(store)
     execute(store, f"UPDATE {damage}")

@@ -179,6 +179,8 @@ class _Content:
         self._places: dict[Table, dict[bytes, list[Any]]] = {}
         """The rows of STREAMS and TAKEN by peer, if they were read since the last error."""
         self._changed: dict[tuple[Table, bytes], list[Any]] = {}
+        self._streams: dict[bytes, tuple[int, int]] = {}
+        """The latest stream and the next number for each receiver. Its messages tell both, until they are deleted."""
         self._born = 0.0
         """Time of the monotonic clock at which the store had the age 0."""
         self._note_at = 0.0
@@ -194,7 +196,7 @@ class _Content:
         for _, _, is_synchronised, noted, date, uptime, boot in self._file.read(CLOCKS):
             age = max(age, noted + downtime(Moment(is_synchronised, date, uptime, boot), now))
         self._born = now.uptime - age
-        streams = {peer: (stream, following) for _, _, stream, following, peer in self._file.read(STREAMS)}
+        streams = self._streams = {row[4]: (row[2], row[3]) for row in self._file.read(STREAMS)}
         letters = {}
         for _, _, stream, number, stored_at, ttl, group, peer, frames in rows:
             left = max(0.0, stored_at + ttl - age)
@@ -240,9 +242,7 @@ class _Content:
                 row = self._place(TAKEN, effect.peer.octets)
                 row[2:5] = effect.stream, effect.number, max(row[4], effect.stream)
             else:
-                self._delete(effect.peer.octets, 0, effect.below)
-                for number in effect.numbers:
-                    self._delete(effect.peer.octets, number, number + 1)
+                self._discard(effect)
         for (table, _), row in self._changed.items():
             self._file.write(table, row)
         self._changed.clear()
@@ -256,12 +256,20 @@ class _Content:
 
     def _keep(self, keep: Keep, age: float) -> None:
         peer = keep.peer.octets
-        place = self._place(STREAMS, peer)
-        if keep.number < place[3]:  # the message has got another stream
+        _, following = self._streams.get(peer, (0, 0))
+        if keep.number < following:  # the message has got another stream
             self._delete(peer, keep.number, keep.number + 1)
-        place[2:4] = keep.stream, max(place[3], keep.number + 1)
+        self._streams[peer] = keep.stream, max(following, keep.number + 1)
         values = keep.stream, keep.number, age, keep.left, keep.group, peer, pack_frames(keep.content)
         self._file.write(LETTERS, [self._new_id(), None, *values])
+
+    def _discard(self, discard: Discard) -> None:
+        peer = discard.peer.octets
+        self._delete(peer, 0, discard.below)
+        for number in discard.numbers:
+            self._delete(peer, number, number + 1)
+        if peer in self._streams:
+            self._place(STREAMS, peer)[2:4] = self._streams[peer]
 
     def _delete(self, peer: bytes, first: int, end: int) -> None:
         rows = self._file.select(LETTERS, "peer = ? AND number >= ? AND number < ?", peer, first, end)

@@ -23,7 +23,7 @@ _NAME: Final = "zyre messages"
 LETTERS: Final = Table(
     _NAME, "letters", integers="stream number", reals="stored_at ttl", texts="groupname", blobs="peer frames"
 )
-#: For each receiver, the latest stream and the next number.
+#: For each receiver, the latest stream and the next number when messages were last deleted.
 STREAMS: Final = Table(_NAME, "streams", integers="stream next", blobs="peer")
 #: For each sender, the last message that the program has processed, and the highest stream so far.
 TAKEN: Final = Table(_NAME, "taken", integers="stream number highest", blobs="peer")
@@ -101,6 +101,7 @@ FORMAT: Final = Format(
     others=(STREAMS, TAKEN, CLOCKS),
     index="CREATE INDEX turns ON letters (peer, number)",
     synchronous="FULL",
+    log_pages=500,  # every commit is synced, which takes longer while the log grows
     noun="durable messages",
     remedy="Send missing messages again, and check the disk",
     former_tables={

@@ -115,6 +115,7 @@ class SqliteFile(SealedTables):
         self.connect(self._path, self._timeout)
         ask = self.connection.execute
         ask(f"PRAGMA synchronous={self.format.synchronous}")
+        ask(f"PRAGMA wal_autocheckpoint={self.format.log_pages}")
         tables = {name for (name,) in ask("SELECT name FROM sqlite_master WHERE type = 'table'")}
         if has_lost_commits(frames := read_frames(self._log)):
             raise Damaged(f"{self._log.name} has a wrong checksum")

@@ -32,6 +32,8 @@ class Format:
     """The statement that creates the index."""
     synchronous: str
     """SQLite's setting for how often it syncs."""
+    log_pages: int
+    """Size of the log at which SQLite moves it into the file."""
     noun: str
     """The word for the records, in the plural."""
     remedy: str

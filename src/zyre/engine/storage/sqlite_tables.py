@@ -43,7 +43,6 @@ _PRAGMAS: Final = (
     f"page_size={PAGE}",
     "secure_delete=ON",
     "cell_size_check=ON",
-    "wal_autocheckpoint=2000",  # pages in the log; half as many syncs of the file as by default
     "fullfsync=ON",
     "checkpoint_fullfsync=ON",
 )
