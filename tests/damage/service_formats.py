@@ -49,8 +49,8 @@ def document(folder, added=()):
 
 
 def lost_edits(damage):
-    """Each edit is stored twice. If both copies are damaged, the later edits of its run wait for another node."""
-    return 0 if damage.kind == "flipped" else len(TEXTS)
+    """The copies of an edit are more than a block apart."""
+    return 0 if damage.kind in ("flipped", "zeroed") else len(TEXTS)
 
 
 def write_log(folder):

@@ -94,7 +94,7 @@ def test_the_file_is_bounded_by_the_content(path, monkeypatch):
     with alone(path) as text:
         for _ in range(500):
             text += "x"
-        until(lambda: path.stat().st_size < 6_000, "the file was written anew")
+        until(lambda: path.stat().st_size < 16_000, "the file was written anew")
     with alone(path) as text:
         assert len(text) == 500
 
@@ -148,3 +148,24 @@ def test_a_damaged_edit_harms_no_edit_of_another_run(path, caplog):
         assert "one" in str(text)
         assert str(path) in caplog.text
     assert path.with_name("notes.document.damaged").read_bytes() == damaged
+
+
+@pytest.mark.parametrize("history", ["closed", "crashed", "rewritten"])
+def test_a_zeroed_block_costs_no_edit(path, history):
+    """Both copies of an edit lay in one block, and all later edits depend on it."""
+    lines = [f"day {number}: {'rain ' * 20}\n" for number in range(50)]
+    with meeting("alice") as node:
+        with node.document("notes", store=None if history == "rewritten" else path) as notes:
+            for line in lines:
+                notes["text"] += line
+            node.document("notes", store=path)
+            crashed = path.read_bytes()
+        if history == "crashed":
+            path = path.with_name("crashed")
+            path.write_bytes(crashed)
+            node.document("notes", store=path).close()
+        whole = path.read_bytes()
+        for start in range(0, len(whole), 2000):
+            path.write_bytes(whole[:start] + bytes(4096) + whole[start + 4096 :])
+            with node.document("notes", store=path) as notes:
+                assert str(notes["text"]) == "".join(lines), start

@@ -41,7 +41,7 @@ __all__ = ["Documents"]
 Job = Callable[[], object]
 
 #: Title and version of the file that stores a document. Its entries are updates of Yjs, in any order and perhaps
-#: repeated.
+#: repeated. Yjs reads an entry of zeros as an empty update.
 _KIND: Final = "zyre document"
 _VERSION: Final = 1
 #: Seconds between two checks whether the last edits of a stopping node are sent.
@@ -133,7 +133,7 @@ class Documents:
     def _keep(self, name: str, document: SharedDoc, path: str | os.PathLike[str]) -> None:
         """Store a document in the file ``path`` from now on. If the file exists, its content is added to the
         document."""
-        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), copies=2)
+        file = ContentFile(path, _KIND, _VERSION, name, lambda: (document.whole(),), repeats=True)
         earlier = self._files.get(name)
         if earlier is not None:
             if earlier.path != file.path:

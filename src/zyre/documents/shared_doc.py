@@ -176,7 +176,7 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
             updates = file.open()
             with self._turn:  # otherwise the file would lack an edit that another thread makes in between
                 is_empty = self.is_empty
-                for update in (*updates, *file.rescued):  # Yjs accepts updates in any order
+                for update in dict.fromkeys((*updates, *file.rescued)):  # Yjs accepts updates in any order
                     self.apply_update(update)
                 subscription = self.observe(lambda event: file.write(event.update))
             if not is_empty:

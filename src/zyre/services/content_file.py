@@ -29,6 +29,10 @@ __all__ = ["ContentFile"]
 #: A new file is written when the changes are longer than the content by this number of bytes. Without this margin, a
 #: small content would be written again after every few changes.
 _LEAST_CHANGES: Final = 1 << 20
+#: An entry that keeps the copies of other entries apart, so that no block of a disk has all of them.
+_SPACER: Final = bytes(4096)
+#: Bytes of changes that are repeated together. Fewer would fill the file with spacers.
+_MOST_UNREPEATED: Final = 4096
 _REMEDY: Final = "Other members send them again; without any, restore the file from a backup"
 
 
@@ -36,8 +40,8 @@ class ContentFile(RecordFile):
     """The file at ``path``. ``kind`` is the title without its version, for instance "zyre state". ``content`` returns
     the present content of the service, in one or more entries. It is called in a background thread.
 
-    Each entry is written ``copies`` times, for a service that ignores duplicates, and cannot use an entry without the
-    earlier ones.
+    ``repeats`` is for a service that cannot use an entry without the earlier ones, and ignores duplicates and entries
+    of zeros. Each change is then written twice at once, and again after a spacer, at the latest in ``close``.
     """
 
     def __init__(
@@ -47,7 +51,7 @@ class ContentFile(RecordFile):
         version: int,
         name: str,
         content: Callable[[], Sequence[bytes]],
-        copies: int = 1,
+        repeats: bool = False,
     ) -> None:
         if not os.fspath(path):
             raise InvalidConfig("store= is the path of a file, not an empty text")
@@ -57,7 +61,9 @@ class ContentFile(RecordFile):
         """The entries after the first damaged one. They were read by ``open``, too."""
         self._kind, self._name = kind, name.replace("\n", " ")
         self._title = f"{kind} {version}\n{self._name}\n".encode()
-        self._content, self._copies = content, copies
+        self._content, self._repeats = content, repeats
+        self._unrepeated = bytearray()
+        """The entries that have no copy after a spacer yet."""
         self._most = 0
         """If the file is larger than this number of bytes, it is replaced by a new one without old changes."""
         self._is_outdated = False
@@ -96,11 +102,20 @@ class ContentFile(RecordFile):
                 entries.append(entry)
         if not is_damaged and entries and len(data) >= self._closed_sizes.get(self._title.decode(), 0):
             self._continue(len(data), len(data))  # an undamaged file is continued, not replaced
+            if self._repeats:
+                self._resume_repeating(entries)
         elif is_cut or not is_damaged:
             self._report("its end is missing, or was not written completely", "the last changes are left out")
         else:
             self._report(f"{len(entries) + len(self.rescued)} of its entries can be read", "other changes are left out")
         return entries
+
+    def _resume_repeating(self, entries: list[bytes]) -> None:
+        """Find the entries that a crashed run, or an earlier version, has not repeated."""
+        last = max((place for place, entry in enumerate(entries) if entry == _SPACER), default=-1)
+        repeated = set(entries[: last + 1])
+        self._unrepeated += b"".join(packed(entry) for entry in dict.fromkeys(entries) if entry not in repeated)
+        self._most = 4 * len(entries[0]) + _LEAST_CHANGES  # so that the spacers of short runs are removed, too
 
     def _report(self, why: str, loss: str) -> None:
         report_damage(self.path, why, loss=loss, remedy=_REMEDY, kept=keep_copy(Path(self.path), link=True))
@@ -149,8 +164,10 @@ class ContentFile(RecordFile):
     def write(self, change: bytes) -> None:
         """Add a change to the file. If this fails, the reason is stored in ``failure``, and the thread later writes the
         whole content to a new file."""
-        entry = packed(change) * self._copies
+        entry = packed(change)
         with self._guard:
+            if self._repeats:
+                entry = self._with_copies(entry)
             if self._meanwhile is not None:
                 self._meanwhile.append(entry)
             if self._descriptor >= 0:
@@ -159,6 +176,14 @@ class ContentFile(RecordFile):
                 except OSError as error:
                     self._fail(error)
         self._wake()
+
+    def _with_copies(self, entry: bytes) -> bytes:
+        self._unrepeated += entry
+        return entry * 2 + (self._take_repetition() if len(self._unrepeated) > _MOST_UNREPEATED else b"")
+
+    def _take_repetition(self) -> bytes:
+        entries, self._unrepeated = self._unrepeated, bytearray()
+        return packed(_SPACER) + entries
 
     def rewrite(self) -> None:
         """Let the thread write the whole content to a new file soon."""
@@ -180,6 +205,10 @@ class ContentFile(RecordFile):
                     raise
                 self._most = self._size + _LEAST_CHANGES  # the old file still accepts changes
         self._sync()
+        if self._over and self._unrepeated:
+            with self._guard, suppress(OSError):  # such as a full disk: the changes themselves are stored
+                self._append(self._take_repetition())
+            self._sync()
 
     def _replace(self) -> None:
         """Write the present content to a new file, which then replaces the old one. Raises OSError."""
@@ -187,7 +216,8 @@ class ContentFile(RecordFile):
         self._meanwhile = []
         self._is_outdated = False  # reset before the content is read, because it may change again during the write
         try:
-            data = self._title + b"".join(map(packed, self._content())) * self._copies
+            content = b"".join(map(packed, self._content()))
+            data = self._title + content + (packed(_SPACER) + content if self._repeats else b"")
             Path(fresh).unlink(missing_ok=True)
             with open(create_private(fresh, APPEND), "wb") as file:
                 file.write(data)
