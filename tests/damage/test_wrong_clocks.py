@@ -137,3 +137,17 @@ def test_a_secured_node_gets_in_when_its_clock_is_right(variable, wrong, tmp_pat
             expect(desk, zyre.Exit, name="pi")
             print(0, file=pi.stdin, flush=True)
             expect(desk, zyre.Enter, name="pi")
+
+
+@pytest.mark.slow
+def test_records_from_before_the_clock_went_back_hide_no_new_ones(tmp_path, monkeypatch):
+    with lone_node(store=tmp_path / "pi.db") as node:
+        assert node.eventlog("RAIN").append("old").wait_stored(PATIENCE)
+    right = time.time
+    monkeypatch.setattr(time, "time", lambda: right() + OFFSETS["behind"])
+    with lone_node(store=tmp_path / "pi.db") as node:
+        log = node.eventlog("RAIN")
+        assert log.append("new").wait_stored(PATIENCE)
+        assert log.wait_complete(PATIENCE)
+        assert [record.text for record in log.read(since=1).at_hand()] == ["new"]
+        assert {record.text for record in log.read(since="beginning", order="time").at_hand()} == {"old", "new"}

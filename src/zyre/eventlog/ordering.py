@@ -11,10 +11,12 @@ from typing import Final, TypeAlias
 from zyre.eventlog.records import Missed, Record
 from zyre.eventlog.wire import StreamKey
 
-__all__ = ["WAIT", "TimeOrder"]
+__all__ = ["FUTURE", "WAIT", "TimeOrder"]
 
 #: Seconds for which a record is held back. It is more than a message needs in a local network.
 WAIT: Final = 0.05
+#: If a record is this number of seconds ahead of the clock, the clock is wrong or was wrong.
+FUTURE: Final = 60.0
 
 Entry: TypeAlias = Record | Missed
 #: The values by which all members sort the records: the time, the stream (the writer, and the number of its run), and
@@ -55,8 +57,8 @@ class TimeOrder:
             self._due.append((now + WAIT, rank))
 
     def settle(self, time: float, now: float) -> None:
-        """Let ``release`` return all records older than ``time`` without a delay."""
-        old = [rank for rank, _ in self._waiting if rank[0] < time]
+        """Let ``release`` return all records older than ``time`` without a delay, and those of a wrong clock."""
+        old = [rank for rank, _ in self._waiting if not time <= rank[0] < time + FUTURE]
         if old:
             self._due.appendleft((now, max(old)))
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from zyre.core.timers import NEVER
 from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, WouldBlock
 from zyre.eventlog.history import Gap
-from zyre.eventlog.ordering import WAIT, TimeOrder
+from zyre.eventlog.ordering import FUTURE, WAIT, TimeOrder
 from zyre.eventlog.quick_feed import QuickFeed
 from zyre.eventlog.records import Missed, Record, records_of
 from zyre.eventlog.wire import Batch, StreamKey
@@ -304,8 +304,13 @@ class Reading:
         with self._hold():
             self._read = {key: stream.last for key, stream in self._history.streams.items()}
             batches = [batch for batch in self._history.batches.values() if isinstance(batch, Batch)]
+        by_place = self._replica.has_one_order
+        future = (self._replica._clock() + FUTURE) * 1e6
+        if not by_place and any(batch.time > future for batch in batches):
+            batches.sort(key=lambda batch: batch.born)  # ages do not depend on the date
+            by_place = True
         records = (
-            (place if self._replica.has_one_order else time, batch.key, number)
+            (place if by_place else time, batch.key, number)
             for place, batch in enumerate(batches)
             for number, time in enumerate(batch.times(), batch.first)
             if number >= batch.kept
