@@ -71,7 +71,7 @@ def test_waiting_messages_are_limited_and_leave_at_their_moments(monkeypatch):
     schedule.ahead = 1
     messages = [Timed(5, peer, "bob", "", (bytes(size),), is_ours=size == 6) for size in (6, 5, 4, 0, 0)]
     assert ([schedule.add(message) for message in messages], schedule.dropped) == ([1, 0, 1, 1, 0], 2)
-    schedule.move_own(2)
+    schedule.move(2, b"")
     assert [schedule.take(time) for time in (4, 6, 7)] == [messages[2:4], [], [messages[0]._replace(moment=7)]]
 
 
@@ -312,3 +312,25 @@ def test_tasks_start_together(loop, monkeypatch):
                 await node.group("WALL").barrier("start", size=2, timeout=0.01)
 
     loop.run(main)
+
+
+@pytest.mark.parametrize("days", [-3, 3])
+@pytest.mark.parametrize("holder", ["nobody", "alice", "bob"])
+def test_messages_keep_their_waiting_time_when_clusters_with_other_dates_meet(lan, days, holder):
+    """After a jump back, they waited for days. After a jump forward, they came at once."""
+    pi, alice, bob, plain = (lan.node(name, groups=["WALL"]) for name in ("pi", "alice", "bob", "plain"))
+    lan.partition([pi])
+    set_ahead(pi.clock._machine, days * 86400)
+    ready(lan, pi)
+    ready(lan, alice, bob)
+    alice.shout("WALL", "before", at=alice.clock.now() + 60)
+    with {"nobody": pi, "alice": alice, "bob": bob}[holder].clock.hold():
+        lan.heal()
+        lan.run_for(40)
+        alice.shout("WALL", "after", at=alice.clock.now() + 20)
+        lan.run_for(1)
+    assert alice.clock.now() == pytest.approx(pi.clock.now(), abs=1)
+    for seconds, expected in ((18.5, set()), (1, {"before", "after"})):
+        lan.run_for(seconds)
+        heard = [{event.text for event in drain(node) if type(event) is zyre.Shout} for node in (bob, plain, pi)]
+        assert heard == [expected, expected, expected - {"before"}]

@@ -40,7 +40,7 @@ class LateShout(Shout):
 
 def event_of(message: Timed) -> Whisper | Shout:
     """Return the event (a Whisper or Shout, perhaps a late one) with which the program gets a message."""
-    _, peer, name, group, content, _, late, _ = message
+    _, peer, name, group, content, _, late, *_ = message
     if group:
         return LateShout(peer, name, group, content, late) if late else Shout(peer, name, group, content)
     return LateWhisper(peer, name, content, late) if late else Whisper(peer, name, content)

@@ -18,7 +18,19 @@ from zyre.clock.barriers import Barriers
 from zyre.clock.offset import DRIFT, RESOLUTION, Bounds, Tracker
 from zyre.clock.schedule import Schedule, Timed
 from zyre.clock.steering import JUMP, Segments, jump, local_at, stand_still, steer, time_at
-from zyre.clock.wire import CLAIM, CODEC, GREETING, Answer, Arrivals, Ask, Delayed, Here, Standing
+from zyre.clock.wire import (
+    CLAIM,
+    CODEC,
+    GREETING,
+    Answer,
+    Arrivals,
+    Ask,
+    Delayed,
+    Here,
+    Standing,
+    encode_delayed,
+    sent_of,
+)
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
@@ -49,6 +61,9 @@ _HANDOVER: Final = 30.0
 #: If this node's clock is ahead by up to this many seconds, it stops until the correct time has reached it. If it is
 #: ahead by more, it jumps back.
 _STANDSTILL: Final = 10.0
+#: A moment of another timescale is converted if that differs by more than this number of seconds. A smaller difference
+#: may be just the delay of the message.
+_FAR_APART: Final = 1.0
 #: Peers can refer a node to each other, without giving it the time. After this number of peers, the node delays its
 #: requests.
 _MOST_DETOURS: Final = 4
@@ -127,6 +142,10 @@ class ClockMachine(ServiceMachine):
         self.jumps: list[float] = []
         """Jumps of the clock in seconds that were not reported to the program yet."""
         self.schedule = Schedule()
+        self.moved = 0.0
+        """Seconds by which ``Clock`` must still move the messages that have left ``schedule`` early."""
+        self._shown = timescale
+        """The timescale that programs read. During a hold, it can differ from ``timescale``."""
         self.wake_at = NEVER
         """Local time at which ``Clock`` wants to be called, even if the machine has nothing to do."""
         self.due: list[Timed] = []
@@ -250,8 +269,14 @@ class ClockMachine(ServiceMachine):
 
     def _on_delayed(self, peer: PeerId, delayed: Delayed, frames: Frames, now: float) -> None:
         moment, group = delayed
-        late = max(0.0, self.reading.time(now) - moment)
-        message = Timed(moment, peer, self.names[peer], group, tuple(map(bytes, frames[1:])), late=late)
+        time, origin = self.reading.time(now), None
+        if (sent := sent_of(delayed, bytes(frames[0]))) is not None:
+            timescale, their_time = sent
+            origin = timescale, moment
+            if timescale != self._shown and abs(time - their_time) > _FAR_APART:
+                moment += time - their_time
+        late = max(0.0, time - moment)
+        message = Timed(moment, peer, self.names[peer], group, tuple(map(bytes, frames[1:])), late=late, origin=origin)
         if late:
             self.due.append(message)
         else:
@@ -395,9 +420,7 @@ class ClockMachine(ServiceMachine):
         if not self.settled:
             self._merging = False
             segments = jump(now, time, speed)
-            self.schedule.move_own(apart)
-            if self.source is not None and time - self.born > _SETTLING:
-                self._settle()
+            self._move_messages(apart)
         elif abs(apart) <= JUMP:
             self._merging = False
             segments = steer(segments, now, time, speed)
@@ -407,8 +430,18 @@ class ClockMachine(ServiceMachine):
             else:
                 segments = jump(now, time, speed)
                 self.jumps.append(apart)
+                if self._merging:
+                    self._move_messages(apart)
                 self._merging = False
         self.reading = Reading(segments, bounds)
+        if not self._merging:
+            self._shown = self.timescale
+        if not self.settled and self.source is not None and time - self.born > _SETTLING:
+            self._settle()
+
+    def _move_messages(self, seconds: float) -> None:
+        self.schedule.move(seconds, self.timescale)
+        self.moved += seconds
 
     def _settle(self) -> None:
         self.settled = True
@@ -482,7 +515,7 @@ class ClockMachine(ServiceMachine):
         accepted = 0
         for peer, name in peers:
             if peer in self.running and not waits:
-                self.send(peer, CODEC.encode(Delayed(moment, group)), *content)
+                self._send_delayed(peer, Delayed(moment, group), content)
                 accepted += 1
             else:
                 accepted += self.schedule.add(Timed(moment, peer, name, group, content, is_ours=True, stays=waits))
@@ -500,7 +533,10 @@ class ClockMachine(ServiceMachine):
             if is_ending or (peer in self.standings and self.standings[peer].timescale == self.timescale)
         }
         for message in self.schedule.take_own(receivers):
-            self.send(message.peer, CODEC.encode(Delayed(message.moment, message.group)), *message.content)
+            self._send_delayed(message.peer, Delayed(message.moment, message.group), message.content)
+
+    def _send_delayed(self, peer: PeerId, delayed: Delayed, content: tuple[bytes, ...]) -> None:
+        self.send(peer, encode_delayed(delayed, self._shown, self.reading.time(self._read())), *content)
 
     # -- time ----------------------------------------------------------------------------------------------------------
 

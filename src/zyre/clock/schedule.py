@@ -36,6 +36,8 @@ class Timed(NamedTuple):
     """Seconds by which the message arrived after its moment; 0 if it was in time."""
     stays: bool = False
     """Whether this node must keep its message until the moment, even if the receiver runs a clock."""
+    origin: tuple[bytes, float] | None = None
+    """The timescale in which a peer has chosen the moment, and the moment there. Earlier versions do not tell it."""
 
 
 class Schedule:
@@ -58,9 +60,11 @@ class Schedule:
             self.dropped += 1
             return False
         self._bytes += size
-        at = message.moment if message.is_ours else message.moment - self.ahead
-        heapq.heappush(self._heap, (at, next(self._count), message))
+        heapq.heappush(self._heap, self._entry(next(self._count), message))
         return True
+
+    def _entry(self, number: int, message: Timed) -> tuple[float, int, Timed]:
+        return message.moment if message.is_ours else message.moment - self.ahead, number, message
 
     @property
     def next_moment(self) -> float:
@@ -81,14 +85,9 @@ class Schedule:
         """Whether messages that this node must send are waiting here. They are lost if the node stops."""
         return any(message.is_ours for _, _, message in self._heap)
 
-    def move_own(self, seconds: float) -> None:
-        """Change the moments of this node's messages, because its clock was wrong when the program chose them."""
-        self._heap = [
-            (at + seconds, number, message._replace(moment=message.moment + seconds))
-            if message.is_ours
-            else (at, number, message)
-            for at, number, message in self._heap
-        ]
+    def move(self, seconds: float, timescale: bytes) -> None:
+        """Keep the waiting times of the messages, although the clock has jumped by ``seconds`` to ``timescale``."""
+        self._heap = [self._entry(number, _moved(message, seconds, timescale)) for _, number, message in self._heap]
         heapq.heapify(self._heap)
 
     def take_own(self, receivers: Container[PeerId]) -> list[Timed]:
@@ -102,6 +101,14 @@ class Schedule:
 
     def __len__(self) -> int:
         return len(self._heap)
+
+
+def _moved(message: Timed, seconds: float, timescale: bytes) -> Timed:
+    if message.origin is not None and message.origin[0] == timescale:
+        return message._replace(moment=message.origin[1])
+    if message.origin is not None or message.is_ours:
+        return message._replace(moment=message.moment + seconds)
+    return message
 
 
 def _can_leave(message: Timed, receivers: Container[PeerId]) -> bool:

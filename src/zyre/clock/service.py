@@ -180,7 +180,10 @@ class Clock:
         """Wake the program if messages have reached their moment, and no thread waits for them. Returns the number of
         seconds after which this method must be called again."""
         queue = self._event_queue
+        moved, self._machine.moved = self._machine.moved, 0.0
         if queue is not None and queue.held:
+            if moved < 0:  # after a jump forward, a reader may already have taken them
+                queue.held.move(moved)
             with suppress(NodeStopped), self._host.calling("clock"):
                 return queue.release()
         return NEVER

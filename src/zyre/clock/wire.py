@@ -5,11 +5,12 @@
     1 Here      ... | standing | flags, 1                    to each peer that enters
     2 Ask       ... | standing | asked, 8                    asks for the time
     3 Answer    ... | standing | asked, 8 | received, 8      ``time`` is when the answer was sent
-    4 Delayed   ... | moment, 8 | group                      the other frames are the content
+    4 Delayed   ... | moment, 8 | group | sent               the other frames are the content
     5 Ready, 6 Start, 7 Broken
                 ... | start, 8 | group | name | number of arrivals, 2 | for each: peer, 16 | time, 8
 
     standing    timescale, 8 | born, 8 | reference, 16 | term, 4 | reign, 8 | hops, 1 | error, 8 | time, 8
+    sent        timescale, 8 | time, 8                       as the sender's program read it; earlier versions omit it
 
 A frame may be longer than this, for additions by later versions. Other versions and kinds are ignored. Groups and names
 are strings with one byte for their length.
@@ -17,6 +18,7 @@ are strings with one byte for their length.
 
 from __future__ import annotations
 
+import struct
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
@@ -36,6 +38,8 @@ __all__ = [
     "Ready",
     "Standing",
     "Start",
+    "encode_delayed",
+    "sent_of",
 ]
 
 #: Flags of Here. GREETING: the sender wants a Here in return. CLAIM: the receiver's timescale must give way to the
@@ -45,6 +49,7 @@ CLAIM: Final = 2
 
 #: Largest valid time in seconds, some 30,000 years: calculations with such times stay exact and finite.
 _MOST_SECONDS: Final = 1e12
+_SENT: Final = struct.Struct(">8sd")
 
 
 _Time: TypeAlias = Annotated[float, number("d", -_MOST_SECONDS, _MOST_SECONDS)]
@@ -127,3 +132,17 @@ class Broken(Arrivals):
 Message: TypeAlias = Here | Ask | Answer | Delayed | Ready | Start | Broken
 
 CODEC: Final[Codec[Message]] = Codec(Here, Ask, Answer, Delayed, Ready, Start, Broken, begin=b"\1")  # version 1
+
+
+def encode_delayed(delayed: Delayed, timescale: bytes, time: float) -> bytes:
+    """Return the first frame of a message that is sent at ``time``, for a moment of ``timescale``."""
+    return CODEC.encode(delayed) + _SENT.pack(timescale, time)
+
+
+def sent_of(delayed: Delayed, frame: bytes) -> tuple[bytes, float] | None:
+    """Return the sender's timescale and time from the frame of ``delayed``, or None if it has no valid ones."""
+    rest = frame[len(CODEC.encode(delayed)) :]
+    if len(rest) < _SENT.size:
+        return None
+    timescale, time = _SENT.unpack_from(rest)
+    return (timescale, time) if abs(time) <= _MOST_SECONDS else None

@@ -40,6 +40,11 @@ class HeldEvents:
         with self._mutex:
             heapq.heappush(self._heap, (moment, next(self._count), event))
 
+    def move(self, seconds: float) -> None:
+        """Change the moments of all events, because the clock has jumped."""
+        with self._mutex:
+            self._heap = sorted((moment + seconds, number, event) for moment, number, event in self._heap)
+
     def __len__(self) -> int:
         return len(self._heap)
 
