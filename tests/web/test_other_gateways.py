@@ -165,7 +165,14 @@ def test_an_earlier_version_with_the_same_key_is_tied_but_its_other_links_are_no
 def test_a_link_asks_a_stranger_of_an_earlier_version_only_for_common_pages():
     (ann := Computer("ann")).hear()
     told = ann.hear({"invitations": []})["invitations"]
-    assert [(one["groups"], one["key"] == "ann") for one in told] == [(["CHAT"], False)] * 2
+    assert [(one["groups"], one["key"] == "ann") for one in told] == [(["CHAT"], False)]
+
+
+def test_a_program_gets_no_proof_for_a_computer_that_has_copied_the_key():
+    (desk := Computer("generated")).hear()
+    (attic := Computer("generated", chosen=True)).hear()
+    attic.hear({"invitations": desk.hear({"invitations": []})["invitations"]})
+    assert not attic.ties.circles.admits("TALK", POSER)
 
 
 def start(path, key, is_passing=False, **options):

@@ -123,9 +123,15 @@ class ServedSite:
             records.append(self._record(link, self._pass(link, None, receiver)))
             if (ties.is_own_cluster or self.history.is_passing) and not (ties.private or link.is_private):
                 records.append(self._record(link, link.key))
-            elif link.key != ties.key or ties.is_own_cluster:  # otherwise, the hidden key would count as a proof
+            elif ties.is_own_cluster or not self._may_tie(link):
                 records.append(self._record(link, hidden(link.key)))
         return records
+
+    def _may_tie(self, link: Invitation) -> bool:
+        """Whether the hidden key of a link could count as a proof: here, or at a computer to which a person has copied
+        the key."""
+        ties = self.ties
+        return link.key == ties.key if ties.key else not ties.is_named and bool(ties.has_files or ties.personal)
 
     # -- changes -------------------------------------------------------------------------------------------------------
 
