@@ -9,6 +9,7 @@ import httpx
 import pytest
 
 from tests.support.patience import PATIENCE
+from zyre.engine.security.secret_text import new_secret
 from zyre.web import serve
 
 KEY = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIE\n-----END PRIVATE KEY-----\n"
@@ -68,6 +69,13 @@ def test_keys_and_stores_are_private_by_their_content(get, tmp_path):
     public = ["fullchain.pem", "manual.html", "cities.db"]
     assert [name for name in names if get(name).status_code == 200] == public
     assert [name for name in names if name in get("").text] == public
+
+
+def test_a_secret_of_a_cluster_is_private_under_any_name(get, tmp_path):
+    write(tmp_path, "lab.txt", f"{new_secret()}\n")
+    write(tmp_path, "start.sh", f"ZYRE_SECRET={new_secret()} zyre web .\n")
+    write(tmp_path, "earlier", "4fjx-k2wq-ngt7-uzqa-l5ob-3d6m-ry2e-vhcp\n")
+    assert [get(name).status_code for name in ("lab.txt", "start.sh", "earlier")] == [404] * 3
 
 
 def test_links_do_not_lead_to_private_files(get, tmp_path, tmp_path_factory):

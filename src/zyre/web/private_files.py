@@ -16,18 +16,21 @@ _NAMES: Final = re.compile(
     | .*\.(bak|old|orig|save|sw[g-p])               # index.html.bak, index.html.swp
     | .*\.env | .*[._]secrets?                      # passwords; node.cert_secret
     | .*\.(kdbx?|p12|pfx|ppk|jks|keystore)          # key stores
+    | cluster\.checksums                            # beside the secret of a household
     | id_(rsa|dsa|ecdsa|ed25519)                    # keys of SSH
-    | .*\.(identity|eventlogs|jobs)                 # files of a node beside its store
+    | .*\.(identity(\.spare)?|eventlogs|jobs)       # files of a node beside its store
     | .*\.\w+-(wal|shm|journal|commits|repair.*)    # files of SQLite beside a database
     | .*\.damaged(-\w+)*                            # a damaged store or secret that zyre has kept
     | __pycache__ | thumbs\.db | desktop\.ini
     """,
     re.VERBOSE | re.IGNORECASE | re.DOTALL,
 )
-#: Keys in PEM, secret certificates of CZMQ, keys of bridges, files of states, documents and pages. The last is an
-#: SQLite file that a program writes, such as the store of a node. Browsers cannot read such a file.
+#: Keys in PEM, secret certificates of CZMQ, keys of bridges, generated secrets of clusters with and without a checksum,
+#: files of states, documents and pages. The last is an SQLite file that a program writes, such as the store of a node.
+#: Browsers cannot read such a file.
 _CONTENT: Final = re.compile(
     rb'-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|\s+secret-key = "|\A# zyre bridge \d'
+    rb"|zsec1(-[a-z2-7]{4}){8}|\A([a-z2-7]{4}-){7}[a-z2-7]{4}\s"
     rb"|\Azyre (state|document|notes|door|inbox|camera|links|link history) \d"
     rb"|\ASQLite format 3\0..\x02\x02",
     re.DOTALL,
