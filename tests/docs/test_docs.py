@@ -150,3 +150,10 @@ def test_the_chat_of_the_tutorial_shows_messages_and_peers() -> None:
         assert ben.stdout.readline() == "* ann has left\n"
         ben.send_signal(signal.SIGINT)
         assert ann.wait(PATIENCE) == ben.wait(PATIENCE) == 0
+
+
+def test_the_threat_model_names_tests_that_exist():
+    named = set(re.findall(r"`(test_\w+)`", (ROOT / "SECURITY.md").read_text()))
+    sources = "".join(path.read_text() for path in (ROOT / "tests").rglob("test_*.py"))
+    assert named
+    assert named - set(re.findall(r"def (test_\w+)", sources)) == set()
