@@ -44,6 +44,10 @@ class DamagedSettings(InvalidKey, InvalidConfig, StoreError):
         self.loss, self.remedy = loss, remedy
         self.args = (self.what, self.why, loss, remedy)
 
+    def __reduce__(self) -> tuple[type[DamagedSettings], tuple[object, ...]]:
+        # Without this, Dask's way to pickle exceptions fails for a class that is both a ValueError and an OSError.
+        return type(self), self.args
+
     def __str__(self) -> str:
         return damage_text(self.what, self.why, loss=self.loss, remedy=self.remedy)
 
