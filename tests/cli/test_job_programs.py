@@ -140,6 +140,20 @@ def test_results_are_printed_while_further_jobs_are_put(node):
     assert [(result["text"], result["content"]) for result in output.results] == [("first", ["picture"])]
 
 
+def test_a_lost_job_counts_as_failed_and_the_others_keep_their_order(node):
+    jobs, output = node.jobs("RENDER"), _Lines()
+    waiting = _Waiting(node, jobs, output, None, None)
+    tickets = [jobs.put(text) for text in "abcdef"]
+    for ticket in tickets:
+        jobs.get(PATIENCE).done("picture")
+        ticket.result(PATIENCE)
+    waiting.open = {ticket.id for ticket in tickets} | {tickets[0].id + "0"}
+    waiting._changes = Mock(get=Mock(side_effect=zyre.RecvTimeout(1.0)))
+    with pytest.raises(NoResult, match="1 job has failed"):
+        waiting.finish("RENDER", None)
+    assert [result["text"] for result in output.results] == [*"abcdef"]
+
+
 def test_the_time_limit_also_counts_while_there_is_no_room_for_jobs(node):
     waiting = _Waiting(node, node.jobs("RENDER"), _Lines(), None, 0.001)
     waiting._queue = SimpleNamespace(put=Mock(side_effect=zyre.WouldBlock("full")), group="RENDER")

@@ -223,15 +223,14 @@ class _Waiting:
 
     def _take_lost(self) -> None:
         """Stop waiting for jobs that damage to the store has cost. A warning has named the damage."""
-        if any(self._queue.count(state) for state in ("waiting", "retrying", "running")):
+        if not self.open or any(self._queue.count(state) for state in ("waiting", "retrying", "running")):
             return
-        for id in list(self.open):
-            ticket = self._queue.ticket(id)
-            if ticket is not None and (info := ticket.info) is not None:
-                self._take(info)
-            else:
-                self.open.discard(id)
-                self._failed += 1
+        tickets = filter(None, map(self._queue.ticket, self.open))
+        infos = [info for ticket in tickets if (info := ticket.info) is not None]
+        self._failed += len(self.open) - len(infos)
+        self.open = {info.id for info in infos}
+        for info in sorted(infos, key=lambda info: info.changed_at):  # the order decides the names of their files
+            self._take(info)
 
     def _take(self, info: JobInfo) -> None:
         """Print a job if it has ended."""
