@@ -18,6 +18,7 @@ from tests.support.patience import PATIENCE
 from zyre.bridge.check import check
 from zyre.bridge.connection import listening_socket
 from zyre.cli.options import Size
+from zyre.services import own_certificate
 
 pytestmark = pytest.mark.lan
 
@@ -277,7 +278,7 @@ def test_the_doctor_explains_why_there_is_no_connection(listening, call, tmp_pat
 
 @pytest.mark.slow
 def test_the_clocks_of_bridges_may_be_wrong(request, monkeypatch):
-    monkeypatch.setattr("zyre.bridge.keys._LIFETIME", timedelta(days=-1))  # expired, as seen by the other side
+    monkeypatch.setattr(own_certificate, "LAST_DAY", own_certificate.FIRST_DAY + timedelta(days=1))  # long expired
     listening, call = map(request.getfixturevalue, ("listening", "call"))
     with call(code=listening.code) as calling:
         until(lambda: calling.sites and calling.sites[0].is_up)

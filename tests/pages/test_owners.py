@@ -3,7 +3,9 @@
 import json
 import os
 import ssl
+from contextlib import suppress
 
+import httpx
 import pytest
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import connect
@@ -123,7 +125,9 @@ def test_a_stranger_gets_only_the_content_that_it_has_already(person, guest, tmp
         (tmp_path / "ann" / name).write_text("now private")
     assert not any(one.is_success for one in (films.file("both.mp4"), talk.post("picture", name="both.png")))
     (tmp_path / "ann/slides.md").write_text("# My salary")
-    until(lambda: talk.post("slides").status_code == 403)
+    with suppress(httpx.TransportError):  # the end of the right cuts off an answer that has begun
+        until(lambda: talk.post("slides").status_code == 403)
+    assert talk.post("slides").status_code == 403
 
 
 @pytest.mark.full
