@@ -77,6 +77,8 @@ lowest: | python-version
 	$(MAKE) test VENV=build/lowest
 
 ON_EVERY_SYSTEM = tests/test_node.py tests/engine/direct tests/files/test_data_connection.py
+# Its 96 real nodes need all processors to close their connections in time.
+ALONE = tests/lan/test_large_cluster.py
 
 # Tests run in private networks, so their foreign peers are installed before.
 test-peers: $(VENV)/.test
@@ -90,7 +92,8 @@ lab: $(VENV)/.compiled test-peers
 # All tests that `make test` and `make lab` leave out.
 full: $(VENV)/.compiled test-peers program-check
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
-	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough
+	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE)
+	$(BIN)/python -m pytest $(ALONE)
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
 	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
 

@@ -80,7 +80,7 @@ def growth(port, budget):
         return int(small.communicate(b"\n", 4 * PATIENCE)[0])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_a_flooded_node_with_slow_peers_stays_within_its_budget(port):
     with_budget, without = growth(port, "32 MB"), growth(port, "")

@@ -546,7 +546,7 @@ def test_a_failing_test_prints_seed_and_chart(pytester):
     result.stdout.fnmatch_lines(["*simulated network*", "*--zyre-seed *", "*HELLO 1*", "*Enter bob*"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("end", ["assert not alice.peers; yield", "yield; assert not alice.peers"])
 def test_so_does_a_failing_fixture(pytester, end):
     pytester.makepyfile(

@@ -180,6 +180,7 @@ def test_every_contestant_has_its_module():
         assert "comes with" in missing(one) or not missing(one)
 
 
+@pytest.mark.full
 @pytest.mark.lan
 def test_the_smallest_run_measures_everything():
     results = Results()
@@ -250,6 +251,7 @@ def test_the_cost_of_many_nodes_is_shown_and_plotted(
     assert (tmp_path / "scale.png").stat().st_size > 1000
 
 
+@pytest.mark.full
 def test_two_nodes_are_measured() -> None:
     together, inproc, apart = points = measure(2, 0.1)
     assert [point.place for point in points] == ["together", "inproc", "apart"]

@@ -222,7 +222,7 @@ def test_waiting_messages_reach_bridges_that_connect_again_later(start, bridge, 
     assert [event.text for event in shouts(screen, 10)] == texts
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("scheme", "kind"), [("mqtt", "broker"), ("nats", "NATS server")])
 def test_the_command_says_when_there_is_no_broker(scheme, kind, place):
     arguments = "bridge", f"{scheme}://127.0.0.1:{unused_port()}", "--group", "lab-*", "--for", 1.5, *place

@@ -70,6 +70,7 @@ def texts(node):
     return [event.text for event in events_of(node) if isinstance(event, (zyre.Shout, zyre.Whisper))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(range(200)))
 def test_no_message_is_lost_or_overtaken_when_any_bridge_dies(network):
     lan, chance = network
@@ -91,7 +92,7 @@ def test_no_message_is_lost_or_overtaken_when_any_bridge_dies(network):
         assert not [event for event in events if isinstance(event, zyre.Exit) and event.peer != victim.node.uuid]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("seed", range(4))
 def test_whispers_and_shouts_stay_in_order_when_a_bridge_between_two_sites_dies(network, seed):
     lan, chance = network

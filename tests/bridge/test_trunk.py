@@ -236,7 +236,7 @@ def test_a_code_is_not_blamed_if_another_program_listens(tmp_path):
     assert "no bridge: give the port" in calling.problem
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_connects_two_networks(tmp_path):
     office, home = str(unused_port()), str(unused_port())
     group = ["--group", "lab-*"]
@@ -284,7 +284,7 @@ def test_the_clocks_of_bridges_may_be_wrong(request, monkeypatch):
         until(lambda: calling.sites and calling.sites[0].is_up)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("arguments", "typed", "message"),
     [

@@ -52,7 +52,7 @@ def test_a_request_ends_only_when_the_process_of_its_silent_peer_is_known_to_be_
     assert gone == ["dead"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="the system cannot suspend a process")
 def test_a_request_waits_for_a_service_that_keeps_the_global_lock():
     """After a while the peer counted as gone, and the next member did the same work."""

@@ -58,7 +58,7 @@ def test_every_step_is_seen_and_measured():
     assert len(leaders) >= 2
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_plain_lines_in_a_pipe():
     code, lines, error = run("demo", "--pace", "0")
     assert (code, error) == (0, "")
@@ -68,7 +68,7 @@ def test_plain_lines_in_a_pipe():
     assert not any("\x1b" in line for line in lines)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_unexpected_death_exits_with_code_1():
     with Command("demo", "--json") as demo:
         pids = pids_of(demo)
@@ -95,7 +95,7 @@ class Sabotage(PlainScreen):
             self._monkeypatch.setattr(stage, "_PATIENCE", patience(0.5))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_stopped_process_is_detected(monkeypatch):
     screen = Sabotage(monkeypatch)
     with Cast() as cast, pytest.raises(NotSeen, match="dan"):
@@ -115,14 +115,14 @@ class Nap(PlainScreen):
             threading.Timer(3.5, os.kill, (self.pid, signal.SIGCONT)).start()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_process_that_stands_still_for_some_seconds_is_no_failure():
     """As on a busy computer. The other nodes took it for gone, and its whisper was lost."""
     with Cast() as cast:
         Story(cast, Nap(), 0.0).play()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_the_processes_end_with_the_demo(number):
     with Command("demo", "--json") as demo:

@@ -31,6 +31,7 @@ def first(tmp_path):
     return tmp_path / "lab"
 
 
+@pytest.mark.full
 def test_invited_machine_enrolls_and_connects(first, tmp_path):
     port, second = unused_port(), tmp_path / "second"
     with Command("invite", "--membership", first, "--interface", "va", "--port", port) as inviting:
@@ -58,6 +59,7 @@ def test_invited_machine_enrolls_and_connects(first, tmp_path):
         expect(two, zyre.Whisper, content=(b"hello",))
 
 
+@pytest.mark.full
 def test_a_renewed_machine_keeps_its_name(first, tmp_path):
     """Regression test: it asked for its host name, so the cluster got another member, and the former key stayed."""
     membership, port = ("--membership", tmp_path / "second"), unused_port()
@@ -71,6 +73,7 @@ def test_a_renewed_machine_keeps_its_name(first, tmp_path):
             assert inviting.end() == (0, "")
 
 
+@pytest.mark.full
 def test_mistakes_are_explained(first, tmp_path):
     new = tmp_path / "new"
     status, _, wrong = zyre_command("invite", "--membership", first, "--timeout", "0.1", "--interface", "va")

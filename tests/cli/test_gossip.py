@@ -25,7 +25,7 @@ def test_a_hub_for_others():
         until_all_hold({}, client)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_client_that_publishes_lists_and_withdraws():
     with Gossip("hub") as hub:
         endpoint = hub.bind("tcp://127.0.0.1:*")
@@ -61,7 +61,7 @@ def test_a_client_without_a_hub_says_so_and_goes_on():
     assert error == "zyre: no hub answered within 0.1 s at tcp://127.0.0.1:1; no program listens there; still trying\n"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_settings_in_a_file(tmp_path):
     save_certificate(certificate := new_certificate(), tmp_path / "hub.cert")
     (tmp_path / "hub.zpl").write_text(
@@ -87,7 +87,7 @@ def test_settings_in_the_wrong_section_are_reported(tmp_path):
     assert "did you mean 'zgossip'?" in error
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("arguments", "code", "sentence"),
     [

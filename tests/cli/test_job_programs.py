@@ -45,6 +45,7 @@ def test_a_program_ended_by_a_signal_without_a_name(node, port):
     assert worker.lines == ["failed     a  ended by signal 40"]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.name != "posix", reason="needs a shell")
 def test_an_output_without_end_fails_its_job_once(node, port):
     """It filled the disk of the worker."""

@@ -112,7 +112,7 @@ def test_members_that_answer_a_moment_later_get_the_files_too(port, tmp_path):
     assert all((tmp_path / name / "film").exists() for name in ("near", "far"))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
     """``zyre send`` ended with exit code 1, though all receivers had the files."""
     (tmp_path / "film").write_bytes(b"film")

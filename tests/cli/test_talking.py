@@ -90,7 +90,7 @@ def test_shout_to_a_group_with_too_few_members(make_node, place):
     assert "only 1 of 2" in error
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("address", ["name", "uuid", "lower", "dashes", "prefix"])
 def test_a_whisper_by_any_address(address, make_node, place):
     ada = make_node("ada" if address == "name" else "ada\x1b[2J")

@@ -216,6 +216,7 @@ def test_nodes_that_do_not_all_see_each_other_do_not_run_in_circles(seed):
     history(seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", seeds(range(0, 2_000, 50)))
 def test_random_histories_end_in_agreement(first):
     for seed in range(first, first + 50):

@@ -110,7 +110,7 @@ def history(seed):
     assert (followed == {SYSTEM}) == any(host.service.has_system_time for host in net.members)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("first", seeds(range(0, 1_000, 50), quick=1))
 def test_the_error_is_true_in_random_histories(first):
     for seed in range(first, first + 50):

@@ -92,6 +92,7 @@ def test_two_bare_machines_need_one_command_each_and_no_address(tmp_path: Path) 
             assert run_program(program, prefix=two.prefix, **address) == "6\n"
 
 
+@pytest.mark.full
 def test_the_next_result_comes_from_the_next_scheduler(one: Machine, two: Machine, port: int, tmp_path: Path) -> None:
     """distributed#3323, kuberay#1141: without zyre, workers end with their scheduler and do not return. The scheduler
     is killed alone, then with its machine, and the next machine leaves after Ctrl-C.
@@ -120,6 +121,7 @@ def test_the_next_result_comes_from_the_next_scheduler(one: Machine, two: Machin
         assert client.wait(LONG) == 0
 
 
+@pytest.mark.full
 def test_all_results_arrive_once_although_workers_are_killed(one: Machine, two: Machine, tmp_path: Path) -> None:
     """distributed#3154: even when all workers are lost at once, the tasks wait for the next one."""
     program = write(
@@ -148,6 +150,7 @@ with zyre.compute.client(sys.argv[1]) as client:
         assert client.stdout.readline() == "True\n"
 
 
+@pytest.mark.full
 def test_modules_beside_the_script_travel_in_their_present_version(one: Machine, tmp_path: Path) -> None:
     """pangeo#187, distributed#344. A first program keeps a result of the old code while a second one runs."""
     write(tmp_path / "tools" / "__init__.py", "FACTOR = 2\nclass Point:\n    x = 5\n")
@@ -177,6 +180,7 @@ with Client() as client:
         first.communicate("\n", timeout=LONG)
 
 
+@pytest.mark.full
 def test_a_missing_package_is_named_with_the_machine_that_lacks_it(port: int, tmp_path: Path) -> None:
     """Without zyre, the worker ends and the program waits without end, as it does with joblib in any Dask cluster."""
     pytest.importorskip("joblib")
@@ -227,6 +231,7 @@ with Client() as client:
         assert f"'missing_on_{name}' is missing on: {name}. If it is your own, move it into" in error
 
 
+@pytest.mark.full
 def test_a_machine_with_another_version_is_left_out(one: Machine, port: int, tmp_path: Path) -> None:
     """distributed#7017, datatrove#498: a warning at best, and a crash at worst."""
     write(tmp_path / "distributed-2020.1.0.dist-info" / "METADATA", "Name: distributed\nVersion: 2020.1.0\n")
@@ -246,6 +251,7 @@ def test_a_machine_with_another_version_is_left_out(one: Machine, port: int, tmp
         assert "this program has Python" in done.stderr.splitlines()[-1]
 
 
+@pytest.mark.full
 def test_members_of_a_cluster_with_an_authority_compute(
     port: int, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -266,6 +272,7 @@ def test_members_of_a_cluster_with_an_authority_compute(
             assert run_program(program, **member) == "6\n"
 
 
+@pytest.mark.full
 def test_the_example_of_the_manual_runs_on_one_computer_without_a_secret(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ZYRE_SCOPE", "host")
     with Machine("one") as one:
@@ -275,6 +282,7 @@ def test_the_example_of_the_manual_runs_on_one_computer_without_a_secret(monkeyp
         assert one.end() == 130
 
 
+@pytest.mark.full
 def test_a_task_that_takes_all_memory_ends_only_its_worker(port: int, tmp_path: Path) -> None:
     program = write(
         tmp_path / "program.py",
@@ -298,6 +306,7 @@ with Client() as client:
             assert client.communicate("\n", timeout=LONG)[0] == "6\n"
 
 
+@pytest.mark.full
 @pytest.mark.lan
 def test_a_blocked_port_is_explained(tmp_path: Path) -> None:
     """distributed#5479: which ports must the firewall open?"""
@@ -327,6 +336,7 @@ except zyre.NetworkError as error:
             assert "zyre ports" in explained
 
 
+@pytest.mark.full
 @pytest.mark.lan
 def test_halves_of_a_network_compute_alone_and_together_again(tmp_path: Path) -> None:
     if reason := missing():

@@ -39,8 +39,8 @@ def tried(endpoint, *names, seconds=USUAL, **options):
     ("extensions", "probes"),
     [
         (None, [probe for probe in PROBES if probe not in LONG]),
-        pytest.param(None, LONG, marks=pytest.mark.slow),
-        pytest.param((), PROBES, marks=pytest.mark.slow),
+        pytest.param(None, LONG, marks=pytest.mark.full),
+        pytest.param((), PROBES, marks=pytest.mark.full),
     ],
     ids=["ours", "ours for long", "plain"],
 )
@@ -92,7 +92,7 @@ def test_a_reconnecting_node_keeps_its_identity():
 # -- other implementations ---------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.interop
 def test_known_faults_of_libzyre_are_found(port):
     with ReferencePeer("libzyre", name="target", port=port) as peer:
@@ -132,7 +132,7 @@ def is_slow(probe, complaint):
 
 
 @pytest.mark.parametrize(
-    "fault", [pytest.param(name, marks=[pytest.mark.slow] * is_slow(*found)) for name, found in FAULTS.items()]
+    "fault", [pytest.param(name, marks=[pytest.mark.full] * is_slow(*found)) for name, found in FAULTS.items()]
 )
 def test_a_fault_is_found(fault, monkeypatch):
     monkeypatch.setattr("zyre.conformance.manual_peer.QUIET", PATIENCE)  # until the unexpected message arrives

@@ -42,7 +42,7 @@ def leaders(nodes):
     return {node.machine.leases.leader(GROUP) for node in nodes}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("candidates", "members"), [(1, 1), (2, 0), (2, 1), (3, 0), (3, 2), (2, 3), (5, 3)])
 def test_all_members_elect_the_lowest_candidate(candidates, members):
     for seed in SEEDS:
@@ -57,7 +57,7 @@ ENDS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("end", ENDS.values(), ids=ENDS)
 @pytest.mark.parametrize(("candidates", "members"), [(2, 0), (2, 1), (3, 2), (2, 3)])
 def test_all_members_elect_a_new_leader_when_the_old_one(candidates, members, end):

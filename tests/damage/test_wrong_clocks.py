@@ -118,7 +118,7 @@ def test_a_site_takes_a_renewed_certificate_but_no_damaged_one(authority, tmp_pa
         until(lambda: shown_certificate(site, authority) not in (None, first), "the renewed certificate")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("wrong", OFFSETS)
 @pytest.mark.parametrize("variable", ["ZYRE_SECRET", "ZYRE_MEMBERSHIP"])
 def test_a_secured_node_gets_in_when_its_clock_is_right(variable, wrong, tmp_path, port, monkeypatch):

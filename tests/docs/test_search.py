@@ -43,7 +43,7 @@ def results(page, question):
     return [link.removeprefix("./").removeprefix("docs/").removesuffix(".html") for link in links]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.timeout(patience(600))
 def test_twenty_questions(browser):  # noqa: F811
     built = subprocess.run([sys.executable, ROOT / "docs" / "site" / "build.py"], capture_output=True, text=True)

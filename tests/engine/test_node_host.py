@@ -142,7 +142,7 @@ class TestSlowReader:
             assert kept == sorted(kept)
             assert (1999 in kept) == (when_full == "drop_oldest")
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_no_peer_expires_while_the_queue_is_full(self, alice, bob):
         began = time.monotonic()
         stop = threading.Event()

@@ -17,7 +17,7 @@ def begun(seed=1, **options):
     return network, *sorted(network.running, key=lambda one: one.log.consensus.leader != one.log.consensus.own)
 
 
-@pytest.mark.parametrize("seeds", [[1], [418], pytest.param(range(50), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [[1], [418], pytest.param(range(50), marks=pytest.mark.full)])
 @pytest.mark.parametrize("kind", AGREED_KINDS)
 def test_the_order_is_never_contradicted(kind, seeds):
     """`make order` plays thousands. With seed 418, two voters had to hear of each voter's choice, but one of these had
@@ -26,7 +26,7 @@ def test_the_order_is_never_contradicted(kind, seeds):
         AGREED_KINDS[kind](seed).play()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_short_histories_have_no_contradiction():
     """All with one election, and the shortest ones with a second one and a restart. See exhaustive.py for more."""
     states, committed = exhaustive.explore(elections=1, records=1, crashes=0)

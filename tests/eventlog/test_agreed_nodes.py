@@ -140,7 +140,7 @@ with zyre.Node(name, store=store, interface="lo", port=int(port)) as node:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_confirmed_records_survive_killed_processes(tmp_path, port):
     """Each process is killed in turn, most often while it writes. No record is lost, doubled or moved."""
     confirmed = []

@@ -23,6 +23,7 @@ def place(port):
     return ["--interface", "lo", "--port", port, "--timeout", PATIENCE]
 
 
+@pytest.mark.full
 def test_records_are_appended_and_read(port, place):
     with maker(port=port, interface="lo") as make:
         log = make("ada").eventlog("SCORES")
@@ -62,6 +63,7 @@ def test_new_records_are_followed(port, place):
             assert command.end() == (130, "")
 
 
+@pytest.mark.full
 def test_a_log_that_no_member_has_is_reported(port):
     options = ["--interface", "lo", "--port", port, "--timeout", 0.5]
     for texts in ([], ["one"]):
@@ -70,6 +72,7 @@ def test_a_log_that_no_member_has_is_reported(port):
         assert "no other node has an event log of 'SCORES'" in error
 
 
+@pytest.mark.full
 def test_a_command_with_a_store_keeps_the_records(port, place, tmp_path):
     store = ["--store", tmp_path / "log.db"]
     for number in range(2):
@@ -83,6 +86,7 @@ def test_a_command_with_a_store_keeps_the_records(port, place, tmp_path):
     assert [line.split()[-1] for line in lines] == ["0", "1"]
 
 
+@pytest.mark.full
 def test_a_command_with_a_store_keeps_records_of_any_age(port, place, tmp_path):
     store = ["--store", tmp_path / "log.db"]
     with maker(port=port, interface="lo") as make:
@@ -94,6 +98,7 @@ def test_a_command_with_a_store_keeps_records_of_any_age(port, place, tmp_path):
     assert (code, line.endswith("last week")) == (0, True)
 
 
+@pytest.mark.full
 def test_a_command_with_a_store_needs_no_other_member(port, tmp_path):
     options = ["--interface", "lo", "--port", port, "--timeout", 0.5, "--store", tmp_path / "log.db"]
     assert run("log", "SCORES", *options)[0] == 1

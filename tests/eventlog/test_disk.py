@@ -104,6 +104,7 @@ with zyre.Node("billing", store=sys.argv[1], interface="lo", port=0) as node:
 """
 
 
+@pytest.mark.slow
 def test_a_reader_repeats_nothing_after_the_program_has_ended(scores, tmp_path):
     with scores() as log:
         log.append("invoice 17")

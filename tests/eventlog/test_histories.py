@@ -17,7 +17,7 @@ def test_members_agree_after_a_short_history(kind):
         KINDS[kind](seed).play(steps=30)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("first", seeds(range(0, 2000, 50), lab=3))
 @pytest.mark.parametrize("kind", KINDS)
 def test_members_agree_after_a_random_history(kind, first):
@@ -25,7 +25,7 @@ def test_members_agree_after_a_random_history(kind, first):
         KINDS[kind](seed).play()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("keep", [100_000, 100])
 def test_a_member_joins_at_any_point_of_a_thousand_appends(keep):
     for joins_at in range(0, 1000, 37):

@@ -40,6 +40,7 @@ class Tent(subprocess.Popen[str]):
             missing.discard(line)
 
 
+@pytest.mark.full
 def test_a_killed_tent_has_all_contacts_again(tmp_path):
     with Tent("north", tmp_path) as north, Tent("south", tmp_path) as south:
         north.type("use 20m")

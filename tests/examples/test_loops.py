@@ -60,6 +60,7 @@ def line(process: subprocess.Popen[str]) -> tuple[int, str]:
     return int(found[1]), found[2]
 
 
+@pytest.mark.full
 def test_it_counts_while_it_waits_and_loses_nothing(loop: str) -> None:
     with chat(loop) as (process, node):
         said, counts = 0, []
@@ -76,6 +77,7 @@ def test_it_counts_while_it_waits_and_loses_nothing(loop: str) -> None:
         assert [line(process)[1] for _ in range(1000)] == [str(number) for number in range(1000)]
 
 
+@pytest.mark.full
 def test_it_answers_and_goes_on_counting(loop: str) -> None:
     with chat(loop) as (_, node):
         answers: set[bytes] = set()
@@ -88,6 +90,7 @@ def test_it_answers_and_goes_on_counting(loop: str) -> None:
         assert len(answers) == 5
 
 
+@pytest.mark.full
 def test_it_ends_after_its_time(loop: str) -> None:
     seconds, has_met = patience(0.25), False
     while not has_met:  # on a busy machine, the nodes need longer to meet
@@ -102,6 +105,7 @@ def test_it_ends_after_its_time(loop: str) -> None:
                 assert expect(node, Exit).reason == "left"
 
 
+@pytest.mark.full
 def test_it_ends_with_control_c(loop: str) -> None:
     with chat(loop) as (process, node):
         node.shout("CHAT", b"ready\xff")  # any program can send bytes that are no text

@@ -71,6 +71,7 @@ def test_examples_are_short():
     assert {name: length for name, length in lengths.items() if length > LONGEST} == {}
 
 
+@pytest.mark.full
 @needs("ip", "nft", "unshare", "nsenter")
 def test_hearts_from_both_sides_of_a_cut_count_once(tmp_path):
     facts = run("vote", tmp_path)
@@ -78,12 +79,14 @@ def test_hearts_from_both_sides_of_a_cut_count_once(tmp_path):
     assert [sum(counts.values()) for counts in facts["apart"]] == [3, 3]
 
 
+@pytest.mark.full
 @needs("ffmpeg")
 def test_a_film_goes_on_when_its_computer_is_killed(tmp_path):
     mia, ben, zoe = run("films", tmp_path)["places"].values()
     assert 60 < mia < 600 < ben < 1500 < zoe
 
 
+@pytest.mark.full
 @needs("rclone")
 def test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up(tmp_path):
     facts = run("home", tmp_path)
@@ -93,6 +96,7 @@ def test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up(tmp_path):
     assert list((tmp_path / "cloud").rglob(".*")) == []
 
 
+@pytest.mark.full
 @needs("ffmpeg", "ip", "nft", "unshare", "nsenter")
 def test_only_viewers_see_the_room_and_what_they_see_is_live(tmp_path):
     facts = run("room", tmp_path)
@@ -102,6 +106,7 @@ def test_only_viewers_see_the_room_and_what_they_see_is_live(tmp_path):
     assert facts["numbers"][-1] - facts["numbers"][0] > 12, "a backlog would give the next three pictures"
 
 
+@pytest.mark.full
 @needs("nft")
 def test_a_round_with_lost_packets_ends_without_its_computer(tmp_path):
     with lost_packets(1):

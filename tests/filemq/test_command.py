@@ -9,6 +9,7 @@ from tests.cli.command import Command, run
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 def test_publish_and_subscribe(tmp_path):
     (tmp_path / "source").mkdir()
     (tmp_path / "source" / "a\x1b[0m").write_text("hello")
@@ -30,6 +31,7 @@ def test_a_server_that_does_not_answer_is_reported(tmp_path):
     assert "no server answered at tcp://127.0.0.1:1" in error
 
 
+@pytest.mark.full
 def test_wrong_usage(tmp_path):
     assert run("filemq", "publish", tmp_path / "missing")[0] == 2
     code, _, error = run("filemq", "subscribe", "tcp://*:5670", tmp_path)

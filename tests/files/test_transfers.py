@@ -223,7 +223,7 @@ def test_a_task_that_loops_over_an_inbox_ends_with_the_node(loop, folder, tmp_pa
     loop.run(main)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("victim", ["receiver", "sender"])
 def test_a_killed_program_continues_where_it_was(victim, tmp_path):
     """kill -9 in the middle. The part that was synced is not sent again."""

@@ -11,7 +11,7 @@ from tests.fuzz.random_messages import ATTACKERS, RandomMessages
 MIB = 1 << 20
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.lan
 def test_a_node_withstands_random_messages():
     report = attack(20_000)

@@ -23,7 +23,7 @@ TARGETS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", TARGETS)
 def test_a_target_accepts_its_seeds_and_random_variants(name):
     target, make_seeds, count = TARGETS[name]

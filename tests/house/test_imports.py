@@ -115,7 +115,7 @@ def run(program, *arguments):
     return result.stdout.splitlines()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="the children are forked")
 def test_each_module_imports_alone():
     import zyre

@@ -7,6 +7,7 @@ from tests.house.checks import BANNED_MODULES, impurities, layering, modules
 SOURCES = {module: path.read_text() for module, path in modules().items()}
 
 
+@pytest.mark.slow
 def test_packages_import_from_lower_layers_only():
     assert {module: found for module, source in SOURCES.items() if (found := layering(module, source))} == {}
 

@@ -183,6 +183,7 @@ def test_modules_of_services_need_no_import_of_their_own():
     assert (done.returncode, done.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_help_works_without_extras():
     """Regression test: help(zyre) imported zyre.web, and failed without its packages."""
     code = "import pydoc, sys; sys.modules['uvicorn'] = None; import zyre; assert 'Node' in pydoc.render_doc(zyre)"

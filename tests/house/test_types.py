@@ -20,7 +20,7 @@ served = (zyre.web.serve, zyre.web.serv)
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_wrong_frames_and_misspelt_names_are_refused(tmp_path: Path) -> None:
     pytest.importorskip("mypy", reason="the extra dev is not installed")
     (tmp_path / "program.py").write_text(PROGRAM)

@@ -28,6 +28,7 @@ def room():
         yield node, options
 
 
+@pytest.mark.slow
 def test_work_runs_a_program_for_each_job(room):
     node, options = room
     jobs = node.jobs("RENDER")
@@ -46,6 +47,7 @@ def test_work_runs_a_program_for_each_job(room):
     ]
 
 
+@pytest.mark.slow
 def test_put_waits_for_results(room, tmp_path):
     node, options = room
     threading.Thread(target=node.jobs("PUT").work, args=(lambda job: job.content[-1].upper(),), daemon=True).start()
@@ -65,7 +67,7 @@ def test_put_waits_for_results(room, tmp_path):
     assert (code, (tmp_path / "out" / "a.up").read_text()) == (0, "SCENE")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_jobs_in_a_store_are_listed_cancelled_and_continued(room, tmp_path):
     node, options = room
     store = ("--store", tmp_path / "jobs.db")
@@ -110,6 +112,7 @@ def test_an_empty_list_is_explained(room):
     assert "DONE has no jobs" in error
 
 
+@pytest.mark.slow
 def test_wrong_usage_and_nobody_here(room):
     _, options = room
     code, _, error = run("jobs", "list", "NOBODY", "--timeout", 0.1, *options)

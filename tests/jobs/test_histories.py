@@ -16,7 +16,7 @@ def test_a_worker_from_before_a_restart_keeps_its_jobs_although_a_message_was_lo
     play(675, **KINDS["losses"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_ten_thousand_jobs_survive_kills_of_workers_and_issuers():
     world = World(1, workers=8, sudden=0.001, pace=0.002)
     for name in world.names:

@@ -83,7 +83,7 @@ class Processes:
             process.wait()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_no_job_is_lost_and_only_dead_workers_cause_doubles(tmp_path):
     pick = random.Random(7)
     processes = Processes(tmp_path, workers=3)

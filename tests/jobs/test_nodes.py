@@ -90,6 +90,7 @@ def test_an_exception_in_the_loop_gives_the_job_back(pair):
     assert (info.tries, info.worker, info.reason) == (2, "worker", "ValueError: no such scene")
 
 
+@pytest.mark.slow
 def test_a_forgotten_job_fails_when_the_loop_goes_on_or_drops_it(pair):
     issuer, worker = pair
     tickets = [issuer.put(text, tries=1) for text in "abc"]

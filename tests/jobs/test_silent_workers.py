@@ -21,7 +21,7 @@ with zyre.Node(sys.argv[1], port=int(sys.argv[2]), interface="lo") as node:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="the system cannot suspend a process")
 def test_a_function_that_keeps_the_global_lock_is_not_done_twice():
     """After a while the worker counted as gone, and the next one began the same job."""

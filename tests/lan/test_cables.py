@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.lan]
 PORT = 5670
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("dead", [0, 1, 2])
 def test_one_of_three_interfaces_is_dead(made, dead):
     """With any one of three interfaces broken, all nodes find each other on the others. (libzyre uses a single, working
@@ -34,6 +35,7 @@ def test_one_of_three_interfaces_is_dead(made, dead):
             assert [event["type"] for event in peer.events].count("ENTER") == 3
 
 
+@pytest.mark.full
 def test_disconnected_cables_leak_no_descriptors(made):
     with ExitStack() as running:
         peers, hosts = [], []

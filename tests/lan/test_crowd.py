@@ -76,6 +76,7 @@ def crowds():
         yield made
 
 
+@pytest.mark.full
 def test_all_nodes_report_the_crash_of_a_process(crowds):
     """A regression: all processors were busy, and no node reported the crash for more than 20 seconds."""
     until(lambda: all(crowd.lines for crowd in crowds), "the meeting", PATIENCE)

@@ -208,11 +208,13 @@ BROKEN = [
 ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("network", BROKEN, ids=lambda network: network.__name__)
 def test_network(ward, network):
     ward.check(network(ward))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("place", "rule", "code"),
     [

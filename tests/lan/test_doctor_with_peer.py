@@ -268,12 +268,14 @@ BY_ADDRESS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("network", NETWORKS, ids=lambda network: network.__name__)
 def test_network(pair, network):
     expected = network(pair)
     pair.check(expected, expected, by_name=network not in BY_ADDRESS)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("network", "culprits"),
     [
@@ -292,6 +294,7 @@ def test_without_root(pair, network, culprits):
     pair.check((codes, culprits), (codes, culprits))
 
 
+@pytest.mark.full
 def test_a_computer_without_a_network(pair):
     """Only one end can know the cause. The other one says that it cannot, and where to look."""
     pair.b.cables[0].pull()

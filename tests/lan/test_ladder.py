@@ -61,6 +61,7 @@ def five_meet_and_lose_the_first(hosts, seed, member, late, running):
         assert {event["peer"] for event in peer.events if event["type"] == "EXIT"} == {dying.uuid}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "word", ["{address}", "{address}:5670", "tcp://{address}:5670"], ids=["udp", "tcp", "endpoint"]
 )
@@ -76,6 +77,7 @@ def test_one_known_host_is_enough_and_may_die(silent, word):
         )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("word", ["dns://nodes.lan", "dns://nodes.lan:5670", "dns+srv://_zyre._tcp.lan"])
 def test_a_dns_name_is_enough_and_one_of_its_hosts_may_die(silent, tmp_path, word):
     """The first host runs a DNS server with a name for two nodes. One of them may be down."""
@@ -96,6 +98,7 @@ def test_a_dns_name_is_enough_and_one_of_its_hosts_may_die(silent, tmp_path, wor
         five_meet_and_lose_the_first(hosts, told, told, told, running)
 
 
+@pytest.mark.full
 def test_gossip_is_enough_and_a_hub_may_die(silent):
     """Two of the five nodes are hubs."""
     first, second, *_ = hosts = list(silent.hosts.values())
@@ -113,6 +116,7 @@ def test_gossip_is_enough_and_a_hub_may_die(silent):
         five_meet_and_lose_the_first(hosts, lambda host: gossiping(host, one), member, member, running)
 
 
+@pytest.mark.full
 def test_known_peers_are_remembered_when_the_seed_is_gone(silent, tmp_path):
     first, *others, last = silent.hosts.values()
     memory = str(tmp_path / "peers")
@@ -133,6 +137,7 @@ RUNGS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("rung", RUNGS)
 def test_each_kind_of_multicast_is_enough(five, rung):
     for kind in RUNGS[rung]:
@@ -154,6 +159,7 @@ def test_a_peer_found_in_two_ways_is_one_peer(five):
             assert not [event for event in peer.events if event["type"] == "EXIT"]
 
 
+@pytest.mark.full
 def test_peers_met_by_ipv6_stay_when_ipv4_works_again(five):
     five.drop("ether type { ip, arp }")
     with ExitStack() as running:

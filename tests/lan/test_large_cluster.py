@@ -16,6 +16,7 @@ SETUPS = (
 )
 
 
+@pytest.mark.full
 def test_nodes_meet_hear_a_shout_and_notice_a_crash_with_few_descriptors():
     if not in_private_network():
         pytest.skip("this needs a network namespace of its own")

@@ -12,6 +12,7 @@ def _remove_ipv4(host):
     host.run("ip", "-4", "address", "flush", "dev", "eth0")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("ipv4", [False, True], ids=["only IPv6", "IPv4, too"])
 @pytest.mark.parametrize("first", ["zyre", "libzyre"])
 def test_both_nodes_meet_and_get_messages(made, first, ipv4):

@@ -26,6 +26,7 @@ def test_in_the_simulator(name):
         SCENARIOS[name](stage)
 
 
+@pytest.mark.full
 @pytest.mark.lan
 @pytest.mark.usefixtures("laboratory")
 @each

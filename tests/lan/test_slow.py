@@ -19,6 +19,7 @@ EXPIRED = 6000
 PATIENCE = patience(30.0)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("kind", "floods"), [("zyre", [(1, 8 * MEBI), (8, MEBI)]), ("libzyre", [(12, MEBI)])])
 def test_peers_stay_while_large_messages_fill_the_link(made, kind, floods):
     if shutil.which("tc") is None:

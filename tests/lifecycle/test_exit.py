@@ -174,7 +174,7 @@ trio.run(main)
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("code", INTERRUPTED.values(), ids=INTERRUPTED)
 def test_control_c(code):
     # Load the modules for requests in advance: Python reports an interrupted import.

@@ -86,6 +86,7 @@ CHILDREN = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("child", CHILDREN.values(), ids=CHILDREN)
 def test_the_parent_is_not_affected(child):
     with Program(FORKED.format(child=child)) as program:

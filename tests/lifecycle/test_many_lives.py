@@ -65,6 +65,7 @@ def live(count, port):
         node.stop()
 
 
+@pytest.mark.full
 def test_a_thousand_starts_leave_nothing_behind(port):
     live(50, port)
     wait_until_released()
@@ -77,6 +78,7 @@ def test_a_thousand_starts_leave_nothing_behind(port):
     check_memory(thousand)
 
 
+@pytest.mark.full
 def test_a_hundred_starts_with_a_peer_leave_nothing_behind(port):
     with zyre.Node("bob", port=port, interface="lo") as bob:
 

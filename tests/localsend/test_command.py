@@ -24,6 +24,7 @@ def test_list_send_and_receive(tmp_path):
         assert receiver.end() == (0, "")
 
 
+@pytest.mark.full
 def test_a_question_is_answered_with_no(tmp_path):
     (tmp_path / "film.mkv").write_text("film")
     options = ["--name", "hall", "--into", tmp_path / "in", "--for", patience(10)]
@@ -56,6 +57,7 @@ def test_share_with_a_browser(tmp_path):
             assert b"film.mkv" in page.read()
 
 
+@pytest.mark.full
 def test_nothing_found_and_wrong_usage(tmp_path):
     code, _, error = run("localsend", "list", "--timeout", "0.1", *HERE)
     assert (code, "no device answered" in error) == (1, True)

@@ -76,6 +76,7 @@ def daemon(request, tmp_path):
         subprocess.run(["ip", "route", "delete", *route], check=True)
 
 
+@pytest.mark.full
 def test_both_find_each_other_and_exchange_files(daemon, tmp_path):
     content = os.urandom(3_000_000)
     (tmp_path / "film.mkv").write_bytes(content)
@@ -107,6 +108,7 @@ def files(tmp_path):
     return {name: tmp_path / "files" / name for name in content}
 
 
+@pytest.mark.full
 def test_unusual_names_and_large_files_pass_both_ways(daemon, files, tmp_path):
     with Device("zyre", interface="va") as device:
         inbox = device.receive(tmp_path / "in", accept="always")
@@ -133,6 +135,7 @@ def test_both_sides_ask_for_a_pin(daemon, files, tmp_path):
         assert finished(inbox.next(PATIENCE)).state == "done"
 
 
+@pytest.mark.full
 def test_either_side_refuses_or_cancels(daemon, files, tmp_path):
     huge = tmp_path / "huge"
     with open(huge, "wb") as file:
@@ -165,6 +168,7 @@ def test_either_side_refuses_or_cancels(daemon, files, tmp_path):
         assert os.listdir(tmp_path / "in") == []
 
 
+@pytest.mark.full
 def test_a_device_is_reached_by_ipv6(daemon, files, tmp_path):
     small = files["🎉 größe 日本.txt"]
     address = next(one.address for one in list_interfaces() if one.is_ipv6 and one.name == "va")

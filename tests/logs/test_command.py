@@ -45,6 +45,7 @@ def log(place):
         logger.setLevel(logging.NOTSET)
 
 
+@pytest.mark.full
 def test_last_lines_come_first_and_new_ones_follow(place, log):
     with Command("logs", "CAM2", "--from", "vault*", *place) as command:
         last = r"^\d\d:\d\d:\d\d\.\d{3}  cam2  INFO      lens  begin$"
@@ -77,6 +78,7 @@ def test_lines_as_json(place, log):
     assert abs(datetime.fromisoformat(record["time"]).timestamp() - time.time()) < 2 * PATIENCE
 
 
+@pytest.mark.full
 def test_it_says_why_there_is_nothing(place, log):
     arguments = "logs", "--no-follow", "--from", "cam1", "--text", "no such text", *place
     code, lines, error = run_until(lambda _, error: "filters" in error, *arguments)

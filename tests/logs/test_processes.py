@@ -66,6 +66,7 @@ ENDS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("has_block", [True, False])
 @pytest.mark.parametrize("end", ENDS)
 def test_the_last_words_of_a_program_arrive(end, has_block, port):

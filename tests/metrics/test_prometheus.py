@@ -38,7 +38,7 @@ def healthy(host):
     return {target["labels"]["instance"] for target in data["activeTargets"] if target["health"] == "up"}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.lan
 def test_prometheus_finds_and_reads_all_computers(tmp_path):
     if shutil.which("prometheus") is None:

@@ -79,6 +79,7 @@ def test_ctrl_z_restores_the_terminal_until_fg(place):  # noqa: F811
         assert session.end() == 0
 
 
+@pytest.mark.full
 def test_logs_and_doctor_run_for_the_selected_node(make_node, place):  # noqa: F811
     make_node("cam[1]")
     with Session("top", *place) as session:

@@ -49,6 +49,7 @@ def test_a_listener_gets_no_picture_and_a_slow_viewer_the_newest(web, guest):
     )
 
 
+@pytest.mark.full
 def test_a_page_without_a_certificate_shows_and_plays_the_room(web, browser):
     host = web("camera", *SOURCE, "--host", PARTY)
     secret = host.url.rpartition(".")[2]
@@ -86,6 +87,7 @@ def test_a_phone_is_the_camera(web):
         bar.says("Another device is the camera")
 
 
+@pytest.mark.full
 def test_a_camera_that_fails_is_named_without_its_password(web, guest):
     code, _, error = run("web", "camera", "webcam", "--interface", "lo", "--port", 0)
     assert (code, "there is no camera 'webcam'" in error) == (2, True)

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.skipif(os.name == "nt", reason="the commands are for a 
 SECRET = "ab" * 16
 
 
+@pytest.mark.slow
 def test_each_guest_gets_in_once_also_after_a_restart(web, guest, tmp_path):
     log = tmp_path / "opened"
     arguments = ("door", "--places", 2, "--run", f'echo "$ZYRE_GUEST_NAME,$ZYRE_GUEST_ADDRESS" >> {log}; echo Room 214')
@@ -39,7 +40,7 @@ def test_each_guest_gets_in_once_also_after_a_restart(web, guest, tmp_path):
     guest(third.url, secret=SECRET).call("enter", name="Mia")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_door_that_has_failed_can_be_tried_again(web, browser, tmp_path):
     host = web("door", "--run", f"cat {tmp_path}/code")
     phone, desk = browser.open(host.url), browser.open(host.host_url, PROJECTOR)

@@ -21,6 +21,7 @@ def test_subtitles_are_read_as_people_save_them(encoding):
     assert as_webvtt(SRT.encode(encoding)) == "WEBVTT\n\n1\n00:00:00.500 --> 00:00:59.000\nGr\u00fc\u00dfe\n"
 
 
+@pytest.mark.slow
 def test_guests_read_only_the_films(web, guest, tmp_path):
     for name in ("a.mp4", "Kids/b.MKV", "taxes.pdf", ".hidden/c.mp4"):
         (tmp_path / "films" / name).parent.mkdir(exist_ok=True)
@@ -61,7 +62,7 @@ def test_a_tablet_plays_jumps_and_remembers_the_place(web, browser, tmp_path):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_film_that_browsers_do_not_play_is_converted(web, browser, tmp_path):
     film(tmp_path / "Old.avi", 41, "mpeg4", "ac3")
     (tmp_path / "Broken.mp4").write_bytes(b"no film")
@@ -85,7 +86,7 @@ def test_a_film_that_browsers_do_not_play_is_converted(web, browser, tmp_path):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_keeping_continues_after_an_interruption(web, browser, tmp_path):
     with film(tmp_path / "Long.mp4").open("ab") as file:
         file.write((20 << 20).to_bytes(4) + b"free" + bytes((20 << 20) - 8))
@@ -117,7 +118,7 @@ def test_keeping_continues_after_an_interruption(web, browser, tmp_path):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_film_goes_on_at_a_second_computer(web, browser, tmp_path):
     film(tmp_path / "Sea.mp4", 300)
     first, second = web("films", tmp_path), web("films", tmp_path)

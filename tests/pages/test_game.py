@@ -11,6 +11,7 @@ SCORES = """Object.fromEntries([...document.querySelectorAll("#scores li")].map(
     [one.children[1].innerText, Number(one.lastChild.innerText)]))"""
 
 
+@pytest.mark.full
 def test_a_round_goes_on_when_its_computer_dies_and_has_a_winner(web, browser):
     first, second = web("game"), web("game")
     mia, twin = enter(browser, first.url, "Mia"), enter(browser, first.url, "Mia")

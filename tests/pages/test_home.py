@@ -22,6 +22,7 @@ def start(page):
 """
 
 
+@pytest.mark.slow
 def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
     first = web()
     assert [tile["name"] for tile in guest(first.url).call("tiles")] == list(READY_PAGES)
@@ -35,6 +36,7 @@ def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
         assert web(option, value).url.partition("#")[2] != first.url.partition("#")[2]
 
 
+@pytest.mark.slow
 def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     (folder := tmp_path / "My Page").mkdir()
     (folder / "index.html").write_bytes("<TITLE>K\u00e4se &amp; wine</TITLE>".encode("cp1252"))
@@ -80,7 +82,7 @@ def test_a_folder_with_the_name_of_a_ready_page_is_still_served(tmp_path, monkey
     assert (result.exit_code, result.output == "ready\n") == (0, is_ready), result.output
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_tied_computer_takes_over_all_but_its_private_pages(web, guest):
     first, second = (web("--only", "photos,door", "--cluster", "family") for _ in range(2))
     link = first.host_url.replace(f":{first.http}/", f":{second.http}/")
@@ -94,7 +96,7 @@ def test_a_tied_computer_takes_over_all_but_its_private_pages(web, guest):
             guest(url, "door")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_page_in_the_manual_works_and_the_name_is_asked_once(web, browser, tmp_path):
     (folder := tmp_path / "bell").mkdir()
     for name, language in (("index.html", "html"), ("program.py", "python")):
@@ -117,7 +119,7 @@ def test_the_page_in_the_manual_works_and_the_name_is_asked_once(web, browser, t
     phone.until("document.querySelector('.me')?.innerText === 'Mia'")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_phone_writes_the_link_for_guests_on_a_tag(web, browser):
     host = web("door", "--wifi", "Hotel", "--wifi-password", "seaview12")
     phone = browser.open(host.host_url)

@@ -68,6 +68,7 @@ def test_a_damaged_authority_is_not_replaced(tmp_path):
     assert (tmp_path / "authority.pem").read_text() == "half"
 
 
+@pytest.mark.slow
 def test_only_nodes_with_the_secret_of_the_household_meet_its_pages(web, port):
     web("chat", "--encrypt", "--name", "kitchen")
     with zyre.Node("family", interface="lo", port=port, secret=Authority().secret) as node:

@@ -33,6 +33,7 @@ def files(folder):
     return {path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.slow
 def test_each_phone_has_its_own_folder_and_loses_nothing(web, guest, app, tmp_path):
     (tmp_path / "mia").mkdir()
     host = web("--only", "inbox,chat", "--inbox", tmp_path)
@@ -56,6 +57,7 @@ def test_each_phone_has_its_own_folder_and_loses_nothing(web, guest, app, tmp_pa
     assert host.stop() == ""
 
 
+@pytest.mark.slow
 def test_a_broken_upload_leaves_no_file_and_replaces_none(web, tmp_path):
     (tmp_path / "old.jpg").write_bytes(b"whole")
     host = web("inbox", tmp_path)
@@ -72,6 +74,7 @@ def test_a_broken_upload_leaves_no_file_and_replaces_none(web, tmp_path):
     assert host.stop() == ""
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("rclone") is None, reason="rclone is not installed")
 def test_rclone_backs_up_with_the_dates(web, tmp_path):
     for number in range(12):

@@ -58,6 +58,7 @@ def findings(page, label, screens=SCREENS):
     return found
 
 
+@pytest.mark.full
 def test_all_pages_are_accessible_and_fit(web, browser, tmp_path):
     host = web(*party.prepare(tmp_path))
     phone, *others = party.celebrate(browser, host, tmp_path)
@@ -76,6 +77,7 @@ def test_all_pages_are_accessible_and_fit(web, browser, tmp_path):
     assert found == []
 
 
+@pytest.mark.full
 def test_pages_say_when_they_ask_wait_are_refused_or_over(web, browser):
     host, found = web("--only", "chat,music,talk", "--guests", 1), []
     phone = browser.open(below(host.url, "chat"))

@@ -14,6 +14,7 @@ AUDIO = "document.querySelector('audio')"
 TITLE = "document.querySelector('#title').innerText === {!r}".format
 
 
+@pytest.mark.full
 def test_a_majority_skips_and_phones_play_in_step(web, browser, port, tmp_path):
     (tmp_path / "letter.mp3").write_text("no song")
     host = web("music", "--silent")
@@ -42,6 +43,7 @@ def test_a_majority_skips_and_phones_play_in_step(web, browser, port, tmp_path):
     assert host.stop() == ""
 
 
+@pytest.mark.full
 def test_the_computer_plays_one_song_after_the_other(web, browser, home, tmp_path, monkeypatch):
     monkeypatch.setenv("SDL_DISKAUDIOFILE", str(sound := tmp_path / "sound.raw"))
     host = web("music")
@@ -60,6 +62,7 @@ def test_the_computer_plays_one_song_after_the_other(web, browser, home, tmp_pat
     assert list(home.rglob("*.mp3")) == []
 
 
+@pytest.mark.full
 def test_a_computer_without_sound_asks_for_a_loudspeaker(web, browser, tmp_path, monkeypatch):
     monkeypatch.setenv("SDL_AUDIODRIVER", "missing")
     phone = browser.open(web("music").url)

@@ -19,6 +19,7 @@ def shows(page, *names):
     page.until(f"JSON.stringify({NAMES}) === JSON.stringify({list(names)})")
 
 
+@pytest.mark.slow
 def test_photos_of_the_host_leave_without_their_place(web, guest, tmp_path):
     original = photo(tmp_path / "Lake \u00e4.jpg").read_bytes()
     cousin = guest(web("photos", tmp_path).url)
@@ -34,6 +35,7 @@ def test_photos_of_the_host_leave_without_their_place(web, guest, tmp_path):
     assert (tmp_path / "Lake \u00e4.jpg").read_bytes() == original
 
 
+@pytest.mark.slow
 def test_only_its_owner_and_the_host_remove_a_picture(web, guest, tmp_path):
     photo(tmp_path / "host.jpg")
     command = web("photos", tmp_path)

@@ -33,6 +33,7 @@ def test_stars_keep_the_notes_of_other_programs(tmp_path):
     assert ('darktable:history="7"' in sidecar.read_text(), sidecar.read_text().count("Rating")) == (True, 1)
 
 
+@pytest.mark.slow
 def test_originals_survive_a_crash_until_they_are_confirmed(web, guest, tmp_path):
     a, b = photo(tmp_path / "DCIM" / "a.jpg"), photo(tmp_path / "b.jpg")
     (tmp_path / "half.jpg").write_bytes(b.read_bytes()[:50])

@@ -52,7 +52,7 @@ def test_a_list_of_tasks_need_not_be_a_quiz():
     assert (slide.question, "shipped" in slide.html, "none" in slide.html) == (None, True, False)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_full_slide_fits_on_the_projector(web, browser, tmp_path):
     table = "|" + " Quarter |" * 12 + "\n|" + "---|" * 12 + "\n|" + " 12,000 |" * 12
     (tmp_path / "slides.md").write_text("# Long\n" + "- an item\n" * 15 + f"\n{table}\n\nLast")
@@ -68,6 +68,7 @@ def test_without_rules_each_heading_begins_a_slide():
     assert slides[1].question["id"] != slides[2].question["id"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
@@ -83,6 +84,7 @@ def test_wrong_slides_are_refused_with_the_cause(tmp_path, content, cause):
     assert (code, cause in error) == (2, True), error
 
 
+@pytest.mark.slow
 def test_guests_get_neither_notes_nor_answers_nor_other_files(web, guest, tmp_path):
     (tmp_path / "slides.md").write_bytes(SLIDES.replace("\n", "\r\n").encode("utf-16"))
     photo(tmp_path / "my lake.jpg")

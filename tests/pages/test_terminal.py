@@ -26,6 +26,7 @@ def test_two_codes_stand_side_by_side_in_80_columns():
     assert side_by_side(codes, 60).endswith(qr_text(LINK))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.name == "nt", reason="needs a pseudo-terminal")
 def test_guests_change_only_the_live_line(stack, guest, port):
     terminal, device = os.openpty()

@@ -48,6 +48,7 @@ def test_a_vote_needs_two_options(options):
     assert (code, "at least two different options" in error) == (2, True)
 
 
+@pytest.mark.slow
 def test_guests_cannot_change_the_question_or_the_vote_of_another(web, guest, tmp_path):
     host = web("vote", "=1+1?", "Yes", "No", "--out", tmp_path / "result.csv")
     mia, ben, section = guest(host.url), guest(host.url), answers_name(new_question("=1+1?", ["Yes", "No"]))
@@ -66,7 +67,7 @@ def test_guests_cannot_change_the_question_or_the_vote_of_another(web, guest, tm
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_result_of_200_phones_is_exact(web, guest, browser):
     options = ["Pizza", "Ramen", "Falafel"]
     host, section = web("vote", "Eat?", *options), answers_name(new_question("Eat?", options))
@@ -115,7 +116,7 @@ def test_results_appear_after_the_own_vote_and_no_option_moves(web, browser):
     ben.until("[...document.querySelectorAll('.options button')].every((one) => one.disabled)")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_vote_continues_when_its_computer_is_killed(web, browser):
     first = web("vote", "Eat?", "Pizza", "Ramen")
     phones = [browser.open(first.url) for _ in range(3)]
@@ -132,7 +133,7 @@ def test_a_vote_continues_when_its_computer_is_killed(web, browser):
     assert result(second) == {"Pizza": 0, "Ramen": 3}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_after_a_restart_phones_repeat_their_vote_or_show_the_next_question(web, browser):
     arguments = ["vote", "Where?", "Inside", "Outside", "--key", "w7hq3mzk"]
     first = web(*arguments)

@@ -57,6 +57,7 @@ def wifi_of(url):
     return httpx.post(url.partition("#")[0] + "zyre.qr", content=url, trust_env=False).json()["wifi"]
 
 
+@pytest.mark.slow
 def test_only_pages_with_the_link_get_the_password(web):
     host = web("chat", "--wifi", "Camp", "--wifi-password", "marshmallow")
     assert wifi_of(host.url)["password"] == "marshmallow"
@@ -81,7 +82,7 @@ def test_a_hotspot_that_is_impossible_names_the_cause(network_manager, kind, cau
         pass
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_hotspot_runs_as_long_as_the_command(network_manager):
     network_manager("home")
     before = active()

@@ -124,7 +124,7 @@ def test_libzyre_meets_through_gossip():
         meet(one, two)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_flood_is_counted_past_the_sequence_overflow(port):
     # this can take longer than the default of 30 seconds on a busy machine
     lasting = {"port": port, "expired": 600_000}

@@ -53,6 +53,7 @@ def test_a_killed_recorder_leaves_a_readable_file(path, place, port):
         assert reader.unreadable <= 1
 
 
+@pytest.mark.full
 def test_wrong_usage_is_explained(path, place):
     path.write_text("mine")
     for arguments, complaint in (

@@ -42,7 +42,7 @@ def test_errors_name_the_refusal(room: tuple[zyre.Node, int], tmp_path: Path) ->
         assert "It uses another secret than this node" in note
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("command", [("logs",), ("top", "--json"), ("on", "enter")])
 def test_commands_without_end_name_the_refusal(
     room: tuple[zyre.Node, int], command: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
@@ -56,7 +56,7 @@ def test_commands_without_end_name_the_refusal(
     assert "no other node is here; another node was refused: It uses another secret" in line
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_commands_name_the_refusal(
     room: tuple[zyre.Node, int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

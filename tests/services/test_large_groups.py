@@ -31,6 +31,7 @@ def work(jobs):
         job.done(job.text.upper())
 
 
+@pytest.mark.slow
 def test_small_groups_work_in_a_large_cluster(lan):
     nodes = cluster(lan)
     before, team = links(nodes), nodes[5::15]
@@ -56,6 +57,7 @@ def test_small_groups_work_in_a_large_cluster(lan):
     assert links(nodes) < before + 1
 
 
+@pytest.mark.slow
 def test_group_at_the_limit_works_in_a_large_cluster(lan):
     states = [node.state("TEAM") for node in cluster(lan, 30)[: MESH + 1]]
     for state in states:
@@ -64,6 +66,7 @@ def test_group_at_the_limit_works_in_a_large_cluster(lan):
     assert {state.counter("members").value for state in states} == {MESH + 1}
 
 
+@pytest.mark.full
 def test_clocks_of_all_nodes_agree_with_few_connections(lan):
     nodes = cluster(lan)
     before = links(nodes)
@@ -106,6 +109,7 @@ def test_document_is_refused_in_a_large_cluster(lan):
         cluster(lan, 25)[0].document("notes")
 
 
+@pytest.mark.full
 def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
     nodes = cluster(lan)
     before = links(nodes)
@@ -133,6 +137,7 @@ def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
     assert result.result == "LATE"
 
 
+@pytest.mark.slow
 def test_timeline_reaches_waiting_peers_when_the_cluster_shrinks(lan):
     nodes = cluster(lan, 2)
     film = nodes[0].timeline("film")

@@ -6,7 +6,8 @@ from tests.share.hall import Hall, SteppedHall
 
 def pytest_generate_tests(metafunc):
     """Run each quick test with a ``hall`` step by step, and again as a slow test with the threads of the folders."""
-    if "hall" in metafunc.fixturenames and not metafunc.definition.get_closest_marker("slow"):
+    is_slow = any(map(metafunc.definition.get_closest_marker, ("slow", "full")))
+    if "hall" in metafunc.fixturenames and not is_slow:
         metafunc.parametrize("hall", ["stepped", pytest.param("threads", marks=pytest.mark.slow)], indirect=True)
 
 

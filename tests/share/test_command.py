@@ -39,6 +39,7 @@ def test_programs_get_each_change_as_json(place, tmp_path):
         assert (change["type"], change["path"], change["name"], change["here"]) == ("added", "x", "desk", True)
 
 
+@pytest.mark.full
 def test_mistakes_are_explained(place, tmp_path):
     for arguments, message in (
         ([tmp_path / "none", "photos"], "does not exist; create it first, or connect its drive"),
@@ -63,6 +64,7 @@ def test_a_film_that_no_node_has_is_reported(place, tmp_path):
     assert "no node here has shared a file 'film.mkv'" in error
 
 
+@pytest.mark.full
 def test_a_killed_receiver_continues_a_large_file(place, tmp_path):
     """As croc's users ask for in its issue 1029: without reading everything again."""
     a, b = fill(tmp_path / "a", {"film": os.urandom(160 << 20)}), fill(tmp_path / "b")

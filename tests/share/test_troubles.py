@@ -106,7 +106,7 @@ def test_a_file_that_changes_all_the_time_does_not_hold_up_others(hall):
     until(lambda: equal(a, b))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("unplugged", [0, 1])
 def test_a_drive_is_unplugged_during_a_transfer(hall, tmp_path, monkeypatch, unplugged):
     write, has_begun, is_unplugged = fetching.write_at, threading.Event(), threading.Event()

@@ -95,7 +95,7 @@ def test_all_faults_are_tested():
     assert {type(fault) for fault in ONE_OF_EACH} == set(VERBS.values())
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("second", ONE_OF_EACH, ids=verb_of)
 def test_every_pair_of_faults_can_be_applied(second):
     for first in ONE_OF_EACH:

@@ -56,6 +56,7 @@ def test_the_same_seed_gives_the_same_history():
     assert len(traces) == 1
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("duplication", [0.0, 0.3])
 def test_a_grain_does_not_change_the_number_of_datagrams(duplication):
     """Counts duplicates, and not the lost datagrams."""

@@ -24,6 +24,7 @@ def test_timeouts_shorter_than_a_stall_cause_false_exits():
     assert live(1, nodes_per_host=4, seconds=60.0, timing=Timing.within(4.0)).exits
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("extensions", [(), None])
 @pytest.mark.parametrize("beacons", [5670, 0])
 @pytest.mark.parametrize("seconds", [7.0, 12.0, 300.0])

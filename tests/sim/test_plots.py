@@ -35,7 +35,7 @@ def test_an_error_without_matplotlib_names_the_extra(monkeypatch):
         require_pictures()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.usefixtures("matplotlib")
 @pytest.mark.filterwarnings("default")  # ignore warnings of matplotlib
 def test_equal_simulations_give_equal_plots(tmp_path):

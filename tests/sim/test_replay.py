@@ -54,6 +54,7 @@ def test_a_journal_without_contents_replays(tmp_path):
     assert len(again) == len(events)
 
 
+@pytest.mark.full
 def test_these_histories_have_full_queues_gaps_and_leaders(tmp_path):
     """Otherwise the tests above would prove little."""
     kinds = set()

@@ -25,7 +25,7 @@ def identify(path):
     return path.stem
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("path", KEPT, ids=identify)
 def test_regressions_stay_fixed(path):
     scenario = load(path)
@@ -38,7 +38,7 @@ def test_regressions_stay_fixed(path):
         check_stays_quiet(scenario.history, result.world)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("path", SMALL, ids=identify)
 def test_the_examples_meet_their_expectations(path):
     result = run_scenario(load(path))
@@ -51,7 +51,7 @@ def test_a_scenario_is_unchanged_after_writing_and_reading(path):
     assert read(write(load(path))) == load(path)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_random_histories_are_unchanged_after_writing_and_reading():
     for seed in range(300):
         scenario = Scenario(random_history(seed), about='a "quoted" name\\\n', expect=Expectations(mesh_within=2.5))

@@ -75,7 +75,7 @@ def begin_anywhere(stream):
     return True
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("owner", "method", "defect", "words"),
     [

@@ -34,14 +34,14 @@ for seed in range(16):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("first", seeds(range(0, SEEDS, BATCH)))
 def test_random_histories_break_no_rule(first):
     failed = [outcome for outcome in map(run, range(first, first + BATCH)) if outcome.failed]
     assert failed == [], "make it small: python -m zyre.sim.swarm --seeds " + str(failed[0].seed)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_same_seed_gives_the_same_history_in_every_process():
     """A process-dependent iteration order of a set would change the history."""
     told = [

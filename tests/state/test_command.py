@@ -45,6 +45,7 @@ def test_show_prints_everything(stage):
     ]
 
 
+@pytest.mark.full
 def test_set_get_and_delete(stage):
     show, options = stage
     code, lines, _ = run("state", "SHOW", "set", "light", '{"red": 1}', "act", "two", *options)
@@ -114,6 +115,7 @@ def test_watch_discards_the_other_events_of_its_node(stage):
             node.recv_nowait()
 
 
+@pytest.mark.full
 def test_a_store_needs_no_other_member(tmp_path):
     options = ("--interface", "lo", "--port", unused_port(), "--store", tmp_path / "show.state")
     code, lines, error = run("state", "SHOW", "set", "scene", 3, "--timeout", 0.1, *options)

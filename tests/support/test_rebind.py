@@ -40,6 +40,7 @@ def each_kind():
     return f"tcp://127.0.0.1:{unused_port()}", f"inproc://again-{next(NUMBERS)}"
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("busy")
 def test_node_rebinds_its_port_at_once():
     for endpoint in each_kind():
@@ -59,6 +60,7 @@ def test_node_takes_the_port_of_the_one_that_its_variable_held():
         node.stop()
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("busy")
 def test_hub_rebinds_its_port_at_once():
     for endpoint in each_kind():

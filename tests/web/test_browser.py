@@ -36,6 +36,7 @@ def enter(browser, url, name, **options):
     return page
 
 
+@pytest.mark.full
 def test_phones_and_a_projector_chat(browser, port):
     command, url = start("chat", "--host", PARTY, port=port)
     with command:

@@ -13,7 +13,7 @@ def test_pages_that_lose_their_connection_miss_nothing():
     assert [page.resets for page in pages] == [0] * 10
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_pages_and_nodes_have_equal_states_after_cuts_and_kills(browser):
     """``python -m tests.web.storm`` does the same with more changes."""
     history = storm.run(browser, changes=2000, seed=1, phones=3)

@@ -75,6 +75,7 @@ def test_a_version_changes_with_scripts_but_not_with_data(tmp_path):
     assert sources.version(tmp_path / "missing.html") == ""
 
 
+@pytest.mark.slow
 def test_mistakes_in_the_command_name_their_remedy(tmp_path):
     (tmp_path / "game.html").write_text("")
     (tmp_path / "game.html.txt").write_text("")
@@ -84,7 +85,7 @@ def test_mistakes_in_the_command_name_their_remedy(tmp_path):
     assert (code, "ending .html" in error) == (2, True)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_second_server_of_a_file_gets_a_store_of_its_own(tmp_path, home):
     (tmp_path / "game.html").write_text("")
     first, _ = start(tmp_path / "game.html", "--http", "0", port=0)
@@ -94,7 +95,7 @@ def test_a_second_server_of_a_file_gets_a_store_of_its_own(tmp_path, home):
         assert (code != 0, "is in use" in error) == (True, True)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_saved_page_appears_and_its_errors_are_logged_with_their_lines(browser, node, tmp_path, caplog):
     page = tmp_path / "game.html"
 

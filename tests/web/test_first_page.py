@@ -36,6 +36,7 @@ def test_the_manual_shows_the_buzzer_and_lines_of_the_other_examples():
     assert [line for block in quoted for line in block.splitlines() if line.strip() not in lines] == []
 
 
+@pytest.mark.full
 def test_a_buzzer_tells_two_mias_apart_and_only_the_host_goes_on(browser, port):
     with Command("web", EXAMPLES / "buzzer.html", "--rights", "own", "--host", PARTY, *place(port)) as command:
         url, host_url = (json.loads(command.wait_for(kind))["url"] for kind in ('"serving"', '"host"'))
@@ -91,6 +92,7 @@ def test_phones_move_in_one_field_and_one_gets_the_star(browser, port):
         mia.until("/Mia: 0, Tom: [1-9]/.test(document.body.innerText)")
 
 
+@pytest.mark.full
 def test_the_last_place_on_a_list_is_given_once(browser, port, tmp_path):
     page = tmp_path / "trip.html"
     page.write_text((EXAMPLES / "signup.html").read_text().replace("PLACES = 20", "PLACES = 2"))

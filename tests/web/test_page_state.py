@@ -166,6 +166,7 @@ def test_a_phone_that_wakes_up_gets_only_what_it_misses(browser, node, page):
         assert [item[1] for item in items] == mia.run("changes.map(({ key }) => key)") == ["key 1", "key 2"]
 
 
+@pytest.mark.full
 def test_no_place_is_given_twice_by_several_gateways(browser, node, site, page, port):
     take = """window.results = Promise.all([...Array(30).keys()].map((number) => game.map("places").set(
         (now) => Object.keys(now).length < 50 && { [`${room.name} ${number}`]: Object.keys(now).length }))), 1"""
@@ -232,6 +233,7 @@ def test_a_killed_gateway_loses_nothing_that_was_confirmed(browser, page, port):
         shows(mia, "game", {})
 
 
+@pytest.mark.full
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a limit for the size of files of another process")
 def test_a_full_disk_refuses_writes_until_there_is_room(browser, page, port):
     import resource

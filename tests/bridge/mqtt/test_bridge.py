@@ -273,7 +273,7 @@ def test_numbers_of_many_topics_take_little_memory(monkeypatch):
     assert len(sender._sent) == len(receiver._received) == 10
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_what_a_full_broker_loses_is_counted(broker, stack):
     """Mosquitto keeps few messages for a slow client by default."""
     broker.restart("max_queued_messages 10")

@@ -54,6 +54,7 @@ class HomeAssistant:
         (self.folder / "entities.json").unlink()
 
 
+@pytest.mark.full
 def test_a_device_keeps_its_settings_and_leaves_no_errors(tmp_path, stack):
     """Regression test: a restarted node was a new device, without its user's settings. Each node that left caused
     errors in the log, numbers had no curve, and long texts were unknown."""

@@ -12,6 +12,7 @@ COMING = 60.0
 STAY = 1.0
 
 
+@pytest.mark.full
 def test_only_tuples_of_live_publishers_remain_after_much_churn():
     """Two hubs, one of which restarts. Most publishers leave regularly, and a few crash. (More crashes would work, but
     make the test slow, because each new service first gets the tuples of all crashed ones.)"""

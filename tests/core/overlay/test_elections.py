@@ -1,5 +1,7 @@
 """Leaders in a large cluster."""
 
+import pytest
+
 from zyre.events import Leader
 
 from .cluster import Cluster, events, identity
@@ -9,6 +11,7 @@ def leaders(nodes):
     return {events(node, Leader)[-1].peer if events(node, Leader) else None for node in nodes}
 
 
+@pytest.mark.slow
 def test_a_small_group_elects_a_leader_and_another_one_after_a_crash():
     cluster = Cluster().settled()
     members = sorted(cluster.nodes[:5], key=identity)
@@ -21,6 +24,7 @@ def test_a_small_group_elects_a_leader_and_another_one_after_a_crash():
     assert leaders(members[1:]) == {identity(members[1])}
 
 
+@pytest.mark.slow
 def test_a_group_that_is_too_large_connects_not_everyone_and_elects_when_it_has_shrunk():
     cluster = Cluster(100)
     for node in cluster.nodes:

@@ -18,6 +18,7 @@ def numbered(count):
     return [b"%d" % number for number in range(count)]
 
 
+@pytest.mark.slow
 def test_a_whisper_opens_a_connection_that_closes_again_without_an_event():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -34,6 +35,7 @@ def test_a_whisper_opens_a_connection_that_closes_again_without_an_event():
     assert sender.host.statistics().fates.delivered == 2
 
 
+@pytest.mark.slow
 def test_reliable_messages_keep_their_numbers_when_the_connection_was_closed():
     cluster = Cluster(30).settled()
     sender = cluster.nodes[0]
@@ -45,6 +47,7 @@ def test_reliable_messages_keep_their_numbers_when_the_connection_was_closed():
     assert [event.number for event in events(receiver, ReliableWhisper)] == [0, 1]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_no_whisper_is_lost_while_connections_open_and_close_all_the_time(seed, monkeypatch):
     monkeypatch.setattr("zyre.core.overlay.connections._IDLE", 0.1)
@@ -65,6 +68,7 @@ def test_no_whisper_is_lost_while_connections_open_and_close_all_the_time(seed, 
     assert not gone(cluster.nodes)
 
 
+@pytest.mark.slow
 def test_a_whisper_does_not_reach_another_process_at_the_port_of_its_receiver():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -77,6 +81,7 @@ def test_a_whisper_does_not_reach_another_process_at_the_port_of_its_receiver():
     assert sender.host.statistics().fates.refused == 1
 
 
+@pytest.mark.slow
 def test_shouts_reach_all_members_once_and_in_order_without_new_connections():
     cluster = Cluster().settled()
     sender, outside, *members = cluster.nodes
@@ -90,6 +95,7 @@ def test_shouts_reach_all_members_once_and_in_order_without_new_connections():
     assert cluster.most_links() == 8
 
 
+@pytest.mark.slow
 def test_a_shout_to_a_small_group_is_not_relayed():
     cluster = Cluster().settled()
     sender, *members = cluster.nodes[:6]
@@ -116,6 +122,7 @@ def test_shouts_and_whispers_keep_their_order_although_the_relays_stand_still():
     assert texts(receiver, sender) == numbered(3)
 
 
+@pytest.mark.slow
 def test_join_comes_before_the_first_shout_and_exit_after_the_last():
     cluster = Cluster().settled()
     sender, *others = cluster.nodes
@@ -131,6 +138,7 @@ def test_join_comes_before_the_first_shout_and_exit_after_the_last():
         assert kinds[-3:] == [Join, Shout, Exit]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "stall"])
 def test_no_shout_is_lost_when_relays_fail(fault):
     cluster = Cluster(80).settled()
@@ -145,6 +153,7 @@ def test_no_shout_is_lost_when_relays_fail(fault):
     assert all(texts(member, sender) == numbered(30) for member in members)
 
 
+@pytest.mark.slow
 def test_a_new_node_gets_later_shouts_without_a_gap():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -158,6 +167,7 @@ def test_a_new_node_gets_later_shouts_without_a_gap():
     assert not any(events(node, Gap) for node in late)
 
 
+@pytest.mark.full
 def test_shouts_that_no_node_stores_any_more_are_a_gap():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -176,6 +186,7 @@ def test_shouts_that_no_node_stores_any_more_are_a_gap():
     assert missed + len(texts(receiver, sender)) == 31
 
 
+@pytest.mark.full
 def test_a_first_burst_that_no_node_stores_any_more_is_a_gap():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -191,6 +202,7 @@ def test_a_first_burst_that_no_node_stores_any_more_is_a_gap():
     assert missed + len(texts(receiver, sender)) == 30
 
 
+@pytest.mark.slow
 def test_damaged_messages_are_counted_and_raise_nothing():
     cluster, chance = Cluster(30).settled(), random.Random(1)
     machine = cluster.nodes[0].machine

@@ -181,7 +181,7 @@ def test_a_full_connection_repeats_a_lost_count_of_its_records(relay, cluster, m
     assert receive(bob, 1500) == list(range(1500))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("seed", range(3))
 def test_ten_thousand_messages_survive_random_faults(relay, cluster, soon, seed):
     alice, bob = cluster(MODES[seed])

@@ -45,7 +45,7 @@ def asleep(kind, limits):
         yield sleeper, noisy, port
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_quiet_peers_are_heard_while_others_are_blocked():
     with asleep("libzyre", ROOM) as (sleeper, noisy, port):
         noisy.flood(sleeper.uuid, FLOOD)

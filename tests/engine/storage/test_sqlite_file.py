@@ -47,7 +47,7 @@ def test_the_checksum_of_a_row_never_changes():
 
 
 @both
-@pytest.mark.parametrize("step", [pytest.param(97, marks=pytest.mark.slow), pytest.param(1, marks=FULL)])
+@pytest.mark.parametrize("step", [pytest.param(97, marks=pytest.mark.full), pytest.param(1, marks=FULL)])
 def test_one_byte_of_the_structure_costs_at_most_one_record(stored, step, tmp_path, caplog):
     """The header, the schema, the tally, the version, and the beginning of every page."""
     stored.write(tmp_path)

@@ -48,7 +48,7 @@ def test_peers_are_refused_until_descriptors_are_free():
         assert program.errors == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_node_survives_a_flood_of_connections():
     """Refused peers connect to the node nevertheless, and use up descriptors."""
     code = """
@@ -74,7 +74,7 @@ def test_a_node_survives_a_flood_of_connections():
         assert program.errors == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("count", [0, 1, 4, 60])
 def test_a_node_starts_or_says_why_not(count):
     code = f"""

@@ -138,7 +138,7 @@ def test_an_empty_last_frame_can_be_a_mark(pair):
     until(lambda: pair.large_sends._fits(MIB // 2))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit(port):
     """200 MiB for a suspended libzyre process: memory stays within a tenth of Limits.link_bytes, and all dropped
     messages are counted. When the process resumes, it learns of the group before it gets the waiting messages."""
