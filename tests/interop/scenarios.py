@@ -251,7 +251,7 @@ class Life:
 
     # -- sequence numbers ----------------------------------------------------------------------------------------
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_they_send_more_than_the_sequence_can_count(self):
         with meeting(self.kind) as (node, peer):
             peer.flood(node.uuid, FLOOD)
@@ -263,7 +263,7 @@ class Life:
             assert statistics.messages_missed == 0
             assert statistics.violations == {}
 
-    @pytest.mark.slow
+    @pytest.mark.full
     @pytest.mark.parametrize("name", [None, "named"])
     def test_we_send_more_than_the_sequence_can_count(self, name):
         """The peer receives all messages in order. The group that we join at the end may arrive before them."""
