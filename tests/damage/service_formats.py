@@ -2,6 +2,7 @@
 
 import hashlib
 import random
+from contextlib import contextmanager
 from functools import partial
 
 import zyre
@@ -18,14 +19,21 @@ from zyre.share.index import Entry, Index
 from zyre.share.mounted_disks import Elsewhere
 from zyre.share.versions import Present, Record, Version
 from zyre.sim.replay import Replay
+from zyre.support.file_threads import wait_for_file_threads
 
 TEXTS = [f"invoice {number:02}: pay 100 euros to the bakery" for number in range(30)]
 #: Records of a short event log that can share a checksum.
 BATCH = 8
 
 
+@contextmanager
 def lone_node(**options):
-    return zyre.Node("desk", port=0, interface="lo", **options)
+    """A node that ends as in a program that exits: its files are closed afterwards."""
+    try:
+        with zyre.Node("desk", port=0, interface="lo", **options) as node:
+            yield node
+    finally:
+        wait_for_file_threads(PATIENCE)
 
 
 def write_state(folder):

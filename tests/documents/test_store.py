@@ -3,6 +3,7 @@
 import gc
 import shutil
 import struct
+import time
 import weakref
 import zlib
 from contextlib import contextmanager
@@ -12,7 +13,7 @@ import pytest
 
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
-from tests.support.nodes import meeting, until
+from tests.support.nodes import PATIENCE, meeting, until
 from zyre.services import content_file, record_file
 
 pytest.importorskip("pycrdt", reason="the extra documents is not installed")
@@ -28,6 +29,15 @@ def alone(path, initial=""):
     """The document of a node that meets nobody."""
     with zyre.Node("alice", interface="lo", port=0) as node:
         yield node.document("notes", initial, store=path)["text"]
+        node.stop(PATIENCE)
+
+
+def test_the_file_is_complete_when_the_node_has_stopped(path, monkeypatch):
+    """Its thread appended to a file that the program had already replaced."""
+    monkeypatch.setattr(record_file, "sync", lambda descriptor: time.sleep(0.1))
+    with alone(path) as text:
+        text += "one"
+    assert path.read_bytes().count(b"one") == 3
 
 
 def test_a_document_survives_restarts_and_a_new_initial_text(path):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import os
 import threading
+import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
@@ -96,6 +97,7 @@ class Documents:
         atexit.register(self._end_at_exit)
         host.spawn(self._work)
         node._last_messages.add(self._send_last_edits)
+        node._last_messages.after_stop.append(self._complete_files)
 
     def _on_circle(self, name: str, peer: PeerId) -> None:
         self._jobs.put(partial(self._machine.circle_changed, name, peer, CLUSTER, self._host.unadjusted_time()))
@@ -197,6 +199,14 @@ class Documents:
         if self._process == os.getpid():  # a forked process has no copy of the thread
             self._jobs.close()
             self._is_over.wait(_EXIT_TIMEOUT)
+
+    def _complete_files(self, timeout: float) -> None:
+        """Wait until the files have the copies of their last edits, so that the program can move or replace them."""
+        deadline = time.monotonic() + timeout
+        if self._process == os.getpid():
+            for file in tuple(self._files.values()):
+                file.close()
+                file.wait(max(0.0, deadline - time.monotonic()))
 
     def _after(self, now: float) -> None:
         if self._host.life.over:

@@ -90,7 +90,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
         self._last_messages.reason = sys.exc_info()[1]
-        await call_in_thread(lambda: self._host.stop(self._last_messages.send(seconds), drain))
+        await call_in_thread(lambda: self._last_messages.stop_node(seconds, drain))
 
     async def diagnose(  # type: ignore[override]
         self, seconds: float | str | PeerId = 2.0, *, peer: object = None

@@ -26,6 +26,8 @@ class LastMessages:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._functions: list[Callable[[float], object]] = []
+        self.after_stop: list[Callable[[float], object]] = []
+        """Functions that complete files when the node has stopped. Each gets the seconds that it may take."""
         self.reason: BaseException | None = None
         """The exception because of which the program stops the node. An ``AsyncNode`` sets it, because it calls
         ``send`` in another thread."""
@@ -56,6 +58,16 @@ class LastMessages:
                 "second: node.group(%r).wait_for(1, timeout=10) waits for one",
                 *(self._host.machine.name, self._unheard, self._unheard),
             )
+
+    def stop_node(self, timeout: float, drain: float) -> None:
+        """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds."""
+        deadline, left = self._host.unadjusted_time() + timeout, 0.0
+        try:
+            left = self.send(timeout)
+        finally:  # stop the node even if Ctrl-C has interrupted the wait
+            self._host.stop(left, drain)
+        for function in self.after_stop:
+            function(max(0.0, deadline - self._host.unadjusted_time()))
 
     def send(self, timeout: float) -> float:
         """Call all functions. Returns how many of the ``timeout`` seconds are left. If a function fails, for example

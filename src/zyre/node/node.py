@@ -113,11 +113,7 @@ class Node(BaseNode, Bulk, Caller):
         self._finish_reading()
         if self._host.roster:
             self._handlers.warn_if_unused(self.name)
-        left = 0.0
-        try:
-            left = self._last_messages.send(seconds)
-        finally:  # stop the node even if Ctrl-C has interrupted the wait
-            self._host.stop(left, drain)
+        self._last_messages.stop_node(seconds, drain)
 
     def __enter__(self: Self) -> Self:
         self._host.start()

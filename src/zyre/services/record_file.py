@@ -186,10 +186,10 @@ class RecordFile:
         if not self._has_thread:
             self._end()
 
-    def wait(self) -> None:
+    def wait(self, timeout: float | None = None) -> None:
         """Wait until the thread has ended, so that the files can be opened again."""
         if self._thread is not None:
-            self._thread.join()
+            self._thread.join(timeout)
 
     def abandon(self) -> None:
         """Called in a forked child process: close its copies of the descriptors. Otherwise, the child could write to
