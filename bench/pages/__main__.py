@@ -19,7 +19,7 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-from zyre.web.app import PAGES
+from zyre.web.site.app import PAGES
 
 HERE = Path(__file__).resolve().parent
 WORK = HERE.parents[1] / ".cache" / "pages"

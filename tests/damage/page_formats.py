@@ -14,14 +14,14 @@ EARLIER_HOUSEHOLD = Path(__file__).parents[1] / "compatibility/samples/0dfd30be/
 
 @contextmanager
 def open_page(name, folder):
-    from zyre.web.page import Page, Surroundings
+    from zyre.web.site.page import Page, Surroundings
 
     with lone_node() as node:
         yield Page(name, folder, Surroundings(node, folder, "key", lambda *_, **fields: None, True, True))
 
 
 def guests():
-    from zyre.web.page import Caller
+    from zyre.web.site.page import Caller
 
     return [Caller(f"{number:032X}", f"Guest {number}", "127.0.0.1", False) for number in range(12)]
 
@@ -34,7 +34,7 @@ def links(folder):
 
 
 def ended_links(folder, key="present"):
-    from zyre.web.link_history import links_in_use
+    from zyre.web.access.link_history import links_in_use
 
     with links_in_use(folder / "zyre-history.secret", [key]) as history:
         return dict.fromkeys(history.ended_keys)
@@ -86,7 +86,7 @@ def read_notes(folder):
 
 
 def household(folder):
-    from zyre.web.household.authority import Authority
+    from zyre.web.site.household.authority import Authority
 
     authority = Authority(folder)
     authority.issue(["127.0.0.1"])

@@ -5,10 +5,10 @@ from contextlib import suppress
 
 from tests.damage.frame import Format
 from tests.pages.content import photo
-from zyre.web.page import Refusal
 from zyre.web.pages.review.edits import edited
 from zyre.web.pages.review.originals import Originals
 from zyre.web.pages.review.stars import write_stars
+from zyre.web.site.page import Refusal
 
 
 def write(folder):

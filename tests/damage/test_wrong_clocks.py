@@ -84,7 +84,7 @@ def shown_certificate(site, authority):
 @pytest.fixture
 def authority(tmp_path):
     pytest.importorskip("starlette")
-    from zyre.web.household.authority import Authority
+    from zyre.web.site.household.authority import Authority
 
     return Authority(tmp_path)
 

@@ -16,8 +16,8 @@ from zyre.filemq import publisher
 from zyre.files.source import Changed, FixedSource
 from zyre.localsend import Device
 from zyre.share.changed_files import Look, Survey
-from zyre.web.limit_settings import WebLimits
-from zyre.web.page_files import SharedFolder, Sharing
+from zyre.web.files.shared_folder import SharedFolder, Sharing
+from zyre.web.limits import WebLimits
 
 
 def by_send(folder, copy, monkeypatch, accept="always"):

@@ -24,8 +24,8 @@ from tests.pages.pictures import TARGET
 from tests.support.network import add_veth, enter_private_network
 from tests.support.patience import PATIENCE
 from tests.web.browser import Browser
-from zyre.web.qr import qr_svg
-from zyre.web.questions import answers_name, new_question
+from zyre.web.pages.questions import answers_name, new_question
+from zyre.web.site.qr import qr_svg
 
 COMMAND = 'zyre web vote "Where do we eat?" Pizza Ramen Falafel'
 VOTES = ["Pizza"] * 7 + ["Ramen"] * 10 + ["Falafel"] * 5

@@ -15,8 +15,8 @@ from tests.support.nodes import expect, until
 from tests.web.browser import CHROMIUM, Browser
 from tests.web.conftest import PARTY
 from zyre.web import serve
-from zyre.web.household import authority
-from zyre.web.household.authority import Authority
+from zyre.web.site.household import authority
+from zyre.web.site.household.authority import Authority
 
 IPHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X)"
 

@@ -17,8 +17,8 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.cli import READY_PAGES
 from zyre.share.wire import SERVICE, Question, encode_question
-from zyre.web.app import PAGES
-from zyre.web.household.authority import Authority
+from zyre.web.site.app import PAGES
+from zyre.web.site.household.authority import Authority
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import zyre
-from zyre.web.results import as_csv
+from zyre.web.pages.results import as_csv
 
 
 def cells(rows, separator):

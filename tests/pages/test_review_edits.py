@@ -12,12 +12,12 @@ from PIL import Image, ImageChops, ImageOps, ImageStat
 
 from tests.pages.content import PLACE, TAKEN, exif, ffmpeg, landscape, needs_ffmpeg
 from tests.pages.place_cases import iptc, picture, pictures, resource, with_route, with_segments
-from zyre.web.media.previews import PICTURES
-from zyre.web.page import Refusal
+from zyre.web.files.media.previews import PICTURES
 from zyre.web.pages.review import other_writers
 from zyre.web.pages.review.edits import edited
 from zyre.web.pages.review.originals import Originals
 from zyre.web.pages.review.stars import read_stars, write_stars
+from zyre.web.site.page import Refusal
 
 FRAME = (0, 0.25, 0.5, 1)
 ALL_EDITS = pytest.mark.parametrize("box", [None, FRAME], ids=["turn", "crop"])

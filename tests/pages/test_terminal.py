@@ -9,8 +9,8 @@ import pytest
 
 from tests.support.nodes import until
 from zyre.cli.web_screen import Code, side_by_side
-from zyre.web.qr import qr_text
-from zyre.web.wifi import Wifi
+from zyre.web.site.qr import qr_text
+from zyre.web.site.wifi import Wifi
 
 LINK = "http://192.168.178.100:8080/#w7hq3mzk"
 

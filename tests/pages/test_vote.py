@@ -10,7 +10,7 @@ import pytest
 from tests.cli.command import run
 from tests.support.nodes import until
 from tests.web.browser import PROJECTOR
-from zyre.web.questions import answers_name, count_answers, new_question
+from zyre.web.pages.questions import answers_name, count_answers, new_question
 
 RESULT = "[...document.querySelectorAll('.options button')].map((one) => one.innerText.replace(/\\s+/g, ' ').trim())"
 

@@ -11,7 +11,7 @@ from tests.cli.command import Command, run
 from tests.pages import nmcli_setup
 from tests.pages.host import Host
 from zyre import NetworkError
-from zyre.web.wifi import Wifi, current_wifi, hotspot
+from zyre.web.site.wifi import Wifi, current_wifi, hotspot
 
 PYTHON = "/usr/bin/python3"
 

@@ -5,10 +5,10 @@ import json
 from zyre.events import Enter, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
-from zyre.web.encoder import Encoder
-from zyre.web.invitation import Invitation
-from zyre.web.limit_settings import WebLimits
-from zyre.web.page_session import Session
+from zyre.web.access.invitation import Invitation
+from zyre.web.connection.event_encoder import Encoder
+from zyre.web.connection.session import Session
+from zyre.web.limits import WebLimits
 
 GATEWAY, ME, BEN, EVE = (PeerId(digit * 32) for digit in "ABCD")
 

@@ -14,7 +14,7 @@ from tests.web.browser import PROJECTOR
 from tests.web.conftest import PARTY
 from zyre.support.event_json import timestamp
 from zyre.web import WebLimits, serve
-from zyre.web.app import PAGES
+from zyre.web.site.app import PAGES
 
 pytestmark = pytest.mark.slow
 

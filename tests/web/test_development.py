@@ -12,7 +12,7 @@ from tests.web.page_client import welcome
 from tests.web.test_browser import SAYS, start
 from zyre.cli.site_store import open_site_store
 from zyre.web import serve
-from zyre.web.page_sources import Sources
+from zyre.web.files.page_sources import Sources
 
 
 def get(site, path="", **headers):

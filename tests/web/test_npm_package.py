@@ -12,7 +12,7 @@ import pytest
 from tests.support.patience import PATIENCE
 from tests.web.npm_setup import ROOT, TOOLS, TOOLS_SOURCE
 from zyre.web import serve
-from zyre.web.app import PAGES
+from zyre.web.site.app import PAGES
 
 pytestmark = pytest.mark.slow
 

@@ -26,8 +26,8 @@ from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
 from zyre.cli.web_run import show_codes
 from zyre.web import WebLimits, serve
-from zyre.web.addresses import link_hosts
-from zyre.web.app import PAGES
+from zyre.web.site.addresses import link_hosts
+from zyre.web.site.app import PAGES
 
 MIA = "1" * 32
 

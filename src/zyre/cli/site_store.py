@@ -23,8 +23,8 @@ from zyre.errors import StoreError
 from zyre.support.checked_text import read_or_give_up, write_checked
 from zyre.support.filelock import lock
 from zyre.support.textfiles import user_path
-from zyre.web.link_history import last_key
-from zyre.web.server import new_key
+from zyre.web.access.link_history import last_key
+from zyre.web.site.server import new_key
 
 __all__ = ["SiteStore", "open_site_store"]
 

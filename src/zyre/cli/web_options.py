@@ -18,8 +18,8 @@ from zyre.cli.options import Command, NodeSettings, UserPath, combined, node_opt
 from zyre.support.garbage_collection import without_collections
 
 if TYPE_CHECKING:  # help and completion work without the extra
-    from zyre.web.server import Listening
-    from zyre.web.wifi import Wifi
+    from zyre.web.site.server import Listening
+    from zyre.web.site.wifi import Wifi
 
 __all__ = ["SiteSettings", "site_options"]
 
@@ -77,7 +77,7 @@ class SiteSettings:
     @contextmanager
     def network(self) -> Iterator[Wifi | None]:
         """Return the Wi-Fi for the second code, if any. A hotspot runs during the ``with`` block."""
-        from zyre.web.wifi import Wifi, current_wifi, hotspot
+        from zyre.web.site.wifi import Wifi, current_wifi, hotspot
 
         name, password = self.wifi or "", self.wifi_password or ""
         if password and not 8 <= len(password) <= 64:
@@ -96,7 +96,7 @@ class SiteSettings:
 
     def listening(self, wifi: Wifi | None) -> Listening:
         """Return the arguments for the server. With a hotspot, the link has the address in it."""
-        from zyre.web.server import Listening
+        from zyre.web.site.server import Listening
 
         hosts = (*self.hosts, *([wifi.address] if wifi and wifi.address else []))
         return Listening(self.http, None, hosts, self.tls, self.tls_key, self.encrypt)
@@ -106,7 +106,7 @@ class SiteSettings:
         otherwise, any node in the network could read the messages and the link."""
         own, secret = self.settings, None
         if self.encrypt and not (own.certificate or own.access or own.membership or {*_SECURITY} & {*os.environ}):
-            from zyre.web.household.authority import Authority
+            from zyre.web.site.household.authority import Authority
 
             secret = Authority().secret
         return own.node(name, groups, store=store, secret=secret)

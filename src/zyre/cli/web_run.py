@@ -19,13 +19,13 @@ from zyre.cli.waiting import deadline_after, handled_events
 from zyre.cli.web_options import SiteSettings
 from zyre.cli.web_screen import Code, Screen, side_by_side
 from zyre.support.plain_text import counted, safe
-from zyre.web.link_history import LinkHistory, links_in_use
-from zyre.web.page import Page, Surroundings
-from zyre.web.page_site import own_page, ready_page, serve_pages, start_program
-from zyre.web.page_sources import PAGE_TYPES
-from zyre.web.server import Site, folder_ties, new_invitation, new_key, serve_folder
-from zyre.web.ties import ties_of
-from zyre.web.wifi import Wifi
+from zyre.web.access.link_history import LinkHistory, links_in_use
+from zyre.web.access.ties import ties_of
+from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.site.page import Page, Surroundings
+from zyre.web.site.page_loading import own_page, ready_page, serve_pages, start_program
+from zyre.web.site.server import Site, folder_ties, new_invitation, new_key, serve_folder
+from zyre.web.site.wifi import Wifi
 
 __all__ = ["run_folder", "run_pages"]
 

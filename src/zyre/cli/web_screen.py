@@ -17,7 +17,7 @@ from rich.cells import cell_len, set_cell_size
 import zyre
 from zyre.cli.output import JsonOutput, make_output, safe
 from zyre.web.frames import is_internal
-from zyre.web.qr import qr_text
+from zyre.web.site.qr import qr_text
 
 __all__ = ["Code", "Screen", "side_by_side"]
 

@@ -7,10 +7,10 @@ See docs/web.md. Needs the extra ``web``.
 """
 
 try:
-    from zyre.web.invitation import Invitation
-    from zyre.web.limit_settings import WebLimits
-    from zyre.web.page import Caller, Page, Refusal
-    from zyre.web.server import Link, Site, app, serve
+    from zyre.web.access.invitation import Invitation
+    from zyre.web.limits import WebLimits
+    from zyre.web.site.page import Caller, Page, Refusal
+    from zyre.web.site.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
     from zyre.support.installation import how_to_install
 

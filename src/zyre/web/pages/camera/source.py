@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import IO, Final
 
-from zyre.web.media.ffmpeg import FFMPEG
+from zyre.web.files.media.ffmpeg import FFMPEG
 
 __all__ = ["Source", "default_webcam", "inputs_of"]
 

@@ -8,7 +8,7 @@ from typing import Final
 from zyre.events import Event, Shout
 from zyre.support.event_json import timestamp
 from zyre.support.plain_text import counted
-from zyre.web.page import Page
+from zyre.web.site.page import Page
 
 __all__ = ["start"]
 

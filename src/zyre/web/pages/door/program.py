@@ -16,9 +16,9 @@ from typing import IO, Any, Final
 
 from zyre.support.checked_text import read_records, write_records
 from zyre.support.plain_text import counted, safe
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.results import save_results
-from zyre.web.sessions import tidy_name
+from zyre.web.connection.sessions import tidy_name
+from zyre.web.pages.results import save_results
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

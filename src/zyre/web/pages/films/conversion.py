@@ -16,8 +16,8 @@ from typing import Final
 from urllib.parse import quote
 
 from zyre.support.textfiles import file_state
-from zyre.web.media.ffmpeg import FFMPEG, Media, ffmpeg, input_of, probe
-from zyre.web.page import Refusal
+from zyre.web.files.media.ffmpeg import FFMPEG, Media, ffmpeg, input_of, probe
+from zyre.web.site.page import Refusal
 
 __all__ = ["WholeFilms", "is_playable", "piece", "playlist"]
 

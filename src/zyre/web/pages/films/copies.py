@@ -8,10 +8,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.web.file_digests import FileDigests, file_item
-from zyre.web.page import Page
-from zyre.web.page_files import SharedFolder
-from zyre.web.ties import PAGE, Standing, digest_of
+from zyre.web.access.ties import PAGE, Standing, digest_of
+from zyre.web.files.digests import FileDigests, file_item
+from zyre.web.files.shared_folder import SharedFolder
+from zyre.web.site.page import Page
 
 __all__ = ["Copies"]
 

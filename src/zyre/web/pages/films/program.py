@@ -9,14 +9,15 @@ from starlette.responses import Response
 
 from zyre.support.plain_text import counted
 from zyre.support.textfiles import read_bytes
-from zyre.web.media.ffmpeg import has_ffmpeg, probe
-from zyre.web.media.previews import FILMS, serve_previews
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.page_files import Sharing
+from zyre.web.files.media.ffmpeg import has_ffmpeg, probe
+from zyre.web.files.media.previews import FILMS
+from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.films import conversion
 from zyre.web.pages.films.copies import Copies
 from zyre.web.pages.films.subtitles import as_webvtt, subtitles_of
-from zyre.web.results import home_folder
+from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.results import home_folder
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

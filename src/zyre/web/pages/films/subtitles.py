@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from zyre.web.page_sources import decode_for_page
+from zyre.web.files.page_sources import decode_for_page
 
 __all__ = ["as_webvtt", "subtitles_of"]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from zyre.support.plain_text import counted
-from zyre.web.page import Page
-from zyre.web.results import Rows, save_results
+from zyre.web.pages.results import Rows, save_results
+from zyre.web.site.page import Page
 
 __all__ = ["start"]
 

@@ -30,7 +30,7 @@ from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
 from zyre.support.syncing import sync
-from zyre.web.access import NotAdmitted
+from zyre.web.access.grants import NotAdmitted
 
 __all__ = ["Dav"]
 

@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from zyre.support.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
-from zyre.web.page import Caller, Page, Refusal
 from zyre.web.pages.inbox.dav import Dav
-from zyre.web.results import home_folder
-from zyre.web.server import new_key
+from zyre.web.pages.results import home_folder
+from zyre.web.site.page import Caller, Page, Refusal
+from zyre.web.site.server import new_key
 
 __all__ = ["HOST", "start"]
 

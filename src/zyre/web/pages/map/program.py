@@ -5,9 +5,9 @@ from __future__ import annotations
 import threading
 from typing import Any
 
-from zyre.web.page import Caller, Page
 from zyre.web.pages.map.summary import MOST_NODES, MapNode, summarize
 from zyre.web.pages.map.traffic import COUNTER, Traffic
+from zyre.web.site.page import Caller, Page
 
 __all__ = ["start"]
 

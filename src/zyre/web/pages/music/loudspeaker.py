@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 from typing import Final
 
-from zyre.web.media.ffmpeg import input_of
+from zyre.web.files.media.ffmpeg import input_of
 
 __all__ = ["Loudspeaker"]
 

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Any, Final
 
 from zyre.support.plain_text import counted
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.page_files import Sharing
+from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.music.loudspeaker import Loudspeaker
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -19,11 +19,11 @@ from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
 from zyre.support.plain_text import counted, safe
 from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes
-from zyre.web.page import Caller, Page, Refusal
+from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base
 from zyre.web.pages.notes.merging import edits_between, merged_edits
-from zyre.web.results import home_folder, replace_file
-from zyre.web.ties import PAGE, digest_of
+from zyre.web.pages.results import home_folder, replace_file
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -6,7 +6,7 @@ import threading
 from typing import Final, Self
 
 from zyre.node.node import Node
-from zyre.web.page_files import SharedFolder
+from zyre.web.files.shared_folder import SharedFolder
 
 __all__ = ["Arrivals"]
 

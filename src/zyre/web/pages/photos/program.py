@@ -16,13 +16,13 @@ from starlette.responses import Response, StreamingResponse
 from zyre.files.landing import take_name
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
-from zyre.web.media.archive import archive
-from zyre.web.media.places import SIDECAR
-from zyre.web.media.previews import serve_previews
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.page_files import Sharing
+from zyre.web.files.media.archive import archive
+from zyre.web.files.media.places import SIDECAR
+from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.photos.arrivals import Arrivals
-from zyre.web.results import home_folder, save_results
+from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.results import home_folder, save_results
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -9,10 +9,10 @@ from typing import Any, Final
 
 from PIL import JpegImagePlugin
 
-from zyre.web.media.segments import jpeg_end, jpeg_segments
-from zyre.web.media.tiff import Tiff
-from zyre.web.page import Refusal
+from zyre.web.files.media.segments import jpeg_end, jpeg_segments
+from zyre.web.files.media.tiff import Tiff
 from zyre.web.pages.review.orientation import TURNED, Box, changed, resize_notes, set_orientation, xmp_with
+from zyre.web.site.page import Refusal
 
 __all__ = ["edited_jpeg"]
 

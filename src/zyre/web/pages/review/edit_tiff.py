@@ -7,9 +7,9 @@ from typing import Final
 
 from PIL import Image
 
-from zyre.web.media.tiff import EXIF, GPS, SUB_PICTURES, Entry, Tiff
-from zyre.web.page import Refusal
+from zyre.web.files.media.tiff import EXIF, GPS, SUB_PICTURES, Entry, Tiff
 from zyre.web.pages.review.orientation import ORIENTATION, TURNED, resize_notes, set_orientation, xmp_with
+from zyre.web.site.page import Refusal
 
 __all__ = ["cropped_tiff", "turned_tiff"]
 

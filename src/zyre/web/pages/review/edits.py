@@ -9,13 +9,13 @@ from typing import Any, Final
 
 from PIL import Image
 
-from zyre.web.media.previews import UNREADABLE, open_picture
-from zyre.web.media.segments import PNG, png_chunks, riff_chunks
-from zyre.web.media.tiff import Tiff
-from zyre.web.page import Refusal
+from zyre.web.files.media.previews import UNREADABLE, open_picture
+from zyre.web.files.media.segments import PNG, png_chunks, riff_chunks
+from zyre.web.files.media.tiff import Tiff
 from zyre.web.pages.review.edit_jpeg import edited_jpeg
 from zyre.web.pages.review.edit_tiff import cropped_tiff, turned_tiff
 from zyre.web.pages.review.orientation import Box, changed, orientation_of, resize_notes
+from zyre.web.site.page import Refusal
 
 __all__ = ["edited", "is_readable"]
 

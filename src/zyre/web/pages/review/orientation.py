@@ -7,8 +7,8 @@ from typing import Final, TypeAlias
 
 from PIL import Image
 
-from zyre.web.media.patches import fill
-from zyre.web.media.tiff import EXIF, Tiff
+from zyre.web.files.media.patches import fill
+from zyre.web.files.media.tiff import EXIF, Tiff
 
 __all__ = ["ORIENTATION", "TURNED", "Box", "changed", "orientation_of", "resize_notes", "set_orientation", "xmp_with"]
 

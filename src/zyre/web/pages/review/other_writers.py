@@ -13,7 +13,7 @@ from typing import Final
 
 from zyre.support.syncing import write_file
 from zyre.support.textfiles import file_state
-from zyre.web.page import Refusal
+from zyre.web.site.page import Refusal
 
 __all__ = ["read_settled", "replace_unchanged"]
 

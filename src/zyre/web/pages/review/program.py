@@ -13,13 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from zyre.support.plain_text import counted, safe
-from zyre.web.media.previews import PICTURES, serve_previews
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.page_files import Sharing
+from zyre.web.files.media.previews import PICTURES
+from zyre.web.files.shared_folder import Sharing
+from zyre.web.pages.preview_call import serve_previews
+from zyre.web.pages.results import home_folder
 from zyre.web.pages.review.edits import edited
 from zyre.web.pages.review.originals import Originals
 from zyre.web.pages.review.stars import read_stars, write_stars
-from zyre.web.results import home_folder
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.syncing import write_file
-from zyre.web.page import Refusal
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
+from zyre.web.site.page import Refusal
 
 __all__ = ["read_stars", "sidecar_of", "write_stars"]
 

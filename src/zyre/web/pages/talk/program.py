@@ -14,16 +14,16 @@ from zyre.errors import InvalidConfig
 from zyre.support.left_out import LeftOut
 from zyre.support.plain_text import counted
 from zyre.support.textfiles import file_state, not_utf8, read_text
-from zyre.web.file_digests import FileDigests, file_item
-from zyre.web.file_listing import is_among
-from zyre.web.media.file_answer import FileAnswer
-from zyre.web.media.places import Withheld, WithoutPlace
-from zyre.web.media.previews import PICTURES
-from zyre.web.page import Caller, Page, Refusal
+from zyre.web.access.ties import PAGE, Contents, digest_of
+from zyre.web.files.digests import FileDigests, file_item
+from zyre.web.files.listing import is_among
+from zyre.web.files.media.file_answer import FileAnswer
+from zyre.web.files.media.places import Withheld, WithoutPlace
+from zyre.web.files.media.previews import PICTURES
+from zyre.web.pages.questions import answers_name, count_answers
+from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.talk.slides import Slide, read_slides
-from zyre.web.questions import answers_name, count_answers
-from zyre.web.results import Rows, save_results
-from zyre.web.ties import PAGE, Contents, digest_of
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -8,8 +8,8 @@ from urllib.parse import unquote
 
 from markdown_it import MarkdownIt
 
+from zyre.web.pages.questions import new_question
 from zyre.web.pages.talk.notes import HEADING, RULE, Line, read_lines
-from zyre.web.questions import new_question
 
 __all__ = ["Slide", "read_slides"]
 

@@ -12,9 +12,9 @@ from typing import Any, Final
 from zyre.errors import InvalidConfig, PayloadError
 from zyre.events import Event, Shout
 from zyre.support.plain_text import counted, safe
-from zyre.web.page import Caller, Page, Refusal
-from zyre.web.questions import answers_name, count_answers, new_question
-from zyre.web.results import Rows, save_results
+from zyre.web.pages.questions import answers_name, count_answers, new_question
+from zyre.web.pages.results import Rows, save_results
+from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 

@@ -1,0 +1,190 @@
+"""Every request and every WebSocket of a site passes the gate.
+
+A route presents its key or token with ``entry_of(scope)``, or is marked as ``Public``. Any other route can send only an
+error. The gate asks ``Access`` again while data flows, so downloads, uploads and WebSockets end with their link.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from contextlib import suppress
+from typing import Final
+
+from starlette.requests import HTTPConnection
+from starlette.responses import PlainTextResponse
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from zyre.web.access.grants import Access, Grant, Holder, NotAdmitted
+from zyre.web.access.received_links import Right
+
+__all__ = ["NOT_ADMITTED", "REPLACED", "Entry", "Gate", "Public", "entry_of"]
+
+#: Close codes of a WebSocket. The page reads them.
+REPLACED: Final = 4000
+"""The page must connect again, has opened a newer connection, or is now connected through another node."""
+NOT_ADMITTED: Final = 4003
+"""The key in the page's link is invalid or has expired, or too many pages have joined. The reason in the close frame is
+a sentence for the user."""
+
+#: Seconds between two checks of the link of a WebSocket.
+_PAUSE: Final = 0.5
+#: The cookie by which the editor in a page is known as the holder of a link that works once. It has no rights itself.
+_COOKIE: Final = "zyre-browser"
+_COOKIE_RULES: Final = "Path=/; Max-Age=31536000; HttpOnly; SameSite=Lax"
+_ENTRY: Final = "zyre.entry"
+
+
+class Entry:
+    """The link with which one request or WebSocket has entered. All methods raise NotAdmitted."""
+
+    def __init__(self, access: Access, browser: str) -> None:
+        self.browser = browser
+        self.is_public = False
+        self.grant: Grant | None = None
+        self._access = access
+        self._holder: Holder | None = None
+        self._first: Right | None = None
+
+    def with_key(self, key: str, uuid: str = "") -> Right:
+        """Enter with the key of a link. ``uuid`` is the guest, if the request has proven it."""
+        self._holder = Holder(uuid, self.browser)
+        return self.with_grant(self._access.admit(key, self._holder))
+
+    def with_token(self, token: str, purpose: str) -> Right:
+        """Enter with the token in an address."""
+        return self.with_grant(self._access.grant_of(token, purpose))
+
+    def with_grant(self, grant: Grant) -> Right:
+        """Enter with a link that was admitted before."""
+        self._first, self.grant = self._access.right(grant), grant
+        return self._first
+
+    def use(self) -> None:
+        """After ``with_key``: if the link works once, it is used now."""
+        assert self.grant is not None
+        assert self._holder is not None
+        self._access.use(self.grant, self._holder)
+
+    def is_unchanged(self) -> bool:
+        """Whether the link still has the rights with which the route has begun."""
+        if self.grant is None or self._first is None:
+            return True
+        access, holder = self._access, self._holder
+        return self._first.equals(access.right(self.grant) if holder is None else access.check(self.grant, holder))
+
+
+def entry_of(scope: Scope) -> Entry:
+    """Return the entry of a request."""
+    entry: Entry = scope[_ENTRY]
+    return entry
+
+
+class Public:
+    """An application that needs no link. A browser loads a page before it can present the key behind the ``#``."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        self.app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request."""
+        entry_of(scope).is_public = True
+        await self.app(scope, receive, send)
+
+
+class Gate:
+    """ASGI middleware around all routes."""
+
+    def __init__(self, app: ASGIApp, access: Access) -> None:
+        self._app, self._access = app, access
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Pass a request to its route."""
+        if scope["type"] not in ("http", "websocket"):
+            await self._app(scope, receive, send)
+            return
+        browser, cookie = "", []
+        if self._access.has_tickets and not (browser := HTTPConnection(scope).cookies.get(_COOKIE, "")):
+            browser = secrets.token_hex(16)
+            cookie = [(b"set-cookie", f"{_COOKIE}={browser}; {_COOKIE_RULES}".encode())]
+        entry = Entry(self._access, browser)
+        passage = (_Request if scope["type"] == "http" else _Socket)(entry, receive, send, cookie)
+        await passage.run(self._app, {**scope, _ENTRY: entry})
+
+
+class _Passage:
+    """The messages between the server and one route. ``headers`` are added to the answer."""
+
+    def __init__(self, entry: Entry, receive: Receive, send: Send, headers: list[tuple[bytes, bytes]]) -> None:
+        self._entry, self._receive, self._send, self._headers = entry, receive, send, headers
+        self._has_begun = self._is_over = False
+
+    async def _begin(self, message: Message) -> None:
+        self._has_begun = True
+        await self._send({**message, "headers": [*message.get("headers", ()), *self._headers]})
+
+
+class _Request(_Passage):
+    async def run(self, app: ASGIApp, scope: Scope) -> None:
+        try:
+            await app(scope, self.receive, self.send)
+        except* NotAdmitted as refusals:
+            if not self._has_begun:  # otherwise the server closes the connection, and the browser knows of the cut
+                await PlainTextResponse(str(refusals.exceptions[0]), 403)(scope, self._receive, self._send)
+
+    async def receive(self) -> Message:
+        message = await self._receive()
+        if message.get("body"):
+            self._check()
+        return message
+
+    async def send(self, message: Message) -> None:
+        self._check()
+        if message["type"] != "http.response.start":
+            await self._send(message)
+        elif self._entry.grant or self._entry.is_public or message["status"] >= 300:
+            await self._begin(message)
+        else:
+            raise NotAdmitted("This address needs a link.")
+
+    def _check(self) -> None:
+        if not self._entry.is_unchanged():
+            raise NotAdmitted("The rights of this link have changed. Try once more.")
+
+
+class _Socket(_Passage):
+    async def run(self, app: ASGIApp, scope: Scope) -> None:
+        watcher = asyncio.create_task(self._watch())
+        try:
+            await app(scope, self.receive, self.send)
+        except NotAdmitted as refusal:
+            await self._close(NOT_ADMITTED, str(refusal))
+        finally:
+            watcher.cancel()
+
+    async def _watch(self) -> None:
+        try:
+            while self._entry.is_unchanged():
+                await asyncio.sleep(_PAUSE)
+            await self._close(REPLACED, "the rights of this link have changed")
+        except NotAdmitted as refusal:
+            await self._close(NOT_ADMITTED, str(refusal))
+
+    async def _close(self, code: int, reason: str) -> None:
+        with suppress(RuntimeError, OSError):  # the page has disconnected
+            await self.send({"type": "websocket.close", "code": code, "reason": reason})
+
+    async def receive(self) -> Message:
+        message = await self._receive()
+        return {"type": "websocket.disconnect", "code": NOT_ADMITTED} if self._is_over else message
+
+    async def send(self, message: Message) -> None:
+        if self._is_over:
+            return
+        if message["type"] == "websocket.accept":
+            await self._begin(message)
+        elif message["type"] == "websocket.send" and self._entry.grant is None:
+            raise NotAdmitted("This address needs a link.")
+        else:
+            self._is_over = message["type"] == "websocket.close"
+            await self._send(message)

@@ -1,0 +1,138 @@
+"""The one place that decides whether a link is valid, and which rights it has now.
+
+A connection or an address never keeps rights. It keeps a ``Grant``, which names its link, and asks again.
+"""
+
+from __future__ import annotations
+
+import hmac
+import secrets
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final, NamedTuple
+from urllib.parse import unquote
+
+from zyre.services.circles import Circles
+from zyre.web.access.invitation import HIDDEN, Invitation, drop_expired, link_id, steady_time
+from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.received_links import Right
+from zyre.web.access.served_site import ServedSite
+from zyre.web.access.ties import Ties, digest_of
+
+__all__ = ["Access", "Grant", "Holder", "NotAdmitted"]
+
+#: Expired invitations are stored until there are this many invitations, so that pages can be told that their link has
+#: expired.
+_MANY: Final = 1000
+#: Characters of each half of a token: the first names the grant, and the second proves its purpose.
+_HALF: Final = 20
+_INVALID: Final = "This link is not valid. Scan the code again."
+
+
+class NotAdmitted(Exception):
+    """A link does not permit something. The text is a sentence for its user."""
+
+
+class Grant(NamedTuple):
+    """A link that was presented: the key of an own link, or the pass or id of a received one. ``group`` is that of the
+    page with a program for which it was presented."""
+
+    name: str
+    is_own: bool
+    group: str = ""
+
+
+class Holder(NamedTuple):
+    """The user of a link: the uuid of a guest, and the cookie of its browser. Each is empty if it is unknown."""
+
+    uuid: str = ""
+    browser: str = ""
+
+
+class Access:
+    """The links of a site: its own ``invitations`` by key, and those that ``site`` has received."""
+
+    def __init__(self, invitations: Iterable[Invitation]) -> None:
+        self.invitations = {invitation.key: invitation for invitation in invitations}
+        self.site = ServedSite("", (), self.invitations, Ties(Circles()), LinkHistory())
+        self.has_tickets = any(invitation.once for invitation in self.invitations.values())
+        """Whether there are links that work once."""
+        self._holders: dict[str, Holder] = {}
+        """The first user of each such link."""
+        self._secret = secrets.token_bytes(16)
+        self._grants: dict[str, Grant] = {}
+
+    def add(self, invitation: Invitation) -> None:
+        """Accept the key of an invitation from now on, with these rights. Any thread may call this."""
+        if len(self.invitations) >= _MANY:
+            drop_expired(self.invitations)
+            for key in tuple(self._holders):
+                if key not in self.invitations:
+                    self._holders.pop(key, None)
+        self.has_tickets |= invitation.once
+        self.invitations[invitation.key] = invitation
+
+    def set_groups(self, groups: frozenset[str]) -> None:
+        """Let the links to a site of one file include the groups that the file names now."""
+        for key, invitation in tuple(self.invitations.items()):
+            if invitation.main:
+                self.invitations[key] = replace(invitation, groups=groups | {invitation.main})
+
+    def admit(self, key: str, holder: Holder, group: str = "") -> Grant:
+        """Return the grant for the key in a link. Raises NotAdmitted."""
+        key = key if key in self.invitations else unquote(key)  # browsers encode umlauts as %...
+        is_own, received = key in self.invitations, self.site.received.rights
+        if not is_own and (not received or key.startswith(HIDDEN) or key in self.site.history.ended_keys):
+            raise NotAdmitted(_INVALID)
+        grant = Grant(key if is_own or key in received else link_id(key), is_own, group)
+        self.check(grant, holder)
+        return grant
+
+    def check(self, grant: Grant, holder: Holder) -> Right:
+        """Like ``right``, and a link that works once must not have another holder."""
+        right, first = self.right(grant), self._holders.get(grant.name)
+        if first is None or first is holder or not right.invitation.once:
+            return right
+        is_same = first.uuid == holder.uuid if first.uuid and holder.uuid else first.browser == holder.browser != ""
+        if not is_same:
+            raise NotAdmitted("This link works once, and was used already. Ask for a new one.")
+        return right
+
+    def use(self, grant: Grant, holder: Holder) -> None:
+        """Give a link that works once to its first holder. Raises NotAdmitted."""
+        if self.check(grant, holder).invitation.once:
+            first = self._holders.setdefault(grant.name, holder)
+            if holder.uuid:
+                self._holders[grant.name] = Holder(holder.uuid, holder.browser or first.browser)
+
+    def right(self, grant: Grant, now: float | None = None) -> Right:
+        """Return the present rights of a grant; for ``now``, see ``steady_time``. Raises NotAdmitted."""
+        if grant.is_own:
+            right = None if (own := self.invitations.get(grant.name)) is None else Right(own)
+        else:
+            right = self.site.received.rights.get(grant.name)
+        if right is None:
+            raise NotAdmitted(_INVALID)
+        if (steady_time() if now is None else now) >= right.invitation.expires:
+            raise NotAdmitted("This link has expired. Ask for a new one.")
+        if grant.group and not right.invitation.permits(grant.group):
+            raise NotAdmitted("This link does not open this page. Scan the code on the computer that serves it.")
+        return right
+
+    def token(self, grant: Grant, purpose: str) -> str:
+        """Return a text for addresses that stands for a grant, and does not reveal its key."""
+        if len(self._grants) >= _MANY + 2 * len(self.invitations):
+            known = {*self.invitations, *self.site.received.rights}
+            self._grants = {name: one for name, one in self._grants.items() if one.name in known}
+        self._grants[name := self._sign(repr(grant))] = grant
+        return name + self._sign(name, purpose)
+
+    def grant_of(self, token: str, purpose: str) -> Grant:
+        """Return the grant of a token that was made for this purpose. Raises NotAdmitted."""
+        name, proof = token[:_HALF], token[_HALF:]
+        if name not in self._grants or not (proof.isascii() and hmac.compare_digest(proof, self._sign(name, purpose))):
+            raise NotAdmitted("The host has started again. Try once more.")
+        return self._grants[name]
+
+    def _sign(self, *parts: str) -> str:
+        return digest_of(self._secret, *parts).hex()[:_HALF]

@@ -1,0 +1,182 @@
+"""Finds the other nodes that serve the same site (its *gateways*), so that pages can continue there when this node
+dies. Each message is one JSON object about one site of its sender.
+
+    site, places   its name, and its addresses; none if it has stopped
+    nonce          for the proofs of the receiver; earlier versions send none
+    invitations    the links, only from and to earlier versions
+    answer         the nonce of the receiver. Only a message with it has the following fields
+    proofs, named  the standing of the sender; see ``ties``
+    groups         the groups in which the receiver may take part
+    offers         the links, if the receiver has the same site; see ``received_links``
+    ended          the tokens of replaced links; see ``link_history``
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from zyre.identity import PeerId
+from zyre.services.machine import Frames, ServiceMachine
+from zyre.web.access.invitation import link_id
+from zyre.web.access.received_links import MOST, Neighbour, Offer, read_earlier_offer, read_offer
+from zyre.web.access.served_site import ServedSite
+from zyre.web.access.ties import Contents, Standing, Ties
+from zyre.wire.services import WEB
+
+__all__ = ["Directory"]
+
+#: Characters of a nonce and of a token.
+_LONGEST: Final = 32
+
+
+@dataclass(slots=True)
+class _Peer:
+    """A connected peer. ``nonce`` is for its proofs, and ``wanted`` for those of this node."""
+
+    name: str
+    nonce: str = field(default_factory=lambda: secrets.token_hex(_LONGEST // 2))
+    wanted: str = ""
+
+
+class Directory(ServiceMachine):
+    """Exchanges messages with other nodes about the sites that the node ``me`` serves."""
+
+    service = WEB
+
+    def __init__(self, me: PeerId) -> None:
+        super().__init__()
+        self._me = me
+        self._sites: dict[str, ServedSite] = {}
+        self._peers: dict[PeerId, _Peer] = {}
+
+    def open(self, site: ServedSite) -> None:
+        """Tell all peers that this node serves a site, or that the site has new links."""
+        self._sites[site.name] = site
+        for peer in self._peers:
+            self._tell(peer, site)
+
+    def close(self, site: ServedSite) -> None:
+        """Tell all peers that this node does not serve a site any more."""
+        if self._sites.get(site.name) is site:
+            del self._sites[site.name]
+            for peer in self._peers:
+                self.send(peer, json.dumps({"site": site.name, "places": [], "invitations": []}).encode())
+
+    def set_contents(self, ties: Ties, group: str, contents: Contents) -> None:
+        """Replace the contents of a page, also before its site is open."""
+        ties.contents[group] = contents
+        for site in self._sites.values():
+            if site.ties is ties:
+                site.judge_all()
+                site.settle()
+                self._tell_neighbours(site)
+
+    def strangers(self, ties: Ties) -> list[Standing]:
+        """Return the standings of the strangers that serve the site with these ties, or have left links here."""
+        offers = (offer for site in self._sites.values() if site.ties is ties for offer in site.received.offers)
+        return [offer.standing for offer in offers if not offer.standing.is_tied]
+
+    def _tell_neighbours(self, site: ServedSite) -> None:
+        for peer in site.neighbours:
+            self._tell(peer, site)
+
+    def _tell(self, peer: PeerId, site: ServedSite) -> None:
+        known, neighbour = self._peers[peer], site.neighbours.get(peer)
+        record: dict[str, Any] = {"site": site.name, "places": site.places, "nonce": known.nonce, "invitations": []}
+        if neighbour is not None and neighbour.is_earlier:
+            record["invitations"] = site.invitations_for(neighbour) if peer in site.others else []
+        elif neighbour is not None:
+            record |= {
+                "answer": known.wanted,
+                "proofs": site.ties.proofs(f"{self._me} {peer} {known.wanted}"),
+                "named": site.ties.is_named,
+                "groups": sorted(site.groups_for(neighbour)),
+                "offers": site.offers_for(neighbour) if site.name in neighbour.proofs else [],
+                "ended": sorted({*site.history.ended_tokens, *site.received.tokens.values()}),
+            }
+        self.send(peer, json.dumps(record).encode())
+
+    def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
+        """Tell a new peer which sites this node serves."""
+        Directory.peer_exited(self, peer, now)
+        self._peers[peer] = _Peer(name)
+        self.messages_lost(peer, now)
+
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        """Tell a peer everything again."""
+        for site in self._sites.values():
+            self._tell(peer, site)
+
+    def peer_exited(self, peer: PeerId, now: float) -> None:
+        """Remove the addresses of a peer that has left, and pass its links on."""
+        self._peers.pop(peer, None)
+        for site in self._sites.values():
+            if (neighbour := site.neighbours.pop(peer, None)) is not None:
+                had_site = site.remove(neighbour, is_closed=False)
+                if site.settle() or had_site:
+                    self._tell_neighbours(site)
+
+    def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
+        """Process the message of a peer about one of its sites."""
+        try:
+            record, known = json.loads(bytes(frames[0])), self._peers[peer]
+            name, places = str(record["site"]), tuple(map(str, record["places"]))[:MOST]
+            known.wanted = str(record.get("nonce", known.wanted))[:_LONGEST]
+            for site in self._sites.values():
+                challenge = f"{peer} {self._me} {known.nonce}"
+                neighbour = site.neighbours.setdefault(peer, Neighbour(peer, known.name, challenge))
+                if not places:
+                    self._on_end(site, neighbour, name)
+                elif name in neighbour.proofs or len(neighbour.proofs) < MOST:
+                    self._on_site(site, neighbour, name, places, record)
+        except (ValueError, TypeError, KeyError, OverflowError, RecursionError):
+            return
+
+    def _on_end(self, site: ServedSite, neighbour: Neighbour, name: str) -> None:
+        """Process that a peer has stopped a site. Its proofs stay, because its pages continue here."""
+        neighbour.groups = frozenset()
+        had_site = name == site.name and site.remove(neighbour, is_closed=True)
+        if site.settle() or had_site:
+            self._tell_neighbours(site)
+
+    def _on_site(
+        self, site: ServedSite, neighbour: Neighbour, name: str, places: tuple[str, ...], record: Mapping[str, Any]
+    ) -> None:
+        peer, is_same = neighbour.peer, name == site.name
+        before = neighbour.standing, name in neighbour.proofs, peer in site.others
+        neighbour.proofs.setdefault(name, frozenset())
+        neighbour.is_earlier = "nonce" not in record
+        if not neighbour.is_earlier and record.get("answer") != self._peers[peer].nonce:
+            self._tell(peer, site)
+            return
+        offers = _read_earlier(site, neighbour, places, record) if neighbour.is_earlier else _read(neighbour, record)
+        if is_same and offers:
+            neighbour.is_named = bool(record.get("named", True))
+            site.add(neighbour, places, offers)
+        site.judge(neighbour)
+        has_tokens = site.received.end(str(token)[:_LONGEST] for token in record.get("ended", ()))
+        if site.settle() or has_tokens:
+            self._tell_neighbours(site)
+        elif before != (neighbour.standing, True, peer in site.others):
+            self._tell(peer, site)
+
+
+def _read(neighbour: Neighbour, record: Mapping[str, Any]) -> list[Offer]:
+    """Note the proofs and the groups in a message, and return its offers."""
+    neighbour.proofs[str(record["site"])] = frozenset(map(str, record["proofs"]))
+    neighbour.groups = frozenset(map(str, record["groups"]))
+    return [read_offer(neighbour, one) for one in record["offers"][:MOST]]
+
+
+def _read_earlier(
+    site: ServedSite, neighbour: Neighbour, places: tuple[str, ...], record: Mapping[str, Any]
+) -> list[Offer]:
+    """Like ``_read``, for the message of an earlier version."""
+    offer = read_earlier_offer(neighbour, places, record["invitations"])
+    neighbour.knows_key |= bool(site.ties.key) and link_id(site.ties.key) in offer.links
+    neighbour.groups = frozenset(group for link in offer.links.values() for group in link.groups)
+    return [offer]

@@ -1,0 +1,194 @@
+"""A site that this node serves, and its relation to the other nodes with sites."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Any, Final
+
+from zyre.identity import PeerId
+from zyre.support.plain_text import safe
+from zyre.web.access.invitation import PASS, Invitation, hidden, link_id, steady_time
+from zyre.web.access.link_history import LinkHistory, seal_of
+from zyre.web.access.received_links import MOST, Neighbour, Offer, ReceivedLinks, Right
+from zyre.web.access.ties import TIED, Ties, digest_of
+
+__all__ = ["ServedSite"]
+
+#: Number of notices about other computers in one run. Any node can cause them.
+_MOST_NOTICES: Final = 100
+#: Bytes of a pass. A QR code can contain one.
+_PASS: Final = 8
+_THIS_NODE: Final = Neighbour(PeerId("0" * 32), "", "", standing=TIED)
+
+_log = logging.getLogger("zyre")
+
+
+class ServedSite:
+    """``invitations`` are the links of this node, by key. ``on_change`` is called when the other nodes may have
+    changed. Only the state machine of the gateway changes this object."""
+
+    def __init__(
+        self,
+        name: str,
+        places: Iterable[str],
+        invitations: dict[str, Invitation],
+        ties: Ties,
+        history: LinkHistory,
+        on_change: Callable[[], None] = lambda: None,
+    ) -> None:
+        self.name, self.invitations, self.ties, self.history = name, invitations, ties, history
+        self.places = tuple(places)
+        """Addresses at which this node serves the site, such as ``http://192.168.1.20:8080``."""
+        self.neighbours: dict[PeerId, Neighbour] = {}
+        self.others: dict[PeerId, tuple[str, ...]] = {}
+        """The neighbours with a site of the same name, with their addresses."""
+        self.origins: dict[str, None] = {}
+        """The latest of these addresses. Pages that were loaded from them may connect to this node."""
+        self.received = ReceivedLinks(ties)
+        self.received.end(history.ended_tokens)
+        self._on_change = on_change
+        self._noticed: set[str] = set()
+
+    # -- for pages, in any thread --------------------------------------------------------------------------------------
+
+    def gateways(self, right: Right, group: str) -> dict[str, str]:
+        """Return the addresses at which a page can continue, each with its pass. ``group`` is empty for a page without
+        a program. The pass is empty if the page has it from the computer that has made its link."""
+        link, offer = right.invitation, right.offer
+        found: dict[str, str] = {}
+        for one in () if link.once else tuple(self.neighbours.values()):
+            if self.ties.opens(group, one.own_standing):
+                for place in self.others.get(one.peer, ()):
+                    found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
+        return dict(list(found.items())[:MOST])
+
+    @property
+    def _strangers(self) -> list[Neighbour]:
+        return [one for one in tuple(self.neighbours.values()) if not one.own_standing.is_tied]
+
+    @property
+    def foreign_places(self) -> set[str]:
+        """The addresses of strangers."""
+        return {place for one in self._strangers for place in self.others.get(one.peer, ())}
+
+    def partners(self, groups: Iterable[str]) -> list[str]:
+        """Return the names of the strangers that take part in any of these groups."""
+        return sorted({one.name for one in self._strangers if not self._common(one).isdisjoint(groups)})[:MOST]
+
+    def _pass(self, link: Invitation, offer: Offer | None, receiver: Neighbour) -> str:
+        source = "" if offer is None else offer.source
+        return PASS + digest_of(self.history.token, source, link.key, receiver.peer)[:_PASS].hex()
+
+    # -- for neighbours ------------------------------------------------------------------------------------------------
+
+    def _announced(self) -> list[Invitation]:
+        now = steady_time()
+        return [one for one in tuple(self.invitations.values()) if not one.once and one.expires > now][:MOST]
+
+    def groups_for(self, receiver: Neighbour) -> set[str]:
+        """Return the groups in which a neighbour may take part."""
+        groups = {group for link in self._announced() for group in link.groups}
+        return {group for group in groups if self.ties.opens(group, receiver.own_standing)}
+
+    def _common(self, neighbour: Neighbour) -> set[str]:
+        return self.groups_for(neighbour) & neighbour.groups
+
+    def _record(self, link: Invitation, key: str) -> dict[str, Any]:
+        return dict(replace(link, key=key, groups=link.groups - self.ties.private).record())
+
+    def offers_for(self, receiver: Neighbour) -> list[dict[str, Any]]:
+        """Return the offer of this node, and those of nodes that have left, because their pages may be here."""
+
+        def records(links: Iterable[Invitation], offer: Offer | None) -> list[dict[str, Any]]:
+            return [
+                self._record(link, link.key if offer else link_id(link.key))
+                | {"pass": self._pass(link, offer, receiver)}
+                for link in links
+            ]
+
+        own = {"seal": seal_of(self.history.token), "places": self.places, "passing": self.history.is_passing}
+        offers = [own | {"links": records(self._announced(), None)}]
+        for offer in [one for one in self.received.offers if one.is_left][1 - MOST :]:
+            about = {"seal": offer.seal, "places": offer.places, "relayed": True, "closed": offer.is_closed}
+            is_vouched = offer.standing.covers(receiver.standing)
+            offers.append(about | {"vouched": is_vouched, "links": records(offer.links.values(), offer)})
+        return offers
+
+    def invitations_for(self, receiver: Neighbour) -> list[dict[str, Any]]:
+        """Return the links for a node of an earlier version, which obeys them, and repeats them to all peers."""
+        ties, groups, records = self.ties, self.groups_for(receiver), []
+        for link in (replace(one, groups=one.groups & groups) for one in self._announced()):
+            records.append(self._record(link, self._pass(link, None, receiver)))
+            if (ties.is_own_cluster or self.history.is_passing) and not (ties.private or link.is_private):
+                records.append(self._record(link, link.key))
+            elif ties.is_own_cluster or not self._may_tie(link):
+                records.append(self._record(link, hidden(link.key)))
+        return records
+
+    def _may_tie(self, link: Invitation) -> bool:
+        """Whether the hidden key of a link could count as a proof: here, or at a computer to which a person has copied
+        the key."""
+        ties = self.ties
+        return link.key == ties.key if ties.key else not ties.is_named and bool(ties.has_files or ties.personal)
+
+    # -- changes -------------------------------------------------------------------------------------------------------
+
+    def judge(self, neighbour: Neighbour) -> None:
+        """Compare the proofs of a neighbour with the present secrets and contents."""
+        proofs = frozenset[str]().union(*neighbour.proofs.values())
+        neighbour.standing = self.ties.judge(neighbour.challenge, proofs, neighbour.is_named)
+
+    def judge_all(self) -> None:
+        """Judge all neighbours again, also those that have left links here."""
+        for neighbour in {*self.neighbours.values(), *(offer.sender for offer in self.received.offers)}:
+            self.judge(neighbour)
+
+    def add(self, neighbour: Neighbour, places: tuple[str, ...], offers: list[Offer]) -> None:
+        """Store the addresses and the links of a node with the same site."""
+        self.others[neighbour.peer] = places
+        self.received.put(neighbour, offers)
+        present = {place for places in self.others.values() for place in places}
+        self.origins = dict.fromkeys(sorted(self.origins | dict.fromkeys(places), key=present.__contains__)[-MOST:])
+
+    def remove(self, neighbour: Neighbour, is_closed: bool) -> bool:
+        """Note that a node has stopped the site, or is gone. Returns whether it had the site."""
+        self.received.leave(neighbour, is_closed)
+        return self.others.pop(neighbour.peer, None) is not None
+
+    def settle(self) -> bool:
+        """Apply all changes to rights, circles and pages. Returns whether other nodes must be told."""
+        ties, links = self.ties, self._announced() if self.received.offers else []
+        own = {link_id(link.key): replace(link, key=link_id(link.key)) for link in links}
+        seal, is_passing = seal_of(self.history.token), self.history.is_passing
+        has_ended = self.received.settle(Offer(_THIS_NODE, self.places, own, seal=seal, is_passing=is_passing))
+        for group in () if ties.trusts_programs else ties.personal:
+            admitted = (peer for peer, one in self.neighbours.items() if one.own_standing.has(group))
+            ties.circles.limit(group, frozenset(admitted))
+        for neighbour in self.neighbours.values():
+            self._introduce(neighbour)
+        self._on_change()
+        return has_ended
+
+    def _introduce(self, neighbour: Neighbour) -> None:
+        """Tell the host once what another computer shares with this one."""
+        ties, name, standing = self.ties, safe(neighbour.name), neighbour.own_standing
+        if common := sorted(self._common(neighbour)):
+            self._report("partner", f"{name} takes part in {safe(', '.join(common))}.", neighbour)
+        if neighbour.peer not in self.others:
+            return
+        if not standing.is_tied and (ties.has_files or not all(map(standing.has, ties.personal))):
+            self._report("stranger", f"{name} has its own files. The same --key TEXT on both ties you.", neighbour)
+        if neighbour.is_earlier and self.history.ended_keys and self._is_news(f"earlier {name}"):
+            _log.warning("%s has an earlier version of zyre, and accepts replaced links until it starts again", name)
+
+    def _report(self, kind: str, sentence: str, neighbour: Neighbour) -> None:
+        if self._is_news(sentence):
+            self.ties.report(kind, sentence, neighbour.name)
+
+    def _is_news(self, notice: str) -> bool:
+        if notice in self._noticed or len(self._noticed) >= _MOST_NOTICES:
+            return False
+        self._noticed.add(notice)
+        return True

@@ -1,0 +1,133 @@
+"""Decides which other computers share in the files of a site. The same name of a page or a file proves nothing.
+
+Computers are *tied* if their cluster is secured or has a name, if both were given the name of a group, or if they know
+a secret: the chosen key of the link, or that of a household. All others are *strangers*. A stranger gets only the items
+of which it proves that it has their content already, such as one film.
+
+A proof is a MAC with the secret or the content's digest as its key, over both identities and a nonce of the receiver.
+So a node that repeats a proof, or passes it on, gains nothing.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Collection, Mapping
+from hashlib import blake2b
+from typing import Final, NamedTuple, TypeAlias
+
+from zyre.node.base import BaseNode
+from zyre.services.circles import Circles, circles_of
+from zyre.web.access.invitation import Invitation, stretched
+
+__all__ = ["PAGE", "STRANGER", "TIED", "Contents", "Standing", "Ties", "digest_of", "ties_of"]
+
+#: The item that opens a page, its state and its document.
+PAGE: Final = "page"
+
+Contents: TypeAlias = Mapping[bytes, tuple[str, ...]]
+"""Digests of content, each with the items that a stranger gets if it has this content."""
+
+_log = logging.getLogger("zyre")
+
+
+def digest_of(*parts: str | bytes) -> bytes:
+    """Return the digest of a content. It is a secret, and is never sent."""
+    digest = blake2b(digest_size=32, person=b"zyre content")
+    for part in parts:
+        data = part.encode("utf-8", "surrogatepass") if isinstance(part, str) else part
+        digest.update(len(data).to_bytes(8) + data)
+    return digest.digest()
+
+
+class Standing(NamedTuple):
+    """The things that another computer has proven. ``items`` are pairs of a page's group and an item."""
+
+    is_tied: bool
+    items: frozenset[tuple[str, str]] = frozenset()
+
+    def has(self, group: str, item: str = PAGE) -> bool:
+        """Whether the computer and its guests may have an item of a page."""
+        return self.is_tied or (group, item) in self.items
+
+    def covers(self, other: Standing) -> bool:
+        """Whether this computer may have all that another one may have."""
+        return self.is_tied or (not other.is_tied and self.items >= other.items)
+
+
+TIED: Final = Standing(True)
+STRANGER: Final = Standing(False)
+
+
+def _log_notice(kind: str, sentence: str, name: str) -> None:
+    _log.log(logging.WARNING if kind == "stranger" else logging.INFO, "%s", sentence)
+
+
+class Ties:
+    """The things that belong to the owner of a site, and the secrets that open them. ``link`` is the first invitation
+    if its key was chosen by a person. With ``is_named``, a person has named the site's group."""
+
+    def __init__(
+        self, circles: Circles, is_own_cluster: bool = False, is_named: bool = False, link: Invitation | None = None
+    ) -> None:
+        self.circles, self.is_own_cluster, self.is_named = circles, is_own_cluster, is_named
+        self.key = link.key if link else ""
+        self.expires = link.expires if link and not self.trusts_programs else math.inf
+        """The end of the tie by the key."""
+        self.secrets = [stretched(self.key, b"zyre tie")] if self.key else []
+        self.private: set[str] = set()
+        """Groups of pages that only the links of this computer open."""
+        self.personal: set[str] = set()
+        """Groups that are closed to strangers without the item ``PAGE``."""
+        self.has_files = False
+        """Whether the site shares a folder of its owner."""
+        self.contents: dict[str, Contents] = {}
+        """By the group of their page. Changed with the lock of the gateway's state machine."""
+        self.on_match: dict[str, Callable[[list[bytes]], None]] = {}
+        """By group: called with the digests by which a stranger comes in, before it gets anything."""
+        self.report: Callable[[str, str, str], None] = _log_notice
+        """Called with "partner" or "stranger", a sentence for the host, and the name of that computer."""
+
+    @property
+    def trusts_programs(self) -> bool:
+        """Whether all nodes of the cluster may use the states, documents and folders of the site."""
+        return self.is_own_cluster or self.is_named
+
+    def close(self, group: str, is_private: bool = False) -> None:
+        """Keep strangers out of a group, before its state, document or shared folder is opened."""
+        (self.private if is_private else self.personal).add(group)
+        if not self.trusts_programs:
+            self.circles.limit(group)
+
+    def opens(self, group: str, standing: Standing) -> bool:
+        """Whether another computer takes part in a group."""
+        return group not in self.private and (group not in self.personal or standing.has(group))
+
+    def proofs(self, challenge: str) -> list[str]:
+        """Return the proofs of all secrets and contents."""
+        digests = (digest for contents in self.contents.values() for digest in contents)
+        return sorted(_proof(secret, challenge) for secret in (*self.secrets, *digests))
+
+    def judge(self, challenge: str, proofs: Collection[str], is_named: bool) -> Standing:
+        """Return the standing of a computer that has answered a challenge with ``proofs``."""
+        knows_secret = any(_proof(secret, challenge) in proofs for secret in self.secrets)
+        if self.is_own_cluster or (self.is_named and is_named) or knows_secret:
+            return TIED
+        found: set[tuple[str, str]] = set()
+        for group, contents in self.contents.items() if proofs else ():
+            matches = [digest for digest in contents if _proof(digest, challenge) in proofs]
+            if matches and group in self.on_match:
+                self.on_match[group](matches)
+            found.update((group, item) for digest in matches for item in contents[digest])
+        return Standing(False, frozenset(found))
+
+
+def _proof(secret: bytes, challenge: str) -> str:
+    return blake2b(challenge.encode("utf-8", "replace"), key=secret, digest_size=12).hexdigest()
+
+
+def ties_of(node: BaseNode, is_named: bool = False, link: Invitation | None = None) -> Ties:
+    """Return the ties of a new site on a running node; see ``Ties``."""
+    with node._host.calling("zyre.web") as driver:
+        cluster = driver.machine.cluster
+    return Ties(circles_of(node), bool(cluster or node.public_key), is_named, link)

@@ -1,0 +1,342 @@
+"""Connects web pages with the guests, the peers that represent them in the cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+from zyre.errors import ZyreError
+from zyre.events import Collision, Event
+from zyre.identity import PeerId
+from zyre.node.base import BaseNode
+from zyre.web.access.gate import NOT_ADMITTED, REPLACED
+from zyre.web.access.grants import Access, Grant, Holder, NotAdmitted
+from zyre.web.access.invitation import Invitation, steady_time
+from zyre.web.access.received_links import Right
+from zyre.web.connection.event_encoder import Encoder
+from zyre.web.connection.session import Session
+from zyre.web.connection.sessions import Hello, Sessions
+from zyre.web.connection.store_requests import PageStores, is_store_frame
+from zyre.web.connection.visitor import Connection, Visit, Visitor
+from zyre.web.files.shared_folder import SharedFolder
+from zyre.web.frames import Frame, Record, decode_frame
+from zyre.web.limits import WebLimits
+from zyre.web.stores.site_stores import Stores
+
+__all__ = ["Gateway"]
+
+#: Further close codes of a WebSocket; see ``gate``.
+SECOND_TAB: Final = 4001
+"""A copy of the page in another browser tab has joined as the same tab. The page that gets this code then joins as a
+new one."""
+ENDED: Final = 4002
+"""The program has stopped to serve the page. The page continues if the program, or another node, serves it again."""
+PROTOCOL_ERROR: Final = 1002
+
+_SECOND_TAB_REASON: Final = "This page is open in another tab."
+_ENDED_REASON: Final = "This page has ended: its host has stopped it."
+#: Seconds to wait until all pages know that the server stops. A phone that sleeps does not answer.
+_FAREWELL: Final = 1.0
+
+_TICK: Final = 1.0
+#: Number of tabs of one guest. Each has limits of its own, so their number must be limited, too.
+_MOST_TABS: Final = 16
+
+
+class NamedPage(Protocol):
+    """A page with a group and a program of its own."""
+
+    @property
+    def group(self) -> str:
+        """The group that the page joins unless it names others."""
+
+    def welcome(self, uuid: str, grant: Grant) -> Mapping[str, Any]:
+        """Return further fields for the first frame to a guest."""
+
+
+class Gateway:
+    """All web pages that have joined the cluster through this node. The node represents each of them as a guest.
+
+    Events of the cluster arrive in the background thread of ``node.guests``. Everything else runs in the event loop of
+    the web server.
+    """
+
+    def __init__(
+        self,
+        node: BaseNode,
+        invitations: Iterable[Invitation],
+        limits: WebLimits,
+        latest: frozenset[str] = frozenset(),
+        files: SharedFolder | None = None,
+        store: Path | None = None,
+    ) -> None:
+        self.node = node
+        self.limits = limits
+        self.access = Access(invitations)
+        self.sessions = Sessions()
+        self.stores = Stores(node, self.access, limits, files, store)
+        self._latest = latest
+        self.pages: dict[str, NamedPage] = {}
+        """The pages with programs, by their prefix."""
+        self._encode = Encoder()
+        self._visitors: dict[PeerId, Visitor] = {}
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._guard = threading.Lock()
+        self._admitting = threading.Lock()
+        """Held while a page gets its session. Events of a new guest must wait until it exists."""
+        self._woken: list[Visit] = []
+        self._ticker: asyncio.Task[None] | None = None
+
+    @property
+    def _visits(self) -> list[Visit]:
+        return [visit for visitor in tuple(self._visitors.values()) for visit in tuple(visitor.visits.values())]
+
+    # -- pages -----------------------------------------------------------------------------------------------------
+
+    def connect(self, hello: Hello) -> tuple[Visit, Connection, Frame]:
+        """Accept the connection of a page, which is new or returns after a disconnection. Returns its visit and
+        connection, and the first frame to send to it. Raises NotAdmitted."""
+        self._start_ticking()
+        page, holder = self.pages.get(hello.prefix), Holder(hello.uuid, hello.browser)
+        grant = self.access.admit(hello.key, holder, "" if page is None else page.group)
+        right = self.access.right(grant)
+        if page is not None:
+            hello = hello._replace(groups=hello.groups or (page.group,))
+        visit = self._find(hello, grant, right) or self._admit(hello, grant, right)
+        self.access.use(grant, holder)
+        wake = asyncio.Event()
+        connection = Connection(hello.page, wake, PageStores(self.node, self.stores, visit, self.limits, wake.set))
+        earlier, visit.connection, visit.is_hidden = visit.connection, connection, False
+        if earlier is not None:
+            is_same = earlier.page == hello.page
+            earlier.end(REPLACED if is_same else SECOND_TAB, "" if is_same else _SECOND_TAB_REASON)
+        visit.visitor.publish()
+        with visit.lock:
+            return visit, connection, visit.session.connect(hello.page, hello.seen, time.monotonic())
+
+    def _find(self, hello: Hello, grant: Grant, right: Right) -> Visit | None:
+        """Return the visit that a page continues, if any, and end the visits that it replaces."""
+        visitor = self._visitors.get(hello.uuid)
+        if visitor is None:
+            return None
+        known = visitor.visits.get(hello.tab)
+        if known is not None:
+            has_same_rights = known.right.equals(right) and known.right.invitation.groups == right.invitation.groups
+            if known.grant == grant and has_same_rights and not known.differs_from(hello):
+                return known
+            self._end(known, SECOND_TAB, _SECOND_TAB_REASON)
+        others = sorted(visitor.visits.values(), key=lambda visit: visit.connection is not None)
+        for visit in others if visitor.is_replaced_by(hello) else others[: 1 - _MOST_TABS]:
+            self._end(visit, NOT_ADMITTED, "This page is open in too many tabs.")
+        return None
+
+    def _admit(self, hello: Hello, grant: Grant, right: Right) -> Visit:
+        own, make = hello.uuid, partial(self._make_session, hello, grant, right.invitation)
+        taken = [self.node.name, *(peer.name for peer in self.node.peers if peer.uuid != own)]
+        taken += [name for uuid, name in self.stores.authors().items() if uuid != own]
+        with self._admitting:
+            session = self.sessions.enter(hello, right.invitation, taken, make)
+            visitor = self._visitors[own]
+            with visitor.lock:
+                visit = visitor.visits[hello.tab] = Visit(visitor, hello, session, grant, right)
+        session.guest.hear = partial(self._pass_on, visit)
+        return visit
+
+    def _make_session(
+        self, hello: Hello, grant: Grant, invitation: Invitation, name: str, groups: frozenset[str]
+    ) -> Session:
+        page, files = self.pages.get(hello.prefix), self.stores.files.get(hello.prefix)
+        fields = {
+            **(files.places(self.access, grant) if files else {}),
+            **(page.welcome(hello.uuid, grant) if page else {}),
+        }
+        try:
+            visitor = self._visitors.get(hello.uuid) or Visitor(self.node, hello, name, groups, self._on_event)
+            tab = visitor.new_tab(hello, groups)
+        except ZyreError as error:
+            raise NotAdmitted(str(error)) from None
+        self._visitors[hello.uuid] = visitor
+        others = partial(self._others, hello.prefix, grant, groups)
+        return Session(tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields)
+
+    def name_of(self, uuid: str) -> str:
+        """Return the name of a guest, or an empty text if it has left."""
+        visitor = self._visitors.get(PeerId(uuid))
+        return "" if visitor is None else visitor.name
+
+    def _others(self, prefix: str, grant: Grant, groups: frozenset[str]) -> Record:
+        """Return the fields that tell a page about other gateways; see docs/topics/page-protocol.md."""
+        site, files = self.access.site, self.stores.files.get(prefix)
+        try:
+            places = site.gateways(self.access.right(grant), grant.group)
+        except NotAdmitted:
+            places = {}
+        urls = {place: f"{place.replace('http', 'ws', 1)}{prefix}/zyre.ws" for place in places}
+        foreign = site.foreign_places if grant.group in site.ties.personal or (files and not files.is_common) else ()
+        return {
+            "gateways": list(urls.values()),
+            "passes": {url: places[place] for place, url in urls.items()},
+            "foreign": [url for place, url in urls.items() if place in foreign],
+            "partners": site.partners(groups),
+        }
+
+    def disconnect(self, visit: Visit, connection: Connection) -> None:
+        """Record that the connection of a page is lost."""
+        if visit.connection is connection:
+            visit.connection = None
+            with visit.lock:
+                visit.session.disconnect(time.monotonic())
+            if self._visitors.get(visit.visitor.uuid) is visit.visitor:
+                visit.visitor.publish()
+
+    def next_frame(self, visit: Visit, connection: Connection) -> Frame | None:
+        """Return the next frame to send to a page, or None if there is none now."""
+        if visit.connection is not connection:  # the page has opened a newer connection, which gets the frames
+            return None
+        if (frame := connection.stores.next_frame()) is not None:
+            return frame
+        with visit.lock:
+            if not visit.session.is_overrun:
+                return visit.session.next_frame(time.monotonic())
+        connection.end(REPLACED, "too slow: connect again for the whole state")
+        return None
+
+    def receive(self, visit: Visit, connection: Connection, frame: Frame) -> float:
+        """Process a frame of a page, and return the seconds until the next one may be read. Raises DecodeError."""
+        if visit.connection is not connection or connection.code:  # the page sends it again on its next connection
+            return 0.0
+        now = time.monotonic()
+        record, content = decode_frame(frame)
+        if is_store_frame(record):
+            pause = connection.stores.receive(record, len(frame), now)
+        else:
+            with visit.lock:
+                visit.session.process(record, content, len(frame), now)
+                pause = visit.session.pause(now)
+        connection.wake.set()
+        return pause
+
+    # -- events of the cluster, in a background thread -------------------------------------------------------------
+
+    def _on_event(self, visitor: Visitor, event: Event) -> None:
+        if isinstance(event, Collision):
+            self._in_loop(partial(self._on_moved, visitor))
+            return
+        if not visitor.visits:
+            with self._admitting:
+                pass
+        with visitor.lock:
+            for visit in visitor.receivers(event):
+                self._pass_on(visit, event)
+
+    def _on_moved(self, visitor: Visitor) -> None:
+        for visit in tuple(visitor.visits.values()):
+            self._end(visit, REPLACED, "another gateway serves this page now")
+
+    def _pass_on(self, visit: Visit, event: Event) -> None:
+        """Tell a page about an event. The caller must hold the lock of the visit."""
+        visit.session.on_event(event)
+        self._wake(visit)
+
+    def _wake(self, visit: Visit) -> None:
+        """Wake the task that writes to a page, because there are new frames."""
+        if visit.connection is None or visit.is_woken:
+            return
+        with self._guard:
+            visit.is_woken = True
+            self._woken.append(visit)
+            is_first = len(self._woken) == 1
+        if is_first:
+            self._in_loop(self._wake_all)
+
+    def on_gateways(self) -> None:
+        """Tell all pages that other nodes have started or stopped to serve the site. Called in a background thread."""
+        for visit in self._visits:
+            with visit.lock:
+                visit.session.on_gateways()
+            self._wake(visit)
+
+    def _in_loop(self, job: Callable[[], None]) -> None:
+        if self._loop is not None:
+            try:
+                self._loop.call_soon_threadsafe(job)
+            except RuntimeError:  # the event loop has ended
+                pass
+
+    def _wake_all(self) -> None:
+        with self._guard:
+            woken, self._woken = self._woken, []
+            for visit in woken:
+                visit.is_woken = False
+        for visit in woken:
+            if visit.connection is not None:
+                visit.connection.wake.set()
+
+    # -- time ------------------------------------------------------------------------------------------------------
+
+    def _start_ticking(self) -> None:
+        if self._ticker is None or self._ticker.done():
+            self._loop = asyncio.get_running_loop()
+            self._ticker = self._loop.create_task(self._tick())
+
+    async def _tick(self) -> None:
+        while True:
+            await asyncio.sleep(_TICK)
+            self.look_after(time.monotonic(), steady_time())
+            if not self._visitors:
+                return
+
+    def look_after(self, now: float, unix_time: float) -> None:
+        """Remove each page that has been disconnected for too long, or that has joined with a link that has ended.
+        Wake the tasks that write to all other pages: some must send a keep-alive frame."""
+        for visit in self._visits:
+            session = visit.session
+            with visit.lock:
+                session.on_time(now)
+                is_over = session.is_over(now)
+            try:
+                is_over |= not visit.right.equals(self.access.right(visit.grant, unix_time))
+            except NotAdmitted as refusal:
+                self._end(visit, NOT_ADMITTED, str(refusal))
+                continue
+            if is_over:
+                self._end(visit, REPLACED)
+            elif visit.connection is not None:
+                visit.connection.wake.set()
+
+    def _end(self, visit: Visit, code: int, reason: str = "") -> None:
+        """End the session of a page, and close its connection. After its last tab, a guest leaves the cluster."""
+        visitor = visit.visitor
+        if visitor.visits.get(visit.tab) is visit:
+            self.sessions.remove(visit.session)
+            with visitor.lock:
+                del visitor.visits[visit.tab]
+            visit.session.guest.close()
+            visitor.publish()
+            if not visitor.visits:
+                del self._visitors[visitor.uuid]
+                visitor.barriers.close()
+        if visit.connection is not None:
+            visit.connection.end(code, reason)
+
+    async def farewell(self) -> None:
+        """Remove all pages from the cluster, and tell their users that the program stops the web server."""
+        connections = [visit.connection for visit in self._visits if visit.connection is not None]
+        self.close()
+        try:
+            async with asyncio.timeout(_FAREWELL):
+                for connection in connections:
+                    await connection.is_closed.wait()
+        except TimeoutError:
+            pass
+
+    def close(self) -> None:
+        """Remove all pages from the cluster."""
+        for visit in self._visits:
+            self._end(visit, ENDED, _ENDED_REASON)
+        self.stores.close()

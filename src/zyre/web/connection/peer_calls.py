@@ -1,0 +1,164 @@
+"""Requests from a page to peers in the cluster, and from peers to the page. On the side of the peers, they are the
+requests and replies of ``zyre.calls``."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
+from zyre.errors import DecodeError, UsageError
+from zyre.events import Shout, Whisper
+from zyre.identity import PeerId
+from zyre.valid_names import check_service
+from zyre.web.connection.outbox import Outbox
+from zyre.web.connection.tabs import Tab
+from zyre.web.frames import Record, encode_frame, text_field
+from zyre.web.limits import WebLimits
+
+__all__ = ["PeerCalls", "is_request"]
+
+#: Default timeout of a request, and the largest possible one, in seconds.
+_USUAL_TIME: Final = 10.0
+_MOST_TIME: Final = 3600.0
+
+_REASONS: Final = {
+    Reason.UNKNOWN: "offers no such service",
+    Reason.BUSY: "has too many requests",
+    Reason.RAISED: "failed",
+}
+
+
+class _Asked(NamedTuple):
+    """A request that the page has sent to a peer, and that has no answer yet."""
+
+    peer: PeerId
+    deadline: float
+
+
+class _Asking(NamedTuple):
+    """A request that a peer has sent to the page, and that has no answer yet. ``id`` is the number that the peer has
+    given to the request."""
+
+    peer: PeerId
+    id: int
+
+
+def is_request(event: Whisper | Shout) -> bool:
+    """Whether a message from a peer is a request."""
+    try:
+        return (
+            bool(event.content)
+            and event.content[0][: len(MAGIC)] == MAGIC
+            and isinstance(decode(event.content[0]), Ask)
+        )
+    except DecodeError:
+        return False
+
+
+class PeerCalls:
+    """The unanswered requests of one page: those that it has sent to peers, and those that peers have sent to it."""
+
+    def __init__(self, guest: Tab, outbox: Outbox, limits: WebLimits) -> None:
+        self._guest = guest
+        self._outbox = outbox
+        self._limits = limits
+        self._asked: dict[int, _Asked] = {}
+        self._asking: dict[int, _Asking] = {}
+        self._number = 0
+
+    def _is_full(self, unanswered: int) -> bool:
+        """Whether further requests are refused, because too many are unanswered, or because too many requests and
+        answers wait to be sent to a slow page."""
+        return max(unanswered, self._outbox.calls) >= self._limits.requests
+
+    # -- requests of the page --------------------------------------------------------------------------------------
+
+    def ask(self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float) -> None:
+        """Send a request to a peer. Raises UsageError, DecodeError."""
+        id, seconds = record.get("id"), record.get("timeout", _USUAL_TIME)
+        if type(id) is not int or not 0 <= id < 1 << 53 or type(seconds) not in (int, float):
+            raise DecodeError("a request of a page needs a number as id, and one as timeout")
+        if self._is_full(len(self._asked)):
+            raise UsageError(f"{self._limits.requests} requests wait for an answer already")
+        seconds = float(min(max(0.0, seconds), _MOST_TIME))  # a longer integer may not fit into a float
+        ask = encode_ask(Ask(id, seconds, check_service(text_field(record, "service"))))
+        if not self._guest.whisper(peer, ask, *content):
+            raise UsageError("the peer is not here, or reads too slowly")
+        self._asked[id] = _Asked(peer, now + seconds)
+
+    def forget(self) -> None:
+        """Forget all requests of the page, because it was reloaded and does not wait for the answers any more."""
+        self._asked.clear()
+
+    def fail(self, id: object, why: str) -> None:
+        """Tell the page that a request has failed, and why."""
+        self._outbox.put(encode_frame({"type": "answer", "id": id, "error": why}))
+
+    def expire(self, now: float) -> None:
+        """End the requests that have timed out."""
+        self._end([id for id, asked in self._asked.items() if now >= asked.deadline], "no answer in time")
+
+    def on_exit(self, peer: PeerId) -> None:
+        """End all requests to a peer that has left, and all requests from it."""
+        self._end([id for id, asked in self._asked.items() if asked.peer == peer], "the peer has left")
+        self._asking = {number: asking for number, asking in self._asking.items() if asking.peer != peer}
+
+    def _end(self, ids: list[int], why: str) -> None:
+        for id in ids:
+            del self._asked[id]
+            self.fail(id, why)
+
+    # -- messages of calls -----------------------------------------------------------------------------------------
+
+    def take(self, event: Whisper | Shout) -> bool:
+        """If a message from a peer is a request, a cancellation or an answer, process it. Returns False for all other
+        messages."""
+        content = event.content
+        if not content or content[0][: len(MAGIC)] != MAGIC:
+            return False
+        try:
+            message = decode(content[0])
+        except DecodeError:
+            return True
+        if isinstance(message, Ask):
+            self._on_ask(event, message)
+        elif isinstance(message, Cancel):
+            asking = _Asking(event.peer, message.id)
+            self._asking = {number: other for number, other in self._asking.items() if other != asking}
+        else:
+            self._on_reply(event, message)
+        return True
+
+    def _on_reply(self, event: Whisper | Shout, message: Answer | Fault) -> None:
+        asked = self._asked.get(message.id)
+        if asked is None or asked.peer != event.peer:
+            return
+        del self._asked[message.id]
+        if isinstance(message, Answer):
+            self._outbox.put(encode_frame({"type": "answer", "id": message.id}, event.content[1:]), is_call=True)
+        else:
+            text = f": {message.text}" if message.text else ""
+            self.fail(message.id, f"{event.name} {_REASONS[message.reason]}{text}")
+
+    def _on_ask(self, event: Whisper | Shout, ask: Ask) -> None:
+        if self._is_full(len(self._asking)):
+            self._guest.whisper(event.peer, encode_fault(Fault(ask.id, Reason.BUSY)))
+            return
+        self._number += 1
+        self._asking[self._number] = _Asking(event.peer, ask.id)
+        record: Record = {"type": "request", "id": self._number, "peer": event.peer, "name": event.name}
+        self._outbox.put(encode_frame({**record, "service": ask.service}, event.content[1:]), is_call=True)
+
+    def answer(self, record: Record, content: tuple[bytes, ...]) -> None:
+        """Send the answer of the page to the peer that has sent the request. If the request has timed out, the answer
+        is dropped."""
+        number = record.get("id")
+        asking = self._asking.pop(number, None) if type(number) is int else None
+        if asking is None:
+            return
+        if "error" in record:
+            error = text_field(record, "error")
+            reason = Reason.RAISED if error else Reason.UNKNOWN
+            self._guest.whisper(asking.peer, encode_fault(Fault(asking.id, reason, "Error", error)))
+        else:
+            self._guest.whisper(asking.peer, encode_answer(asking.id), *content)

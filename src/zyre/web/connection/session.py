@@ -1,0 +1,324 @@
+"""The session of one web page that has joined the cluster. It continues when the page disconnects and returns.
+
+It is a state machine without sockets and clock. ``Gateway`` calls it with the frames of the page and the events of the
+cluster, and sends the frames that ``next_frame`` returns.
+
+    page       hello, then: join leave header shout whisper request answer, each counted; and ack, bye
+    gateway    welcome, then: events of the cluster, answer, request, gap, refused, each counted; and ack
+
+Both sides count the frames that they receive. ``ack`` reports this count. After a disconnection, ``hello`` and
+``welcome`` report it, so that each side resends exactly the frames that did not arrive.
+
+Shared state, people and the clock use other frames, which are not counted; see ``page_stores``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
+
+from zyre.errors import DecodeError, UsageError
+from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
+from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.valid_names import RESERVED_PREFIX
+from zyre.web.access.invitation import Invitation
+from zyre.web.connection.event_encoder import Encoder
+from zyre.web.connection.outbox import Outbox
+from zyre.web.connection.peer_calls import PeerCalls
+from zyre.web.connection.tabs import Tab
+from zyre.web.connection.token_bucket import TokenBucket
+from zyre.web.frames import Frame, Record, decode_frame, encode_frame, is_internal, text_field
+from zyre.web.limits import WebLimits
+
+__all__ = ["Session"]
+
+#: After this number of seconds without a frame, an ``ack`` is sent to the page, because a page reconnects after 25 s of
+#: silence.
+_IDLE: Final = 10.0
+#: Seconds for which a session stays after its page was closed: if the page was only reloaded, it returns within that
+#: time.
+_FAREWELL: Final = 5.0
+
+
+class _Shown(NamedTuple):
+    """A peer that the page knows: its name, and those of its groups that the page may see."""
+
+    name: str
+    groups: set[str]
+
+
+class Session:
+    """The session of one web page. ``guest`` is the peer that represents the page in the cluster. ``latest`` are groups
+    in which a slow page gets only the newest message of each sender. ``gateways`` returns the fields about other nodes
+    that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
+    folder."""
+
+    def __init__(
+        self,
+        guest: Tab,
+        invitation: Invitation,
+        gateway: PeerId,
+        encode: Encoder,
+        limits: WebLimits,
+        latest: frozenset[str] = frozenset(),
+        gateways: Callable[[], Record] = lambda: {"gateways": []},
+        places: Mapping[str, Any] = MappingProxyType({}),
+    ) -> None:
+        self.guest = guest
+        self.invitation = invitation
+        self._gateway = gateway
+        self._encode = encode
+        self._limits = limits
+        self._latest = latest
+        self._gateways = gateways
+        self._told: Record = {}
+        self._places = {name: place for name, place in places.items() if name != "upload" or not invitation.read_only}
+        self._outbox = Outbox(limits)
+        self._calls = PeerCalls(guest, self._outbox, limits)
+        self._page = ""
+        self._visible: dict[PeerId, _Shown] = {}
+        """The peers that the page knows."""
+        self._received = 0
+        self._bucket = TokenBucket(limits.rate, limits.burst)
+        self._quiet_since = 0.0
+        self._ends_at: float | None = None
+        self._must_confirm = False
+
+    # -- connections -----------------------------------------------------------------------------------------------
+
+    def connect(self, page: str, seen: int, now: float) -> Frame:
+        """Begin a new connection of the page, and return the first frame for it. ``page`` is a text that differs each
+        time the page is loaded. ``seen`` is the number of the latest frame that the page has received."""
+        self._ends_at = None
+        is_fresh = page != self._page or self.is_overrun or not self._outbox.repeat_after(seen)
+        if page != self._page:
+            self._page, self._received = page, 0
+            self._calls.forget()
+        if is_fresh:
+            self._restart()
+        self._quiet_since = now
+        self._must_confirm = False
+        return encode_frame(
+            {
+                "type": "welcome",
+                "uuid": self.guest.uuid,
+                "name": self.guest.name,
+                "groups": sorted(self.guest.groups, key=lambda group: (group != self.invitation.main, group)),
+                "read_only": self.invitation.read_only,
+                "rights": self.invitation.rights,
+                "gateway": self._gateway,
+                **self._gateways(),
+                **self._places,
+                "fresh": is_fresh,
+                "got": self._received,
+                "longest": self._limits.frame,
+                "shown": self._limits.shown,
+            }
+        )
+
+    def _restart(self) -> None:
+        """Send the page the descriptions of all peers again, and then the messages that were waiting."""
+        messages = self._outbox.restart()
+        self._visible.clear()
+        for peer in self.guest.peers:
+            self._show(peer)
+        for key, frame in messages:
+            self._outbox.put(frame, key=key, is_message=True)
+
+    def disconnect(self, now: float) -> None:
+        """Record that the page has disconnected. The session stays for a while, in case the page returns."""
+        if self._ends_at is None:
+            self._ends_at = now + self._limits.patience
+
+    def is_over(self, now: float) -> bool:
+        """Whether the page has been away for too long."""
+        return self._ends_at is not None and now >= self._ends_at
+
+    @property
+    def is_overrun(self) -> bool:
+        """Whether changes of peers were dropped, because the page was too slow. It must connect again, and then gets
+        the descriptions of all peers."""
+        return self._outbox.is_overrun
+
+    def next_frame(self, now: float) -> Frame | None:
+        """Return the next frame for the page, or None if there is none at the moment."""
+        frame = self._outbox.next()
+        if frame is None and (self._must_confirm or now - self._quiet_since >= _IDLE):
+            self._must_confirm = False
+            frame = encode_frame({"type": "ack", "got": self._received})
+        if frame is not None:
+            self._quiet_since = now
+        return frame
+
+    def on_gateways(self) -> None:
+        """Send the page the new list of other nodes at which it can continue when this node dies."""
+        if self._told != (fields := self._gateways()):
+            self._told = fields
+            self._outbox.put(encode_frame({"type": "gateways", **fields}), key="gateways")
+
+    def on_time(self, now: float) -> None:
+        """End requests that have timed out. Called about once a second."""
+        self._calls.expire(now)
+
+    # -- frames of the page ----------------------------------------------------------------------------------------
+
+    def pause(self, now: float) -> float:
+        """Return the seconds until the next frame of the page may be read, which limits the rate of its messages."""
+        return self._bucket.pause(now)
+
+    def receive(self, frame: Frame, now: float) -> None:
+        """Process a frame of the page. Raises DecodeError if it violates the protocol."""
+        self.process(*decode_frame(frame), len(frame), now)
+
+    def process(self, record: Record, content: tuple[bytes, ...], size: int, now: float) -> None:
+        """Like ``receive``, for a decoded frame that had ``size`` bytes."""
+        kind = text_field(record, "type")
+        if kind == "ack":
+            self._on_ack(record)
+        elif kind == "bye":
+            self._ends_at = now + _FAREWELL
+        elif (handler := _HANDLERS.get(kind)) is not None:
+            self._bucket.take()
+            self._received += 1
+            self._must_confirm = True
+            self._handle(handler, record, content if size <= self._limits.frame else None, now)
+        else:
+            raise DecodeError(f"a page sent the unknown frame {kind!r}")
+
+    def _on_ack(self, record: Record) -> None:
+        seen = record.get("seen")
+        if type(seen) is not int or not self._outbox.confirm(seen):
+            raise DecodeError("a page confirmed frames that it does not have")
+
+    def _handle(self, handler: _Handler, record: Record, content: tuple[bytes, ...] | None, now: float) -> None:
+        kind = record["type"]
+        try:
+            if content is None:
+                raise UsageError(f"messages of a page have at most {self._limits.frame:,} bytes; use an upload")
+            if self.invitation.read_only:
+                raise UsageError("this link is read-only")
+            handler(self, record, content, now)
+        # The connection stays open after an error. Otherwise the page would connect again, and send the same frame
+        # again.
+        except (UsageError, DecodeError) as error:
+            if kind == "request":
+                self._calls.fail(record.get("id"), str(error))
+            else:
+                self._outbox.put(encode_frame({"type": "refused", "what": kind, "why": str(error)}))
+
+    def _on_join(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        group = self._permitted(record)
+        if len(self.guest.groups) >= self._limits.groups:
+            raise UsageError(f"a guest has at most {self._limits.groups} groups")
+        self.guest.join(group)
+
+    def _on_leave(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        self.guest.leave(text_field(record, "group"))
+
+    def _on_header(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        name = text_field(record, "name")
+        if name.startswith(RESERVED_PREFIX):
+            raise UsageError(f"headers that begin with {RESERVED_PREFIX} belong to zyre itself")
+        self.guest.set_header(name, text_field(record, "value"))
+
+    def _on_shout(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        self.guest.shout(self._permitted(record), *_plain(content))
+
+    def _on_whisper(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        peer = self._find(text_field(record, "peer"))
+        if not self.guest.whisper(peer, *_plain(content)):
+            raise UsageError(f"{record['peer']!r} is not here, or reads too slowly")
+
+    def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        self._calls.ask(record, self._find(text_field(record, "peer")), content, now)
+
+    def _on_answer(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
+        self._calls.answer(record, content)
+
+    def _permitted(self, record: Record) -> str:
+        group = text_field(record, "group")
+        if not self.invitation.permits(group):
+            raise UsageError(f"this link does not include the group {group!r}")
+        return group
+
+    def _find(self, wanted: str) -> PeerId:
+        """Return the peer with the uuid or the name ``wanted``, if the page knows it. Raises UsageError if there is
+        none, or if several peers have this name."""
+        found = [peer for peer, shown in self._visible.items() if wanted in (peer, shown.name)]
+        if len(found) != 1:
+            number = "no peer" if not found else f"{len(found)} peers"
+            raise UsageError(f"{number} called {wanted!r} in the groups of this link")
+        return found[0]
+
+    # -- events of the cluster -------------------------------------------------------------------------------------
+
+    def on_event(self, event: Event) -> None:
+        """Tell the page about an event."""
+        if isinstance(event, (Whisper, Shout)):
+            self._on_message(event)
+        elif isinstance(event, Enter):
+            self._show(event)
+        elif isinstance(event, Join):
+            self._on_peer_joined(event)
+        elif isinstance(event, Exit):
+            self._calls.on_exit(event.peer)
+            if self._visible.pop(event.peer, None) is not None:
+                self._outbox.put(self._encode(event))
+        elif isinstance(event, Leave):
+            shown = self._visible.get(event.peer)
+            if shown is not None and event.group in shown.groups:
+                shown.groups.discard(event.group)
+                self._outbox.put(self._encode(event))
+        elif isinstance(event, Updated) and event.peer in self._visible:
+            self._outbox.put(self._encode(event))
+
+    def _on_message(self, event: Whisper | Shout) -> None:
+        if self._calls.take(event):
+            return
+        key = None
+        if isinstance(event, Shout) and event.group in self._latest:
+            key = (event.group, event.peer)
+        self._outbox.put(self._encode(event), key=key, is_message=True)
+
+    def _on_peer_joined(self, event: Join) -> None:
+        if not self.invitation.permits(event.group):
+            return
+        shown = self._visible.get(event.peer)
+        if shown is not None and event.group not in shown.groups:
+            shown.groups.add(event.group)
+            self._outbox.put(self._encode(event))
+        elif shown is None and (peer := self.guest.peers.get(event.peer)) is not None:
+            self._show(peer)
+
+    def _show(self, peer: Peer | Enter) -> None:
+        """Send the page the description of a peer, if the peer is in a group that the page may see. The node that
+        represents the page is always described."""
+        uuid = peer.peer if isinstance(peer, Enter) else peer.uuid
+        groups = self.invitation.visible(peer.groups)
+        if uuid in self._visible or uuid == self.guest.uuid or not (groups or uuid == self._gateway):
+            return
+        self._visible[uuid] = _Shown(peer.name, set(groups))
+        self._outbox.put(self._encode.peer(peer, groups))
+
+
+def _plain(content: tuple[bytes, ...]) -> tuple[bytes, ...]:
+    """Return the content of a message from a page. Raises UsageError if it begins like an internal message of zyre,
+    because peers would not pass it to their programs."""
+    if is_internal(content):
+        raise UsageError("the first frame of this message begins like a message of zyre itself")
+    return content
+
+
+_Handler = Callable[[Session, Record, tuple[bytes, ...], float], None]
+
+_HANDLERS: Final[Mapping[str, _Handler]] = {
+    "join": Session._on_join,
+    "leave": Session._on_leave,
+    "header": Session._on_header,
+    "shout": Session._on_shout,
+    "whisper": Session._on_whisper,
+    "request": Session._on_request,
+    "answer": Session._on_answer,
+}

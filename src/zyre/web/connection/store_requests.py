@@ -1,0 +1,194 @@
+"""The frames with which one connection of a page follows stores, writes to them, and reads the clock.
+
+    page       open, write, show, time, barrier, took
+    gateway    store, written, closed, refusal, time, barrier
+
+Unlike those of a ``Session``, these frames are neither counted nor kept. On each new connection, the page opens its
+stores again, and repeats the writes that were not answered. So it makes no difference whether it returns to the same
+node, to a restarted one, or to another one. docs/topics/page-protocol.md has the fields.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from zyre.errors import DecodeError, UsageError
+from zyre.node.base import BaseNode
+from zyre.state.guest_writes import Outcome
+from zyre.web.connection.token_bucket import TokenBucket
+from zyre.web.frames import Record, json_text, number_field, text_field
+from zyre.web.limits import WebLimits
+from zyre.web.stores.site_stores import Stores
+from zyre.web.stores.store import Follower, Writer
+from zyre.web.stores.write_frames import read_batch, read_write
+
+if TYPE_CHECKING:
+    from zyre.web.connection.visitor import Visit
+
+__all__ = ["PageStores", "is_store_frame"]
+
+#: Frames per second from one page, and at once. A page collects its writes while it waits for an answer.
+_RATE: Final = 100.0
+_BURST: Final = 200
+#: A frame counts once more for each of this number of bytes.
+_LARGE: Final = 64 << 10
+#: Size limit in bytes of frames other than writes, without the fields that a page shows. Answers repeat parts of them.
+_SHORT: Final = 4096
+#: Characters that are sent to a page before it must confirm some. Pages confirm after 32,768.
+_WINDOW: Final = 256 << 10
+#: Number of answers that wait for a page that does not read. Older ones are dropped.
+_MOST_ANSWERS: Final = 256
+
+
+class PageStores:
+    """The stores that one connection follows. ``wake`` is called when ``next_frame`` may have a frame."""
+
+    def __init__(
+        self, node: BaseNode, stores: Stores, visit: Visit, limits: WebLimits, wake: Callable[[], None]
+    ) -> None:
+        self._node, self._stores, self._visit, self._limits, self._wake = node, stores, visit, limits, wake
+        self._invitation = visit.session.invitation
+        self._followers: dict[str, Follower] = {}
+        self._answers: deque[Record] = deque(maxlen=_MOST_ANSWERS)
+        self._bucket = TokenBucket(_RATE, _BURST)
+        self._sizes: deque[int] = deque()
+        """The sizes of the frames that the page has not confirmed."""
+        self._unconfirmed = 0
+        self._calls: set[tuple[str, asyncio.Task[Record]]] = set()
+
+    def close(self) -> None:
+        """Stop following all stores. Writes that still wait are dropped, because the page repeats them."""
+        for follower in self._followers.values():
+            follower.close()
+        self._followers.clear()
+
+    def next_frame(self) -> str | None:
+        """Return the next frame for the page, or None if there is none now."""
+        if self._answers:
+            answer = self._answers.popleft()
+            return json_text({**answer, "left": self._node.clock.now()} if answer["type"] == "time" else answer)
+        for follower in self._followers.values() if self._unconfirmed < _WINDOW else ():
+            frame = follower.next_frame()
+            if frame is not None:
+                self._sizes.append(len(frame))
+                self._unconfirmed += len(frame)
+                return frame
+        return None
+
+    def receive(self, record: Record, size: int, now: float) -> float:
+        """Process a frame of ``size`` bytes, and return the seconds until the next may be read. Raises DecodeError."""
+        if record["type"] != "write" and size > _SHORT + self._limits.shown:
+            raise DecodeError(f"a frame {record['type']!r} has {size:,} bytes")
+        self._bucket.take((record["type"] != "took") + size // _LARGE)
+        _HANDLERS[record["type"]](self, record)
+        return self._bucket.pause(now)
+
+    def _on_took(self, record: Record) -> None:
+        for _ in range(min(int(number_field(record, "count")), len(self._sizes))):
+            self._unconfirmed -= self._sizes.popleft()
+
+    def _on_open(self, record: Record) -> None:
+        name, seen, latest = (
+            text_field(record, "store"),
+            number_field(record, "seen", 0),
+            number_field(record, "latest", 0),
+        )
+        if (earlier := self._followers.pop(name, None)) is not None:
+            earlier.close()
+        try:
+            if len(self._followers) >= self._limits.groups:
+                raise UsageError(f"A page has at most {self._limits.groups} states and logs.")
+            store = self._stores.open(name, self._invitation, self._visit.prefix, self._visit.grant)
+        except UsageError as error:
+            self._answers.append({"type": "refusal", "store": name, "error": str(error)})
+            return
+        known = int(seen) if record.get("life") == store.index.life else None
+        self._followers[name] = Follower(store, self._wake, known, int(latest))
+
+    def _on_write(self, record: Record) -> None:
+        follower = self._followers.get(text_field(record, "store"))
+        if follower is None or follower.is_closed:  # the store has ended, and the page will open it again
+            return
+        if follower.is_writing or not follower.store.is_ready:
+            raise DecodeError("a page wrote before it had the store, or the answer to its last batch")
+        kind, _, group = follower.store.name.partition(" ")
+        rights, refusal = self._invitation.rights_in(group), ""
+        if rights == "nothing":
+            refusal = "This link is read-only."
+        elif rights == "own" and kind == "state" and group in self._stores.guarded:
+            is_plain = any(not read_write(write).section for write in read_batch(record)[2])
+            refusal = "Only the host may change this." if is_plain else ""
+        if refusal:
+            _, number, writes = read_batch(record)
+            follower.answer(number, [Outcome("rights", refusal)] * len(writes))
+            return
+        follower.is_writing = True
+        guest = self._visit.session.guest
+        follower.store.write(follower, Writer(guest.uuid, guest.name, rights), record)
+
+    def _on_show(self, record: Record) -> None:
+        self._visit.is_hidden = record.get("hidden") is True
+        if "fields" in record:
+            try:
+                self._visit.visitor.show(self._shown(record["fields"]))
+            except UsageError as error:
+                self._answers.append({"type": "refusal", "what": "show", "error": str(error)})
+        self._visit.visitor.publish()
+
+    def _shown(self, fields: object) -> str:
+        if self._invitation.read_only:
+            raise UsageError("this link is read-only")
+        try:
+            text = json_text(fields)
+        except (ValueError, RecursionError):
+            text = ""
+        if not text.startswith("{") or len(text.encode()) > self._limits.shown:
+            raise UsageError(f"a guest shows an object of at most {self._limits.shown:,} bytes; use the state for more")
+        return text
+
+    def _on_time(self, record: Record) -> None:
+        clock = self._node.clock
+        answer: Record = {"type": "time", "arrived": clock.now(), "sent": number_field(record, "sent")}
+        self._answers.append({**answer, "error": error if math.isfinite(error := clock.error) else None})
+
+    def _on_barrier(self, record: Record) -> None:
+        call, group, name = (text_field(record, field) for field in ("id", "group", "name"))
+        size, timeout = int(number_field(record, "size")), number_field(record, "timeout", 0)
+        try:
+            if self._invitation.read_only or group not in self._visit.session.guest.groups:
+                raise UsageError(f"this link cannot wait at barriers of the group {group!r}")
+            task = self._visit.visitor.barriers.wait(call, group, name, size, timeout if timeout > 0 else None)
+            if len(self._calls) >= self._limits.requests:
+                raise UsageError(f"{self._limits.requests} calls of this page wait at barriers already")
+        except UsageError as error:
+            self._answers.append({"type": "barrier", "id": call, "error": str(error)})
+            return
+        if (call, task) not in self._calls:
+            self._calls.add((call, task))
+            task.add_done_callback(partial(self._on_start, call))
+
+    def _on_start(self, call: str, task: asyncio.Task[Record]) -> None:
+        self._calls.discard((call, task))
+        if not task.cancelled():
+            self._answers.append({"type": "barrier", "id": call, **task.result()})
+            self._wake()
+
+
+_HANDLERS: Final[Mapping[str, Callable[[PageStores, Record], None]]] = {
+    "open": PageStores._on_open,
+    "write": PageStores._on_write,
+    "took": PageStores._on_took,
+    "show": PageStores._on_show,
+    "time": PageStores._on_time,
+    "barrier": PageStores._on_barrier,
+}
+
+
+def is_store_frame(record: Record) -> bool:
+    """Whether a frame of a page is for ``PageStores``, and not for its ``Session``. Raises DecodeError."""
+    return text_field(record, "type") in _HANDLERS

@@ -1,0 +1,105 @@
+"""Reads and writes the WebSocket of a page."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from starlette.websockets import WebSocket, WebSocketDisconnect
+
+from zyre.errors import DecodeError
+from zyre.web.access.gate import NOT_ADMITTED, entry_of
+from zyre.web.access.grants import NotAdmitted
+from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
+from zyre.web.connection.sessions import read_hello
+from zyre.web.connection.visitor import Connection, Visit
+from zyre.web.frames import Frame, decode_frame
+
+__all__ = ["HELLO_TIME", "close_socket", "read_frame", "serve_page", "write_frame"]
+
+#: Seconds after connecting in which a page must send its first frame.
+HELLO_TIME: Final = 10.0
+#: Size limit of the reason in a close frame, in bytes (RFC 6455, section 5.5).
+_LONGEST_REASON: Final = 120
+
+
+async def serve_page(gateway: Gateway, prefix: str, websocket: WebSocket) -> None:
+    """Exchange frames with one page until its connection ends. ``prefix`` is its path below a home page."""
+    entry = entry_of(websocket.scope)
+    await websocket.accept()
+    try:
+        async with asyncio.timeout(HELLO_TIME):
+            record, _ = decode_frame(await read_frame(websocket))
+        hello = read_hello(record)._replace(prefix=prefix, browser=entry.browser)
+        entry.with_key(hello.key, hello.uuid)
+        visit, connection, welcome = gateway.connect(hello)
+    except (DecodeError, TimeoutError) as error:
+        await close_socket(websocket, PROTOCOL_ERROR, str(error))
+        return
+    except NotAdmitted as error:
+        await close_socket(websocket, NOT_ADMITTED, str(error))
+        return
+    except WebSocketDisconnect:
+        return
+    writer = asyncio.create_task(_write_all(gateway, visit, connection, websocket, welcome))
+    try:
+        await _read_all(gateway, visit, connection, websocket)
+    finally:
+        gateway.disconnect(visit, connection)
+        connection.end(1000)
+        await writer
+        connection.is_closed.set()
+
+
+async def _read_all(gateway: Gateway, visit: Visit, connection: Connection, websocket: WebSocket) -> None:
+    try:
+        while not connection.code:
+            pause = gateway.receive(visit, connection, await read_frame(websocket))
+            if pause:
+                await asyncio.sleep(pause)
+    except DecodeError as error:
+        connection.end(PROTOCOL_ERROR, str(error))
+    except WebSocketDisconnect:
+        pass
+
+
+async def read_frame(websocket: WebSocket) -> Frame:
+    """Return the next frame of a page. Raises WebSocketDisconnect."""
+    message = await websocket.receive()
+    if message["type"] == "websocket.disconnect":
+        raise WebSocketDisconnect(message.get("code", 1006))
+    frame: Frame = message["bytes"] if message.get("text") is None else message["text"]
+    return frame
+
+
+async def write_frame(websocket: WebSocket, frame: Frame) -> None:
+    """Send a frame to a page. Raises WebSocketDisconnect, RuntimeError, OSError."""
+    kind = "text" if isinstance(frame, str) else "bytes"
+    await websocket.send({"type": "websocket.send", kind: frame})
+    # The event loop must get to run between two frames. Otherwise the loss of the connection is noticed only after all
+    # waiting frames, and asyncio writes a line to the log for each of them.
+    await asyncio.sleep(0)
+
+
+async def _write_all(
+    gateway: Gateway, visit: Visit, connection: Connection, websocket: WebSocket, frame: Frame | None
+) -> None:
+    try:
+        while not connection.code:
+            connection.wake.clear()
+            while frame is not None and not connection.code:
+                await write_frame(websocket, frame)
+                frame = gateway.next_frame(visit, connection)
+            await connection.wake.wait()
+            frame = gateway.next_frame(visit, connection)
+        await close_socket(websocket, connection.code, connection.reason)
+    except (WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+        pass
+
+
+async def close_socket(websocket: WebSocket, code: int, reason: str) -> None:
+    """Close a connection. If the reason is too long for a close frame, it is shortened."""
+    try:
+        await websocket.close(code, reason.encode()[:_LONGEST_REASON].decode("utf-8", "ignore"))
+    except (WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+        pass

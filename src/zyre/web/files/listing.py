@@ -1,0 +1,110 @@
+"""Lists the files of a folder that pages may see, and the reasons for all others."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections import Counter
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.support.left_out import NOT_UTF8, is_own_file, is_utf8, special_kind
+from zyre.web.files.media.places import SIDECAR, SIDECARS
+from zyre.web.files.private_files import has_private_name
+
+__all__ = ["PRIVATE", "Listing", "Sharing", "is_among"]
+
+PRIVATE: Final = "it looks like a hidden file, a backup, a key or a store"
+_OTHER_KIND: Final = "this page does not show such files"
+#: If more files of another kind have one ending, such as the raw files of a camera, they are named as ``*.ENDING``.
+_MOST_ALIKE: Final = 10
+#: Endings of files that a page uses for the photo or film of the same name: stars, subtitles and posters.
+_COMPANIONS: Final = (".xmp", ".srt", ".vtt", ".jpg", ".jpeg", ".png", ".webp")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sharing:
+    """How the program of a page shares its folder."""
+
+    is_deep: bool = False
+    """Whether pages also see the files in subfolders, with "/" in their names."""
+    endings: tuple[str, ...] = ()
+    """If given, pages see only files with these endings, in small letters."""
+    has_uploads: bool = True
+    is_common: bool = False
+    """Whether the folder has only files that guests have brought for all, so that the links of strangers open it."""
+    hides_place: bool = False
+    """Whether the place is removed from photos and films that arrive or leave."""
+
+    def shows(self, name: str) -> bool:
+        """Whether pages may read the file with this name."""
+        is_wanted = not self.endings or name.lower().endswith(self.endings)
+        return is_wanted and not has_private_name(name) and (self.is_deep or "/" not in name)
+
+
+def is_among(path: Path, others: Collection[Path]) -> bool:
+    """Whether a path leads to one of these files, under any name."""
+    for other in others:
+        with suppress(OSError):
+            if path.samefile(other):
+                return True
+    return False
+
+
+class Listing:
+    """One look at a folder. ``hidden`` are files that another page keeps from its guests. Raises OSError."""
+
+    def __init__(self, folder: Path, sharing: Sharing | None = None, hidden: Collection[Path] = ()) -> None:
+        self.files: list[dict[str, Any]] = []
+        """Name, size and time, the oldest first. With ``sharing``, each file also has the time at which it was last
+        written or renamed, as ``changed``."""
+        self.left_out: dict[str, str] = {}
+        self._folder, self._sharing, self._rules, self._hidden = folder, sharing, sharing or Sharing(), hidden
+        self._waiting = os.listdir(folder)
+        for name in self._waiting:
+            try:
+                self._add(name)
+            except FileNotFoundError:  # it was deleted a moment ago
+                continue
+            except OSError as error:
+                self.left_out[name] = error.strerror or str(error)
+        self.files.sort(key=lambda file: (file["time"], file["name"]))
+        self._shorten()
+
+    def _add(self, name: str) -> None:
+        if is_own_file(name.rpartition("/")[2]):
+            return
+        about = os.lstat(path := os.path.join(self._folder, name))
+        if reason := self._reason(name, about.st_mode):
+            self.left_out[name] = reason
+        elif stat.S_ISDIR(about.st_mode):
+            self._waiting += [f"{name}/{inner}" for inner in os.listdir(path)]
+        else:
+            more = {} if self._sharing is None else {"changed": about.st_ctime}
+            self.files.append({"name": name, "size": about.st_size, "time": about.st_mtime, **more})
+
+    def _reason(self, name: str, mode: int) -> str:
+        if not is_utf8(name):
+            return NOT_UTF8
+        if stat.S_ISDIR(mode) and not has_private_name(name):
+            return "" if self._rules.is_deep else "this page shows no subfolders"
+        if not self._rules.shows(name):
+            return PRIVATE if has_private_name(name) else _OTHER_KIND
+        if not stat.S_ISREG(mode):
+            return special_kind(mode)
+        if self._hidden and is_among(self._folder / name, self._hidden):
+            return "it is only for the host"
+        return SIDECAR if self._rules.hides_place and name.lower().endswith(SIDECARS) else ""
+
+    def _shorten(self) -> None:
+        stems = {os.path.splitext(file["name"])[0] for file in self.files}
+        others = {name: os.path.splitext(name) for name, reason in self.left_out.items() if reason == _OTHER_KIND}
+        counts = Counter(ending for _, ending in others.values())
+        for name, (stem, ending) in others.items():
+            if ending.lower() in _COMPANIONS and stems & {stem, os.path.splitext(stem)[0]}:
+                del self.left_out[name]
+            elif ending and counts[ending] > _MOST_ALIKE:
+                self.left_out[f"*{ending}"] = self.left_out.pop(name)

@@ -1,0 +1,69 @@
+"""Packs photos into a ZIP archive while it is sent."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import datetime
+from pathlib import Path
+from typing import Any, Final
+from zipfile import ZipFile, ZipInfo
+
+from zyre.support.plain_text import safe
+from zyre.web.files.media.places import Withheld, WithoutPlace
+from zyre.web.files.media.previews import taken_at
+
+__all__ = ["archive"]
+
+#: The file in an archive that names the missing ones.
+_LEFT_OUT: Final = "LEFT OUT BY ZYRE.txt"
+_PIECE: Final = 1 << 20
+#: The dates that the format can express.
+_FIRST: Final = datetime(1980, 1, 1)
+_LAST: Final = datetime(2107, 1, 1)
+
+
+class _Pieces(io.RawIOBase):
+    """Collects the output of ``ZipFile``."""
+
+    def __init__(self) -> None:
+        self._waiting = bytearray()
+
+    def write(self, data: Any) -> int:
+        self._waiting += data
+        return len(data)
+
+    def take(self) -> bytes:
+        """Return the bytes since the last call."""
+        data, self._waiting = bytes(self._waiting), bytearray()
+        return data
+
+
+def archive(
+    paths: Iterable[Path], left_out: Mapping[str, str], on_left_out: Callable[[str, str], None]
+) -> Iterator[bytes]:
+    """Yield an archive in pieces. Each file has the date at which it was taken, and not its place. A text in it names
+    the files in ``left_out`` with their reasons, and those that cannot be packed, which ``on_left_out`` gets."""
+    pieces, missing = _Pieces(), dict(left_out)
+    with ZipFile(pieces, "w") as packed:
+        for path in paths:
+            try:
+                yield from _pack(path, packed, pieces)
+            except (OSError, Withheld) as error:
+                is_begun = path.name in packed.NameToInfo
+                missing[path.name] = "incomplete: " * is_begun + (getattr(error, "strerror", None) or str(error))
+                on_left_out(path.name, missing[path.name])
+        if missing:
+            lines = (safe(f"{name}: {why}") + "\r\n" for name, why in sorted(missing.items()))
+            packed.writestr(ZipInfo(_LEFT_OUT), "".join(lines))
+    yield pieces.take()
+
+
+def _pack(path: Path, packed: ZipFile, pieces: _Pieces) -> Iterator[bytes]:
+    cleaned, date = WithoutPlace(path), min(max(taken_at(path), _FIRST), _LAST)
+    about = ZipInfo(path.name, date.timetuple()[:6])
+    about.file_size, about.external_attr, position = path.stat().st_size, 0o644 << 16, 0
+    with path.open("rb") as file, packed.open(about, "w") as entry:
+        while piece := file.read(_PIECE):
+            position += entry.write(cleaned.piece(piece, position))
+            yield pieces.take()

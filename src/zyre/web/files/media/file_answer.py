@@ -1,0 +1,70 @@
+"""Sends a file of a user, or a range of it, to a browser."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from pathlib import Path
+from typing import Final
+
+from starlette.datastructures import Headers
+from starlette.requests import ClientDisconnect
+from starlette.responses import FileResponse
+from starlette.types import Message, Receive, Scope, Send
+
+from zyre.web.files.media.places import WithoutPlace
+from zyre.web.http.media_types import media_type
+
+__all__ = ["FileAnswer"]
+
+#: Media types that a browser shows without running scripts. Files of other types are downloaded instead.
+_SHOWN: Final = re.compile(r"(image/(?!svg)|video/|audio/)")
+
+
+class FileAnswer(FileResponse):
+    """A file that never becomes part of the site. With ``cleaned``, it is sent without its place."""
+
+    #: Bytes for each read. With several films from one disk, its head then moves only a few times in a second.
+    chunk_size = 512 << 10
+
+    def __init__(self, path: Path, cleaned: WithoutPlace | None = None) -> None:
+        kind, headers = media_type(path), {"Content-Security-Policy": "sandbox; default-src 'none'"}
+        if not _SHOWN.match(kind):
+            headers["Content-Disposition"] = "attachment"
+        super().__init__(path, headers=headers, media_type=kind)
+        self._cleaned = cleaned
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Send the file until the browser disconnects. A player does so with each jump, and some versions of starlette
+        would read the rest of the film."""
+        position = 0
+
+        async def send_patched(message: Message) -> None:
+            nonlocal position
+            if waiting.done():
+                raise ClientDisconnect
+            if message["type"] == "http.response.start":
+                first = re.match(r"bytes (\d+)", Headers(raw=message["headers"]).get("content-range", ""))
+                position = int(first[1]) if first else 0
+            elif self._cleaned and (body := message.get("body")):
+                try:
+                    message = {**message, "body": await asyncio.to_thread(self._cleaned.piece, body, position)}
+                except OSError:  # the browser reports a failed download
+                    raise ClientDisconnect from None
+                position += len(body)
+            await send(message)
+
+        async def wait_for_disconnection() -> None:
+            while (await receive())["type"] != "http.disconnect":
+                pass
+
+        if self._cleaned:  # an answer with several ranges has headers between them
+            kept = [(name, value) for name, value in scope["headers"] if not (name == b"range" and b"," in value)]
+            scope = {**scope, "headers": kept, "extensions": {}}
+        waiting = asyncio.create_task(wait_for_disconnection())
+        try:
+            await super().__call__(scope, asyncio.Queue[Message]().get, send_patched)
+        except* ClientDisconnect:  # a cancellation could leave the file open
+            pass
+        finally:
+            waiting.cancel()

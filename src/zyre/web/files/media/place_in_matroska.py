@@ -1,0 +1,103 @@
+"""Finds the place in MKV and WebM: in tags, attachments and subtitles."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from zyre.web.files.media.patches import Patch, Reader
+from zyre.web.files.media.place_in_pictures import has_place
+from zyre.web.files.media.place_in_text import Withheld, has_coordinates, is_place_name, mentions_place
+
+__all__ = ["MATROSKA", "matroska_patches"]
+
+MATROSKA: Final = b"\x1a\x45\xdf\xa3"
+
+_SEGMENT, _CLUSTER, _GROUP, _BLOCKS = 0x18538067, 0x1F43B675, 0xA0, (0xA1, 0xA3)
+_TRACKS, _TRACK, _NUMBER, _KIND, _ENCODINGS = 0x1654AE6B, 0xAE, 0xD7, 0x83, 0x6D80
+_TAGS, _TAG, _SIMPLE_TAG, _TAG_NAME = 0x1254C367, 0x7373, 0x67C8, 0x45A3
+_INFO, _TITLE, _ATTACHMENTS, _ATTACHMENT, _CHECKSUM, _VOID = 0x1549A966, 0x7BA9, 0x1941A469, 0x61A7, 0xBF, 0xEC
+_PLAYED, _SUBTITLES = (b"\1", b"\2"), b"\x11"
+#: Longest tag or attachment in bytes that is searched.
+_LONGEST: Final = 64 << 20
+
+
+class _Element(NamedTuple):
+    """An element. A recorder leaves the size of some open: they have no content, and their children follow them."""
+
+    name: int
+    start: int
+    body: int
+    end: int
+
+
+def matroska_patches(read: Reader, size: int) -> Iterator[Patch]:
+    """Yield the changes that remove the place from a film of ``size`` bytes. Raises Withheld."""
+    subtitles: set[int] = set()
+    checksums: list[_Element] = []
+    opened = {_SEGMENT, _TRACKS, _GROUP}
+    for element in _elements(read, _Element(0, 0, 0, size), opened):
+        if element.name == _TRACK and (number := _subtitle_number(read, element)):
+            subtitles.add(0x80 | number)
+            opened.add(_CLUSTER)  # only now, because a film has a block for each picture
+        elif element.name in _BLOCKS and int.from_bytes(read(element.body, element.body + 1)) in subtitles:
+            if mentions_place(text := _content(read, element)[4:]):
+                yield Patch(element.body + 4, element.end, re.sub(rb"[^\n]", b" ", text))  # WebVTT needs its lines
+                yield from map(_erased, checksums)
+        elif element.name in (_CLUSTER, _CHECKSUM):
+            checksums = [element] if element.name == _CHECKSUM else []
+        elif element.name == _VOID and mentions_place(_content(read, element)):
+            yield Patch(element.body, element.end)
+        elif element.name in (_TAGS, _ATTACHMENTS, _INFO):
+            inner = list(_elements(read, element, {_TAG}))
+            if places := [one for one in inner if _is_place(read, one)]:
+                yield from map(_erased, places + [one for one in inner if one.name == _CHECKSUM])
+
+
+def _elements(read: Reader, parent: _Element, opened: set[int]) -> Iterator[_Element]:
+    """Yield the children of an element, and the children of those with the names ``opened``."""
+    at = parent.body
+    while len(head := read(at, min(parent.end, at + 12))) > 1:
+        width = 9 - head[0].bit_length()
+        length = 9 - int.from_bytes(head[width : width + 1]).bit_length()
+        if width > 4 or length > 8:
+            if mentions_place(_content(read, parent._replace(body=at))):
+                raise Withheld("its notes are damaged")
+            return
+        name, unknown, body = int.from_bytes(head[:width]), (1 << 7 * length) - 1, at + width + length
+        size = int.from_bytes(head[width : width + length]) & unknown
+        end = body if size == unknown or name in opened else max(body, min(body + size, parent.end))
+        yield _Element(name, at, body, end)
+        at = end
+
+
+def _content(read: Reader, element: _Element) -> bytes:
+    if element.end - element.body > _LONGEST:
+        raise Withheld("its notes are too large to be searched")
+    return read(element.body, element.end)
+
+
+def _subtitle_number(read: Reader, track: _Element) -> int:
+    """Return the number of a track with subtitles, or 0 for picture and sound."""
+    fields = {one.name: _content(read, one) for one in _elements(read, track, set())}
+    kind, number = fields.get(_KIND, b"")[-1:], int.from_bytes(fields.get(_NUMBER, b""))
+    if kind in _PLAYED:
+        return 0
+    if kind != _SUBTITLES or _ENCODINGS in fields or number > 126:
+        raise Withheld("a track of the film can have the route")
+    return number
+
+
+def _is_place(read: Reader, element: _Element) -> bool:
+    content = _content(read, element)
+    if element.name == _SIMPLE_TAG:
+        names = (_content(read, one) for one in _elements(read, element, {_SIMPLE_TAG}) if one.name == _TAG_NAME)
+        return any(map(is_place_name, names)) or has_coordinates(content) or has_place(content)
+    return element.name in (_ATTACHMENT, _TITLE, _VOID) and (mentions_place(content) or has_place(content))
+
+
+def _erased(element: _Element) -> Patch:
+    length = min(8, element.end - element.start - 1)
+    size = (1 << 7 * length) | (element.end - element.start - 1 - length)
+    return Patch(element.start, element.end, bytes([_VOID]) + size.to_bytes(length))

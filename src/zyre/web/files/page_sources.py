@@ -1,0 +1,134 @@
+"""Finds the files that a page names, such as its scripts and pictures, and the groups that it uses.
+
+A site of one file serves only these files, because the file may lie in any folder, such as the home folder. And a page
+is loaded again when one of its scripts or styles was saved.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from hashlib import blake2b
+from html import unescape
+from pathlib import Path
+from typing import Final, NamedTuple
+from urllib.parse import unquote
+
+from zyre.errors import InvalidName
+from zyre.support.textfiles import decode_text, file_state
+from zyre.valid_names import check_group
+from zyre.web.access.invitation import EVERY_GROUP
+
+__all__ = ["CODE_TYPES", "PAGE_TYPES", "Sources", "decode_for_page", "text_encoding"]
+
+PAGE_TYPES: Final = (".html", ".htm")
+#: Endings of the files that can name others.
+CODE_TYPES: Final = (*PAGE_TYPES, ".js", ".mjs", ".css")
+#: Largest number of such files that are read for one page, and bytes that are read of each.
+_MOST_FILES: Final = 500
+_LONGEST: Final = 16 << 20
+
+#: A file name in quotes, or without them in an attribute or in url(). The lookahead finds names after any quote,
+#: because an apostrophe in a sentence has no partner.
+_NAME: Final = re.compile(
+    r"""(?=["'`]([^"'`\n<>]{1,255}?\.\w{1,12})["'`?#])|(?:url\(|\b(?:src|href|poster)=)([^\s"'`()<>?#]{1,255})""",
+    re.IGNORECASE,
+)
+#: The first argument of ``join``, ``state`` and ``log``, if it is a text or a list.
+_CALL: Final = re.compile(r"""(?:(?<![.\w])join|\.state|(?<!console)\.log)\(\s*(\[[^\]]{1,999}\]|(["'`]).{1,255}?\2)""")
+_TEXT: Final = re.compile(r"""(["'`])([^"'`$\\]+)\1""")
+
+
+class _Source(NamedTuple):
+    """What a file contained when it had this ``state``."""
+
+    state: tuple[int, ...]
+    digest: bytes
+    text: str
+    names: tuple[str, ...]
+
+
+def text_encoding(data: bytes) -> str:
+    """Return an encoding with which ASCII can be found in a file, and added to it."""
+    return {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(data[:2], "utf-8")
+
+
+def decode_for_page(data: bytes) -> str:
+    """Return the text of a file. One that is neither UTF-8 nor UTF-16 is read as Windows-1252, as browsers do."""
+    try:
+        return decode_text(data)
+    except UnicodeDecodeError:
+        return data.decode("cp1252", "replace")
+
+
+class Sources:
+    """The pages, scripts and styles in a folder. The methods read the disk, and any thread may call them."""
+
+    def __init__(self, folder: str | os.PathLike[str]) -> None:
+        self.folder = Path(os.path.realpath(folder))
+        self._cache: dict[Path, _Source] = {}
+
+    def _read(self, path: Path) -> _Source | None:
+        try:
+            state, source = file_state(path), self._cache.get(path)
+            if source is not None and source.state == state:
+                return source
+            if not path.is_file():
+                return None
+            with path.open("rb") as file:
+                data = file.read(_LONGEST)
+        except (OSError, ValueError):  # an editor replaces it at this moment, or no file can have this name
+            return None
+        try:
+            text = data.decode(text_encoding(data))
+        except UnicodeDecodeError:  # browsers assume this encoding, too
+            text = data.decode("cp1252", "replace")
+        names = {unquote(unescape(quoted or bare)) for quoted, bare in _NAME.findall(text)}
+        if len(self._cache) >= 2 * _MOST_FILES:
+            self._cache.clear()
+        source = self._cache[path] = _Source(state, blake2b(data, digest_size=8).digest(), text, tuple(sorted(names)))
+        return source
+
+    def _walk(self, page: Path, endings: tuple[str, ...]) -> dict[Path, _Source | None]:
+        """Return a page and the files that it names. Files with these ``endings`` are read, and searched, too."""
+        found: dict[Path, _Source | None] = {page: self._read(page)}
+        sources = [page] if found[page] else []
+        for path in sources:
+            source = found[path]
+            for name in () if source is None else source.names:
+                for base in (self.folder,) if name.startswith("/") else (path.parent, page.parent):
+                    other = Path(os.path.normpath(base / name.lstrip("/")))
+                    if other not in found and other.is_relative_to(self.folder):
+                        is_read = other.suffix.lower() in endings and len(sources) < _MOST_FILES
+                        found[other] = self._read(other) if is_read else None
+                        sources += [other] if found[other] else []
+        return found
+
+    def names(self, page: Path, path: Path) -> bool:
+        """Whether a page, or a file that it names, names the file ``path``."""
+        return path in self._walk(page, CODE_TYPES)
+
+    def version(self, page: Path) -> str:
+        """Return a text that changes with a page, its scripts and its styles. It is empty if the page is missing."""
+        found = self._walk(page, CODE_TYPES[len(PAGE_TYPES) :])
+        digests = b"".join(source.digest for source in found.values() if source is not None)
+        return blake2b(digests, digest_size=8).hexdigest() if found[page] else ""
+
+    def groups(self, page: Path) -> frozenset[str]:
+        """Return the groups that a page and its scripts name, as in ``room.state("GAME")``."""
+        texts = [source.text for source in self._walk(page, CODE_TYPES).values() if source is not None]
+        names = {name for text in texts for call, _ in _CALL.findall(text) for _, name in _TEXT.findall(call)}
+        return frozenset(filter(_is_group, names))
+
+    def line(self, path: Path, number: int) -> str:
+        """Return a line of a file that was read before, or an empty text."""
+        source = self._cache.get(path)
+        lines = [] if source is None else re.split(r"\r\n?|\n", source.text)
+        return lines[number - 1] if 0 < number <= len(lines) else ""
+
+
+def _is_group(name: str) -> bool:
+    try:
+        return check_group(name) != EVERY_GROUP
+    except InvalidName:
+        return False

@@ -1,0 +1,284 @@
+"""Lets pages download the files of a folder, and upload files to it.
+
+The addresses contain a TOKEN, which only pages that have joined get, and which ends with their link. Downloads and
+uploads have different tokens.
+
+    GET  TOKEN/                list of the files, the oldest first: [{"name", "size", "time"}]
+    GET  TOKEN/NAME            a file, or a range of it
+    PUT  TOKEN/NAME?id=ID      the next piece of an upload, which is written directly to disk
+
+A PUT needs the header ``Content-Range: bytes FIRST-LAST/SIZE``. The answer contains ``have``, the number of bytes that
+have arrived so far. When the file is complete, the answer also contains its ``name``. If FIRST is not the number of
+bytes that have arrived, the piece is refused with status 409. To ask for this number, send ``bytes */SIZE`` without a
+body. With ``&time=SECONDS``, the complete file gets this modification time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import re
+import secrets
+import time
+from collections import OrderedDict
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, BinaryIO, Final
+
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.routing import Route
+
+from zyre.errors import DecodeError, InvalidConfig
+from zyre.files.landing import take_name
+from zyre.files.names import place
+from zyre.support.left_out import LeftOut
+from zyre.support.textfiles import user_path
+from zyre.web.access.gate import entry_of
+from zyre.web.access.grants import Access, Grant, NotAdmitted
+from zyre.web.access.received_links import Right
+from zyre.web.files.digests import file_item
+from zyre.web.files.listing import Listing, Sharing, is_among
+from zyre.web.files.media.file_answer import FileAnswer
+from zyre.web.files.media.places import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
+from zyre.web.limits import WebLimits
+
+__all__ = ["SharedFolder", "Sharing"]
+
+#: Folder for incomplete uploads.
+_PARTIAL: Final = ".zyre-uploads"
+#: An incomplete upload is deleted if it has not grown for this time in seconds. This is checked when the server starts.
+_FORGOTTEN: Final = 7 * 86400
+#: Received data are written to the disk in blocks of this size in bytes, because each write is done in another thread.
+_BATCH: Final = 1 << 20
+#: Largest number of running uploads that are remembered, and also of completed ones. A page may ask for a completed
+#: upload again if it did not get the answer.
+_REMEMBERED: Final = 1000
+
+_RANGE: Final = re.compile(r"bytes (?:(\d{1,15})-(\d{1,15})|\*)/(\d{1,15})\Z")
+_ID: Final = re.compile(r"[0-9a-f]{16,64}\Z")
+
+
+class SharedFolder:
+    """Serves the files of one folder, and receives uploads."""
+
+    def __init__(self, folder: str | os.PathLike[str], limits: WebLimits, sharing: Sharing | None = None) -> None:
+        self.folder = Path(user_path(folder))
+        self._sharing, self._rules = sharing, sharing or Sharing()
+        self._limits = limits
+        self.latest: list[dict[str, Any]] = []
+        """The last result of ``files``."""
+        self.hidden: Collection[Path] = ()
+        """Files that no guest may get, also if they lie in the folder."""
+        self.unlisted, self.withheld = LeftOut(f"not shown from {self.folder}"), LeftOut(f"not sent from {self.folder}")
+        self._partial = self.folder / _PARTIAL
+        self._writers: dict[str, _Writer] = {}
+        self._done: OrderedDict[str, str] = OrderedDict()
+        self.on_upload: Callable[[], None] = lambda: None
+        """Called in the event loop when a file is complete."""
+        self.on_name: Callable[[str, Mapping[str, str]], None] = lambda name, query: None
+        """Called before that, with the name of the file and the query of its upload."""
+        self._naming = asyncio.Lock()
+        self._look, self._add = secrets.token_hex(8), secrets.token_hex(8)
+        if not self._rules.has_uploads:
+            return
+        try:
+            self._partial.mkdir(parents=True, exist_ok=True)
+            self._drive = self.folder.stat().st_dev
+        except OSError as error:
+            raise InvalidConfig(f"files cannot be stored in {self.folder}: {error.strerror}") from None
+        self._delete_forgotten()
+
+    def _delete_forgotten(self) -> None:
+        for path in self._partial.iterdir():
+            if time.time() - path.stat().st_mtime > _FORGOTTEN:
+                path.unlink(missing_ok=True)
+
+    @property
+    def is_common(self) -> bool:
+        """See ``Sharing``."""
+        return self._rules.is_common
+
+    def places(self, access: Access, grant: Grant) -> dict[str, str]:
+        """Return the addresses for downloads and uploads with one link, as fields of the first frame to a page."""
+        purposes = {"files": self._look} | ({"upload": self._add} if self._rules.has_uploads else {})
+        return {field: f"files/{purpose}{access.token(grant, purpose)}/" for field, purpose in purposes.items()}
+
+    def visible(self, right: Right, group: str) -> Callable[[str], bool]:
+        """Return a function that tells by a file's name whether a link to the page of ``group`` opens the file."""
+        has_all = self.is_common or right.standing.is_tied
+        return lambda name: has_all or right.standing.has(group, file_item(self.folder / name))
+
+    def _enter(self, request: Request) -> Callable[[str], bool]:
+        """Present the token of a download; see ``visible``. Raises NotAdmitted."""
+        entry = entry_of(request.scope)
+        right = entry.with_token(request.path_params["token"], self._look)
+        assert entry.grant is not None
+        return self.visible(right, entry.grant.group)
+
+    def files(self) -> list[dict[str, Any]]:
+        """Return the files; see ``Listing``. Raises OSError."""
+        listing = Listing(self.folder, self._sharing, self.hidden)
+        self.unlisted.update(listing.left_out)
+        self.latest = listing.files
+        return self.latest
+
+    @property
+    def routes(self) -> list[Route]:
+        """The routes of this folder."""
+        routes = [
+            Route(f"/files/{self._look}{{token}}/", self._list),
+            Route(f"/files/{self._look}{{token}}/{{name:path}}", self._send),
+        ]
+        upload = Route(f"/files/{self._add}{{token}}/{{name}}", self._receive, methods=["PUT"])
+        return [*routes, upload] if self._rules.has_uploads else routes
+
+    # -- to the page -----------------------------------------------------------------------------------------------
+
+    async def _list(self, request: Request) -> Response:
+        is_visible = self._enter(request)
+        try:
+            files = [file for file in await asyncio.to_thread(self.files) if is_visible(file["name"])]
+            return JSONResponse(files, headers={"Cache-Control": "no-store"})
+        except OSError as error:  # for example, its drive was taken out
+            return PlainTextResponse(f"The shared folder cannot be read: {error.strerror}.\n", 503)
+
+    async def _send(self, request: Request) -> Response:
+        is_visible, name = self._enter(request), request.path_params["name"]
+        path = self.find(name) if is_visible(name) else None
+        if path is None or not os.path.isfile(path):
+            return PlainTextResponse("There is no such file.\n", 404)
+        try:
+            return await asyncio.to_thread(self._answer, path)
+        except (OSError, Withheld) as error:
+            self.withheld.add(path.name, why := getattr(error, "strerror", None) or str(error))
+            return PlainTextResponse(f"This file is not sent: {why}.\n", 403)
+
+    def _answer(self, path: Path) -> Response:
+        path.open("rb").close()  # later, an error could only break the connection
+        return FileAnswer(path, WithoutPlace(path) if self._rules.hides_place else None)
+
+    def find(self, name: str) -> Path | None:
+        """Return the path of a file, or None for a name that is not allowed. A name that is too long for this disk is
+        shortened."""
+        if not self._rules.shows(name):
+            return None
+        try:
+            path = place(self.folder, name)
+        except (DecodeError, ValueError):
+            return None
+        return None if is_among(path, self.hidden) else path
+
+    # -- from the page ---------------------------------------------------------------------------------------------
+
+    async def _receive(self, request: Request) -> Response:
+        right = entry_of(request.scope).with_token(request.path_params["token"], self._add)
+        if right.invitation.read_only or not (right.standing.is_tied or self.is_common):
+            raise NotAdmitted("This link cannot add files on this computer.")
+        id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
+        name = request.path_params["name"]
+        path = self.find(name)
+        if path is None:
+            return PlainTextResponse("A file with this name is not accepted: choose another name.\n", 400)
+        if asked is None or not _ID.match(id):
+            return PlainTextResponse("An upload needs an id, and the header Content-Range.\n", 400)
+        first, size = asked[1], int(asked[3])
+        if size > self._limits.upload:
+            return PlainTextResponse(f"A file may have at most {self._limits.upload:,} bytes.\n", 413)
+        if id in self._done:
+            return JSONResponse({"have": size, "name": self._done[id]}, 201)
+        writer = self._take_over(id)
+        try:
+            if self._rules.hides_place and name.lower().endswith(SIDECARS):
+                raise Withheld(SIDECAR)
+            self._make_partial()
+            have = await writer.begin()
+            if first is not None and int(first) != have:
+                return JSONResponse({"have": have}, 409)
+            have = await writer.write(request.stream(), size)
+            if have != size:
+                return JSONResponse({"have": have})
+            async with writer.lock:
+                final = self._done.get(id) or await self._finish(id, path, request.query_params)
+        except Withheld as reason:
+            (self._partial / id).unlink(missing_ok=True)
+            return PlainTextResponse(f"This file is not accepted: {reason}.\n", 415)
+        except OSError as error:
+            return PlainTextResponse(f"The file cannot be stored: {error.strerror}.\n", 507)
+        return JSONResponse({"have": size, "name": final}, 201)
+
+    def _make_partial(self) -> None:
+        """Create the folder for incomplete uploads again if a person has deleted it. Raises OSError if it is missing
+        because the drive was taken out: files would be written to another disk, under the drive's mount point."""
+        if not self._partial.exists():
+            if self.folder.stat().st_dev != self._drive:
+                raise OSError(errno.ENODEV, "its drive was taken out")
+            self._partial.mkdir(exist_ok=True)
+
+    def _take_over(self, id: str) -> _Writer:
+        """Return a writer for an upload on a new connection. The writer of the former connection stops, because that
+        connection may be broken without this server having noticed it."""
+        writer = self._writers[id] = _Writer(self._partial / id, self._writers.pop(id, None))
+        if len(self._writers) > _REMEMBERED:
+            del self._writers[next(iter(self._writers))]
+        return writer
+
+    async def _finish(self, id: str, path: Path, query: Mapping[str, str]) -> str:
+        """Move a complete upload to the shared folder, and return its name there."""
+        await asyncio.to_thread(self._prepare, self._partial / id, query.get("time", ""))
+        async with self._naming:  # a file system without hard links cannot tell whether a name has just been taken
+            final = await asyncio.to_thread(take_name, str(self._partial / id), str(path))
+        self._done[id] = name = os.path.basename(final)
+        self._writers.pop(id, None)
+        if len(self._done) > _REMEMBERED:
+            self._done.popitem(last=False)
+        self.on_name(name, query)
+        self.on_upload()
+        return name
+
+    def _prepare(self, path: Path, modified: str) -> None:
+        if self._rules.hides_place:
+            remove_place(path)
+        with suppress(ValueError, OverflowError, OSError):  # none was given, or the disk cannot store it
+            os.utime(path, (float(modified),) * 2)
+
+
+class _Writer:
+    """Appends the data that arrive on one connection to an incomplete upload."""
+
+    def __init__(self, path: Path, earlier: _Writer | None) -> None:
+        self._path = path
+        self.lock: asyncio.Lock = asyncio.Lock() if earlier is None else earlier.lock
+        self._is_current = True
+        if earlier is not None:
+            earlier._is_current = False
+
+    async def begin(self) -> int:
+        """Wait until the writer of the former connection has stopped, and return the size of the incomplete upload."""
+        async with self.lock:
+            self._path.touch()
+            return self._path.stat().st_size
+
+    async def write(self, pieces: AsyncIterator[bytes], size: int) -> int:
+        """Append received data until the file has ``size`` bytes, or until the connection breaks. Returns the size of
+        the file."""
+        with self._path.open("ab") as file:
+            batch = bytearray()
+            try:
+                async for piece in pieces:
+                    batch += piece
+                    if len(batch) >= _BATCH:
+                        await self._append(file, batch, size)
+            except ClientDisconnect:
+                pass
+            await self._append(file, batch, size)
+            return file.tell()
+
+    async def _append(self, file: BinaryIO, batch: bytearray, size: int) -> None:
+        async with self.lock:
+            if self._is_current and batch:
+                await asyncio.to_thread(file.write, batch[: max(0, size - file.tell())])
+                await asyncio.to_thread(file.flush)
+            batch.clear()

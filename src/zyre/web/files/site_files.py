@@ -1,0 +1,154 @@
+"""Serves the pages in a folder, and a list of its files if it has no first page. Private files are not served."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+from collections.abc import Callable, Collection
+from html import escape
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
+from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Response
+from starlette.staticfiles import StaticFiles
+from starlette.types import Scope
+
+from zyre.support.left_out import LeftOut, is_own_file
+from zyre.web.files.listing import PRIVATE, is_among
+from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
+from zyre.web.files.private_files import has_private_content, has_private_name
+from zyre.web.http.media_types import content_type
+
+__all__ = ["SiteFiles"]
+
+#: Largest number of files in a list. Phones show longer ones slowly.
+_MOST_LISTED: Final = 5000
+_CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
+_LIST: Final = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>{title}</title>
+<link rel="icon" href="data:,">
+<link rel="stylesheet" href="{root}zyre.css">
+<header><h1 dir="auto">{title}</h1></header>
+<main><ul class="files">
+{items}
+</ul></main>
+<script>for (const link of document.links) link.hash = location.hash; // the key</script>
+</html>
+"""
+
+_log = logging.getLogger("zyre")
+
+
+class SiteFiles(StaticFiles):
+    """The files of one folder. ``uploads`` is the folder that pages share, if any. Only guests can read it, also if it
+    lies within the served folder."""
+
+    def __init__(self, folder: str | os.PathLike[str], uploads: str | os.PathLike[str] | None = None) -> None:
+        super().__init__(directory=folder, html=True)
+        self.edit_page: Callable[[Path], bytes] | None = None
+        """Returns the content that a browser gets in place of an HTML file."""
+        self.hidden: Collection[Path] = ()
+        """Further private files."""
+        self._folder = folder
+        self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
+        self._sources = Sources(folder)
+        self._has_warned = False
+        self._unlisted = LeftOut(f"not listed from {folder}")
+
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        """Return a file, or a list of the files in a folder. Browsers must ask each time whether the file has changed,
+        so that a changed page appears at once."""
+        edit = self.edit_page if "text/html" in Headers(scope=scope).get("accept", "") else None
+        try:
+            # An edited page can change although its file does not, so the browser's copy is never good enough.
+            headers = [pair for pair in scope["headers"] if not (edit and pair[0] in _CONDITIONS)]
+            response = await super().get_response(path, {**scope, "headers": headers})
+            if isinstance(response, FileResponse):
+                file, kind = Path(response.path), await asyncio.to_thread(content_type, response.path)
+                if edit and file.suffix.lower() in PAGE_TYPES:
+                    response = Response(await asyncio.to_thread(edit, file), response.status_code)
+                response.headers["Content-Type"] = kind
+        except HTTPException as error:
+            if error.status_code != 404:
+                raise
+            return await asyncio.to_thread(self._list, path, scope)
+        except OSError:  # it was deleted a moment ago, or this program may not read it
+            raise HTTPException(404) from None
+        response.headers["Cache-Control"] = "no-cache"
+        return response
+
+    def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
+        """Return the real path of a file and its properties, or no properties if there is no such file to serve."""
+        found, about = super().lookup_path(path)
+        if about is None or not self._is_private(path, found):
+            return found, about
+        if not self._has_warned:  # once, because any phone can ask for such a file again and again
+            self._has_warned = True
+            _log.warning("%r is not served: it looks like a hidden or shared file, a backup, a key or a store", found)
+        return "", None
+
+    def _is_private(self, path: str, found: str) -> bool:
+        """Whether a file may not leave this computer. ``path`` is its name in the request, and ``found`` its real path,
+        which is different for a link."""
+        folder, real = os.path.realpath(self._folder), Path(found)
+        if has_private_name(path) or has_private_name(real.relative_to(folder)):
+            return True
+        if self._uploads is not None and self._uploads != Path(folder) and real.is_relative_to(self._uploads):
+            return True
+        if self._uploads == Path(folder) and real.is_file() and not self._is_part_of_page(real):
+            return True
+        return real.is_file() and (is_among(real, self.hidden) or has_private_content(real))
+
+    def _is_part_of_page(self, path: Path) -> bool:
+        """Whether a file in a folder that is both served and shared is needed before a page can present its link."""
+        pages = (page for page in self._sources.folder.iterdir() if page.suffix.lower() in PAGE_TYPES)
+        is_shared = path.parent == self._uploads and path.suffix.lower() not in CODE_TYPES
+        return not is_shared or any(self._sources.names(page, path) for page in pages)
+
+    def _list(self, path: str, scope: Scope) -> Response:
+        """Return a page with links to the files in a folder. A site with a first page has no such lists, because its
+        author links the pages for visitors."""
+        try:
+            folder, about = self.lookup_path(path)
+        except (OSError, ValueError):  # a name that no file can have
+            raise HTTPException(404) from None
+        if about is None or not os.path.isdir(folder) or os.path.exists(os.path.join(self._folder, "index.html")):
+            raise HTTPException(404)
+        if not scope["path"].endswith("/"):
+            return RedirectResponse(f"{quote(os.path.basename(path))}/")
+        names = sorted(os.listdir(folder), key=str.casefold)
+        items = [item for name in names[:_MOST_LISTED] if (item := self._item(os.path.join(path, name), name))]
+        if len(names) > _MOST_LISTED:
+            items.append(f"<li>The list ends here: this folder has over {_MOST_LISTED:,} files.")
+        title = escape(_readable(os.path.basename(folder)))
+        root = "../" * len(Path(path).parts)
+        body = "\n".join(items) or "<li>There are no files here."
+        return HTMLResponse(_LIST.format(title=title, root=root, items=body), headers={"Cache-Control": "no-store"})
+
+    def _item(self, path: str, name: str) -> str:
+        """Return the line of a list for a file, or an empty text if the file is not served."""
+        try:
+            found, about = super().lookup_path(path)
+            reason = "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
+        except OSError as error:
+            reason = error.strerror or str(error)
+        if reason:
+            if not is_own_file(name):
+                self._unlisted.add(os.path.normpath(path), reason)
+            return ""
+        end = "/" if os.path.isdir(found) else ""
+        try:
+            return f'<li dir="auto"><a href="./{quote(name)}{end}">{escape(name)}{end}</a>'
+        except UnicodeEncodeError:  # a browser cannot ask for a name that is not valid text
+            return f'<li dir="auto">{escape(_readable(name))}'
+
+
+def _readable(name: str) -> str:
+    return os.fsencode(name).decode("utf-8", "replace")

@@ -1,0 +1,1 @@
+"""Serving HTTP: the server and its connections, TLS, and the headers of requests and answers."""

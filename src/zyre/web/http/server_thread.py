@@ -1,0 +1,148 @@
+"""Runs a web server in a thread with an event loop of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import logging
+import os
+import socket
+import threading
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Final
+
+import uvicorn
+from starlette.types import ASGIApp
+
+from zyre.errors import AddressInUse, InvalidConfig, NetworkError
+from zyre.web.http.certificate import CertificateWatch
+from zyre.web.http.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
+
+__all__ = ["ServerThread", "listen"]
+
+#: Ports that are tried if the program gives none. Most firewalls let phones connect to them.
+_PORTS: Final = range(8080, 8100)
+#: Timeout in seconds for the start and for the end of the server.
+_PATIENCE: Final = 10.0
+#: Turns of the event loop after which each accepted connection has reached uvicorn.
+_ACCEPTING: Final = 5
+#: Calls of ``on_tick`` in a second.
+_TICKS: Final = 10
+_THREAD: Final = "zyre web"
+#: The complaint of uvicorn about a download that the gate has ended.
+_CUT: Final = "ASGI callable returned without completing response."
+
+_warnings: set[str] = set()
+"""The warnings of uvicorn that were logged."""
+
+
+class ServerThread(uvicorn.Server):
+    """Serves ``app`` until ``stop``. ``tls`` are the files of a certificate and its key, and ``largest`` is the size
+    limit of a WebSocket frame. The event loop calls ``begin`` first, and ``farewell`` before it closes the connections.
+    It calls ``tick`` once a second. Raises NetworkError."""
+
+    def __init__(
+        self,
+        app: ASGIApp,
+        listener: socket.socket,
+        tls: tuple[str, str] | None = None,
+        largest: int = 1 << 16,
+        begin: Callable[[], None] = lambda: None,
+        farewell: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0),
+        tick: Callable[[], None] = lambda: None,
+    ) -> None:
+        config = uvicorn.Config(
+            app,
+            lifespan="off",
+            loop="asyncio",
+            http=PageConnection,
+            backlog=BACKLOG,
+            ws="websockets-sansio",
+            ws_per_message_deflate=False,  # each frame would be compressed again for each guest
+            ws_max_size=largest,
+            log_config=None,
+            access_log=False,
+            server_header=False,
+            timeout_graceful_shutdown=1,  # otherwise the server would wait for pages to disconnect
+        )
+        if tls is not None:
+            config.ssl_certfile, config.ssl_keyfile = tls
+        for logger in ("uvicorn.error", "uvicorn.access"):
+            logging.getLogger(logger).addFilter(_is_for_program)
+        super().__init__(config)
+        self._is_ready = threading.Event()
+        self._begin, self._farewell, self._tick = begin, farewell, tick
+        self._certificate = None if tls is None else CertificateWatch(*tls)
+        self._thread = threading.Thread(target=lambda: asyncio.run(self.serve([listener])), name=_THREAD, daemon=True)
+        self._thread.start()
+        if not self._is_ready.wait(_PATIENCE):
+            raise NetworkError("the web server did not start")
+
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        """Begin to accept connections."""
+        asyncio.get_running_loop().set_exception_handler(report_loop_error)
+        self._begin()
+        await super().startup(sockets)
+        self._is_ready.set()
+
+    async def on_tick(self, counter: int) -> bool:
+        """Do the periodic work. Returns whether the server should end."""
+        if counter % _TICKS == 0:
+            self._tick()
+            if self._certificate is not None and self.config.ssl is not None:
+                self._certificate.update(self.config.ssl)
+        return await super().on_tick(counter)
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Close all connections."""
+        # asyncio leaves a connection open if its server is closed just after accepting it, and pages reconnect at once.
+        with suppress(NotImplementedError):  # Windows
+            for listener in sockets or ():
+                asyncio.get_running_loop().remove_reader(listener)
+        for _ in range(_ACCEPTING):
+            await asyncio.sleep(0)
+        await self._farewell()
+        await super().shutdown(sockets)
+        await self._farewell()  # for pages that have connected during the first one
+
+    def stop(self) -> None:
+        """Stop the server, and wait for its end."""
+        self.should_exit = True
+        if threading.current_thread() is not self._thread:
+            self._thread.join(_PATIENCE)
+
+
+def _is_for_program(record: logging.LogRecord) -> bool:
+    """Whether a log line of uvicorn may reach the program's log. Lines about connections of pages may not: their logger
+    is called ``uvicorn.error``, so they look like errors. A warning may appear once, because any program in the network
+    can cause it again and again. Other uvicorn servers in this process are not affected."""
+    if record.threadName != _THREAD or record.exc_info:
+        return True
+    if record.levelno < logging.WARNING or record.msg in _warnings or record.msg == _CUT:
+        return False
+    _warnings.add(str(record.msg))
+    return True
+
+
+def listen(address: str, port: int | None) -> socket.socket:
+    """Return a listening socket, by default on the first free port from 8080. Raises AddressInUse, NetworkError."""
+    if port is not None and not 0 <= port < 65536:
+        raise InvalidConfig(f"port is a number from 0 to 65535, not {port}")
+    for candidate in _PORTS if port is None else (port,):
+        # asyncio switches off Nagle's algorithm only if the protocol is named. It would delay frames by 40 ms.
+        listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
+        try:
+            if os.name != "nt":  # on Windows, this would share the port with another program
+                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            detect_dead_peers(listener)
+            if address == "::":  # accept IPv4, too, also where the system does not do so by default
+                listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            listener.bind((address, candidate))
+            listener.listen()  # two programs that start at once can both bind to a port, but only one can listen
+            return listener
+        except OSError as error:
+            listener.close()
+            if error.errno != errno.EADDRINUSE:
+                raise NetworkError(f"cannot serve pages at {address}:{candidate}: {error.strerror}") from error
+    raise AddressInUse(f"http://{address}:{_PORTS.start if port is None else port}")

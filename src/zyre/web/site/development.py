@@ -1,0 +1,148 @@
+"""Helps to develop with a phone in the hand: a saved page is loaded again at once, and its errors are logged.
+
+Each page gets a small script, zyre-develop.js, with a WebSocket of its own. So both work although the page's own script
+does not run, for example because of a syntax error.
+
+    page      first {key, page: path of its address, version}, then {file, line, message} for each error
+    server    the version of the page, as text: at first, and after each change
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import re
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+from urllib.parse import unquote
+
+from starlette.websockets import WebSocket, WebSocketDisconnect
+
+from zyre.errors import DecodeError
+from zyre.support.plain_text import safe
+from zyre.web.access.gate import entry_of
+from zyre.web.access.grants import NotAdmitted
+from zyre.web.connection.token_bucket import TokenBucket
+from zyre.web.connection.websocket import HELLO_TIME, close_socket, read_frame
+from zyre.web.files.page_sources import Sources, text_encoding
+from zyre.web.frames import Record, decode_frame, number_field, text_field
+
+__all__ = ["Development"]
+
+#: Seconds between two looks at the files. A change counts after the second look, because editors write in steps.
+_LOOK: Final = 0.1
+#: Errors per second that are logged, and at once. Each error is logged once, however many phones report it.
+_RATE: Final = 1.0
+_BURST: Final = 10
+#: Characters of an error message, and of a line of a script, that are logged.
+_LONGEST_MESSAGE: Final = 300
+_LONGEST_LINE: Final = 76
+#: Number of logged errors that are remembered.
+_MOST_ERRORS: Final = 1000
+#: The script must follow the doctype, or browsers use the rules of old pages.
+_DOCTYPE: Final = re.compile(
+    r"\ufeff?(?:\s*(?:<!--.*?-->\s*|<\?xml[^>]*>\s*)*+<!doctype[^>]*>)?", re.IGNORECASE | re.DOTALL
+)
+
+_log = logging.getLogger("zyre")
+
+
+class Development:
+    """Watches the open pages of a site. ``first`` is the file name of the first page."""
+
+    def __init__(self, sources: Sources, first: str) -> None:
+        self._sources, self._first = sources, first
+        self._pages: dict[Path, set[WebSocket]] = {}
+        self._versions: dict[Path, str] = {}
+        self._watcher: asyncio.Task[None] | None = None
+        self._logged: set[tuple[str, str]] = set()
+        self._bucket = TokenBucket(_RATE, _BURST)
+
+    def with_script(self, page: Path) -> bytes:
+        """Return the content of a page with the script. Its lines keep their numbers. Raises OSError."""
+        version, data = self._sources.version(page), page.read_bytes()
+        encoding = text_encoding(data)
+        errors = "surrogateescape" if encoding == "utf-8" else "replace"  # keeps the bytes of other encodings
+        text = data.decode(encoding, errors)
+        doctype = _DOCTYPE.match(text)
+        end = 0 if doctype is None else doctype.end()
+        script = f'<script src="/zyre-develop.js" data-version="{version}"></script>'
+        return f"{text[:end]}{script}{text[end:]}".encode(encoding, errors)
+
+    async def serve(self, websocket: WebSocket) -> None:
+        """Serve the script of one page until its connection ends."""
+        await websocket.accept()
+        try:
+            async with asyncio.timeout(HELLO_TIME):
+                hello, _ = decode_frame(await read_frame(websocket))
+            entry_of(websocket.scope).with_key(text_field(hello, "key"))
+            await self._follow(websocket, self._file(text_field(hello, "page")), text_field(hello, "version"))
+        except (DecodeError, NotAdmitted, TimeoutError) as error:
+            await close_socket(websocket, 1008, str(error))
+        except WebSocketDisconnect:
+            pass
+
+    def _file(self, address: str) -> Path:
+        """Return the file for the path of an address."""
+        name = self._first if address == "/" else unquote(address).lstrip("/") + "index.html" * address.endswith("/")
+        path = Path(os.path.normpath(self._sources.folder / name))
+        if not path.is_relative_to(self._sources.folder):
+            raise DecodeError("a page named a file outside the site")
+        return path
+
+    async def _follow(self, websocket: WebSocket, page: Path, loaded: str) -> None:
+        version = await asyncio.to_thread(self._sources.version, page)
+        self._versions.setdefault(page, version)
+        self._pages.setdefault(page, set()).add(websocket)
+        if self._watcher is None or self._watcher.done():
+            self._watcher = asyncio.create_task(self._watch())
+        try:
+            await _send(websocket, version)
+            while True:
+                error, _ = decode_frame(await read_frame(websocket))
+                if loaded == await asyncio.to_thread(self._sources.version, page):  # otherwise its lines have changed
+                    self._report(page, loaded, error)
+                await asyncio.sleep(_LOOK)
+        finally:
+            self._pages[page].discard(websocket)
+            if not self._pages[page]:
+                del self._pages[page], self._versions[page]
+
+    async def _watch(self) -> None:
+        before: dict[Path, str] = {}
+        while self._pages:
+            now = await asyncio.to_thread(self._look, tuple(self._pages))
+            for page, version in now.items():
+                if version == before.get(page) and version != self._versions.get(page, version):
+                    self._versions[page] = version
+                    for websocket in tuple(self._pages[page]):
+                        await _send(websocket, version)
+            before = now
+            await asyncio.sleep(_LOOK)
+
+    def _look(self, pages: tuple[Path, ...]) -> dict[Path, str]:
+        return {page: self._sources.version(page) for page in pages}
+
+    def _report(self, page: Path, version: str, error: Record) -> None:
+        address, line = text_field(error, "file"), int(number_field(error, "line", 0))
+        path = self._file(address) if address else page
+        place = f"{path.relative_to(self._sources.folder)}"[:_LONGEST_MESSAGE] + (f":{line}" if line else "")
+        text = safe(f"{place}: {text_field(error, 'message')[:_LONGEST_MESSAGE]}")
+        key = version, text
+        if key in self._logged or self._bucket.pause(time.monotonic()):
+            return
+        self._bucket.take()
+        if len(self._logged) >= _MOST_ERRORS:
+            self._logged.clear()
+        self._logged.add(key)
+        code = safe(self._sources.line(path, line).strip())
+        code = code if len(code) <= _LONGEST_LINE else f"{code[: _LONGEST_LINE - 1]}…"
+        _log.warning("%s", f"{text}\n    {code}" if code else text)
+
+
+async def _send(websocket: WebSocket, version: str) -> None:
+    with suppress(WebSocketDisconnect, RuntimeError, OSError):  # the page has disconnected
+        await websocket.send_text(version)

@@ -1,0 +1,80 @@
+"""Serves the steps by which a phone installs the authority of a household.
+
+A phone needs them before it trusts the encrypted pages, so they have a port of their own, without encryption. They
+contain no secret: the key of the site is only in the other link.
+"""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Final
+
+from starlette.applications import Starlette
+from starlette.requests import Request
+from starlette.responses import FileResponse, JSONResponse, Response
+from starlette.routing import Mount, Route
+
+from zyre.support.closing import Closing
+from zyre.support.syncing import write_file
+from zyre.web.files.site_files import SiteFiles
+from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.site.app import PAGES
+from zyre.web.site.household.authority import Authority
+
+__all__ = ["Setup"]
+
+#: The site gets a new certificate when the date has moved by this number of seconds, also because the clock was set.
+_RENEWAL: Final = 86400.0
+
+
+class Setup(Closing):
+    """Makes the certificate for a site at ``hosts`` and ``port``, and serves the steps at ``address``. Raises
+    InvalidConfig, AddressInUse, NetworkError."""
+
+    def __init__(self, household: str | os.PathLike[str] | bool, address: str, hosts: list[str], port: int) -> None:
+        self._authority, self._port = Authority(household), port
+        self.fingerprint = self._authority.fingerprint
+        with ExitStack() as stack:
+            path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")), "site.pem")
+            self._path, self._hosts = path, hosts
+            self._issue()
+            self.tls = (str(path), str(path))
+            """The files with the certificate of the site and with its key."""
+            routes = [
+                Route("/", lambda request: FileResponse(PAGES / "household" / "index.html")),
+                Route("/about", self._send_about),
+                Route("/household.crt", self._send_certificate),
+                Mount("/", SiteFiles(PAGES / "shared")),
+            ]
+            listener = stack.enter_context(listen(address, None))
+            self.url = f"http://{hosts[0]}:{listener.getsockname()[1]}/"
+            stack.callback(ServerThread(Starlette(routes=routes), listener, tick=self._renew).stop)
+            self._stack = stack.pop_all()
+
+    def _issue(self) -> None:
+        now = time.time()
+        self._path.parent.mkdir(mode=0o700, exist_ok=True)  # systems delete old temporary files
+        write_file(self._path, self._authority.issue(self._hosts))
+        self._issued_at = now
+
+    def _renew(self) -> None:
+        if abs(time.time() - self._issued_at) > _RENEWAL:
+            with suppress(OSError):  # such as a full disk: the next call tries again
+                self._issue()
+
+    def _send_about(self, request: Request) -> Response:
+        return JSONResponse({"name": self._authority.name, "fingerprint": self.fingerprint, "port": self._port})
+
+    def _send_certificate(self, request: Request) -> Response:
+        # Safari offers a profile only for this type. Android refuses to install it from a browser, and must save it.
+        is_saved = "saved" in request.query_params
+        kind = "application/octet-stream" if is_saved else "application/x-x509-ca-cert"
+        return Response(self._authority.certificate, media_type=kind)
+
+    def close(self) -> None:
+        """Stop the server."""
+        self._stack.close()

@@ -1,0 +1,214 @@
+"""``Page``: a folder with a page, as its program sees it; see docs/own-pages.md."""
+
+from __future__ import annotations
+
+import json
+import logging
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, ExitStack
+from functools import cached_property
+from hashlib import blake2b
+from pathlib import Path
+from socket import gethostname
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
+
+from zyre.errors import ZyreError
+from zyre.events import Event
+from zyre.node.node import Node
+from zyre.services.circles import Circles
+from zyre.web.access.ties import PAGE, Contents, Standing, Ties
+from zyre.web.files.shared_folder import SharedFolder, Sharing
+from zyre.web.limits import WebLimits
+from zyre.web.stores.gateway_machine import runner_of
+from zyre.web.stores.site_stores import state_file
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp
+
+    from zyre.state.shared import State
+
+__all__ = ["Caller", "Page", "Refusal", "Stranger", "Surroundings"]
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+_Entered = TypeVar("_Entered")
+
+_log = logging.getLogger("zyre")
+
+
+class Refusal(Exception):
+    """Raised by the program of a page to refuse a call. The page gets the text, which is a sentence for people."""
+
+
+class Caller(NamedTuple):
+    """The guest that has called the program of a page. ``address`` is its IP address, and ``is_host`` tells whether it
+    has the link that this computer has printed for its host."""
+
+    uuid: str
+    name: str
+    address: str
+    is_host: bool
+
+
+class Stranger(Caller):
+    """A guest with the link of a computer that is not tied to this one."""
+
+    __slots__ = ()
+
+
+class Surroundings(NamedTuple):
+    """The things that all pages of a site share."""
+
+    node: Node
+    data: Path
+    """The folder in which the site keeps its own files."""
+    key: str
+    """The key in the link for guests."""
+    report: Callable[..., None]
+    """Prints a result; see ``Page.report``."""
+    is_direct: bool
+    """Whether the link opens this page, and not a home page."""
+    is_encrypted: bool
+    ties: Ties | None = None
+    former_key: str | None = None
+    """The key to which the files of earlier versions belong, if it is not ``key``."""
+
+
+class Page:
+    """A page of ``zyre web``. The function ``start(page)`` in the file ``program.py`` of its folder gets this object
+    before the first phone connects."""
+
+    def __init__(self, name: str, source: Path, surroundings: Surroundings) -> None:
+        self.name, self.source, self.surroundings = name, source, surroundings
+        self.node = surroundings.node
+        """The node that serves the page."""
+        self.group = name.upper()
+        """The group that the page joins. Change it before the first use of ``state``."""
+        self.rights: Literal["all", "own", "maps"] = "all"
+        """The values of the state that guests may write: all, only their own, or only their own in maps. The host may
+        write all."""
+        self.stores_state = True
+        """Whether the state is there again after a restart. Change it before the first use of ``state``."""
+        self.is_private = False
+        self.ties = surroundings.ties or Ties(Circles())
+        self.item_of_call: Callable[[str, Mapping[str, Any]], str] | None = None
+        """Returns the item that a stranger needs for a call with these arguments. None if it needs none."""
+        self.status: Callable[[], str] = str
+        """Returns a few words for the home page and the terminal, such as "9 votes". Called every second."""
+        self.calls: dict[str, Callable[..., Any]] = {}
+        self.mounts: dict[str, ASGIApp] = {}
+        self.files: SharedFolder | None = None
+        self.hidden: list[Path] = []
+        """Files that no page of this site serves, also if they lie in its folder. Add them in ``start``."""
+        self.on_file: Callable[[Caller, str], None] = lambda guest, name: None
+        """Called with the guest that has uploaded a file, and its name. It must not wait."""
+        self.on_event: Callable[[Event], None] = lambda event: None
+        """Called with each event of the node."""
+        self.link_end = ""
+        """A secret behind the key in the link, which the page does not send."""
+        self.on_link: Callable[[str], None] = lambda url: None
+        """Called with the link for guests, when the server runs."""
+        self._ends = ExitStack()
+
+    @cached_property
+    def data(self) -> Path:
+        """A folder for the files of this program. It stays after the end."""
+        folder = self.surroundings.data / f"{self.name}.page"
+        folder.mkdir(parents=True, exist_ok=True)
+        return folder
+
+    @cached_property
+    def state(self) -> State:
+        """The shared state of the page's group: ``await room.state()`` in the page."""
+        store = state_file(self.surroundings.data, self.group) if self.stores_state else None
+        return self.node.state(self.group, store=store)
+
+    @property
+    def people(self) -> dict[str, dict[str, Any]]:
+        """The guests that have the page open, at all computers, by uuid. Each has ``name``, ``away``, and the fields
+        that it shows."""
+        with runner_of(self.node).use() as machine:
+            people, circles = machine.people, self.ties.circles
+            present = [(uuid, one) for uuid, one in people.present.items() if people.is_in(uuid, self.group, circles)]
+        return {uuid: {**json.loads(one.shown), "name": one.name, "away": one.away} for uuid, one in present}
+
+    def keep_private(self) -> None:
+        """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
+        gets a group of its own, so call this before the first use of ``state``."""
+        self.is_private = True
+        self.group += " " + blake2b(f"{gethostname()} {self.data!r}".encode(), digest_size=3).hexdigest()
+        self.ties.close(self.group, is_private=True)
+
+    def keep_personal(self) -> None:
+        """Keep strangers out of this page, its state and its document, unless they have one of its contents. Call this
+        after the last change of ``group``, and before the first use of ``state``."""
+        self.ties.close(self.group)
+        self.item_of_call = lambda call, arguments: PAGE
+
+    def set_contents(self, contents: Contents) -> None:
+        """Replace the contents by which a stranger can take part; see ``ties``."""
+        if not self.ties.is_own_cluster and contents != self.ties.contents.get(self.group, {}):
+            with runner_of(self.node).use() as machine:
+                machine.set_contents(self.ties, self.group, contents)
+
+    def strangers(self) -> list[Standing]:
+        """Return the standings of the strangers with the same site."""
+        with runner_of(self.node).use() as machine:
+            return machine.strangers(self.ties)
+
+    def call(self, function: _Function) -> _Function:
+        """Decorate a function that pages call by its name: ``await room.call("ring", {times: 2})``.
+
+        It gets a ``Caller``, and the fields as arguments. It returns a value for JSON, or the ``Path`` of a file.
+        Calls run at the same time, in several threads.
+        """
+        self.calls[function.__name__] = function
+        return function
+
+    def share(self, folder: Path, sharing: Sharing | None = None) -> SharedFolder:
+        """Let the page read and add the files in a folder: ``room.files``. Raises InvalidConfig."""
+        self.files = SharedFolder(folder, WebLimits(), sharing or Sharing())
+        self.ties.has_files |= not (self.files.is_common or self.is_private)
+        return self.files
+
+    def file(self, name: str) -> Path:
+        """Return the path of a file that pages see in the shared folder. Raises Refusal if there is none."""
+        path = None if self.files is None else self.files.find(name)
+        if path is None or not path.is_file():
+            raise Refusal("This file is not there any more.")
+        return path
+
+    def every(self, seconds: float, function: Callable[[], object]) -> None:
+        """Call a function again and again in a thread of its own, with a pause between the calls, until the end."""
+        end = threading.Event()
+
+        def repeat() -> None:
+            last = ""
+            while not end.wait(seconds):
+                try:
+                    function()
+                except Exception as error:
+                    if last != (last := repr(error)):  # once, because it may happen at each call
+                        _log.warning("%s: %s", self.name, error, exc_info=not isinstance(error, OSError | ZyreError))
+
+        thread = threading.Thread(target=repeat, name=f"zyre web {self.name}", daemon=True)
+        thread.start()
+        self.on_end(thread.join)
+        self.on_end(end.set)
+
+    def keep(self, context: AbstractContextManager[_Entered]) -> _Entered:
+        """Enter a context as ``with`` does, and leave it at the end."""
+        return self._ends.enter_context(context)
+
+    def on_end(self, function: Callable[[], object]) -> None:
+        """Call a function after the last phone was disconnected. The last one given is called first."""
+        self._ends.callback(function)
+
+    def report(self, kind: str, sentence: str, **fields: Any) -> None:
+        """Print a result: the sentence, or with ``--json`` an object of the type ``kind`` with the fields. An empty
+        sentence is not printed."""
+        self.surroundings.report(kind, sentence, **fields)
+
+    def close(self) -> None:
+        """End the program."""
+        self._ends.close()

@@ -1,0 +1,122 @@
+"""Lets a page call the functions of its program.
+
+    POST  calls/TOKEN/NAME      the arguments are a JSON object; or in the query, and the body is the argument ``body``
+    GET   calls/TOKEN/NAME?...  for pictures and films. NAME may have an ending, which players need
+
+The TOKEN names the guest and its link, and only pages that have joined get one. So unlike a service of the node, a
+function cannot be called by other nodes in the network.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import math
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.routing import Route
+
+from zyre.web.access.gate import entry_of
+from zyre.web.access.grants import Grant, NotAdmitted
+from zyre.web.access.received_links import Right
+from zyre.web.connection.gateway import Gateway
+from zyre.web.files.media.file_answer import FileAnswer
+from zyre.web.site.page import Caller, Page, Refusal, Stranger
+
+__all__ = ["ProgramCalls"]
+
+#: Size limit of the arguments in bytes. It has room for a large picture of a camera; files are uploaded.
+_LONGEST: Final = 8 << 20
+_FOREIGN: Final = "This belongs to the owner of another computer. Wait until your host is back."
+_TYPES: Final = {"str": str, "int": int, "float": float, "bool": bool, "list": list, "dict": dict, "bytes": bytes}
+
+
+class ProgramCalls:
+    """The calls of one page."""
+
+    def __init__(self, page: Page, gateway: Gateway) -> None:
+        self._page, self._gateway, self._access = page, gateway, gateway.access
+        self.route = Route("/calls/{token}/{name}", self._answer, methods=["GET", "POST"])
+
+    def token(self, uuid: str, grant: Grant) -> str:
+        """Return the text by which the calls of a guest are recognized."""
+        return f"{uuid}-{self._access.token(grant, self._purpose(uuid))}"
+
+    def _purpose(self, uuid: str) -> str:
+        return f"calls {self._page.name} {uuid}"
+
+    def caller(self, token: str) -> Caller:
+        """Return the guest of a token. Raises NotAdmitted."""
+        uuid, _, rest = token.partition("-")
+        return self._guest(uuid, self._access.right(self._access.grant_of(rest, self._purpose(uuid))), "")
+
+    def _guest(self, uuid: str, right: Right, address: str) -> Caller:
+        is_host = right.invitation.is_host and right.offer is None  # the program obeys only its own host
+        return (Caller if right.standing.is_tied else Stranger)(uuid, self._gateway.name_of(uuid), address, is_host)
+
+    async def _answer(self, request: Request) -> Response:
+        uuid, _, token = request.path_params["token"].partition("-")
+        right, page = entry_of(request.scope).with_token(token, self._purpose(uuid)), self._page
+        guest = self._guest(uuid, right, request.client.host if request.client else "")
+        name = request.path_params["name"].partition(".")[0]
+        function = self._page.calls.get(name)
+        if function is None:
+            return PlainTextResponse(f"The program of this page has no call {name!r}.", 404)
+        try:
+            arguments = _checked(function, await _arguments(request), set(request.query_params))
+        except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
+            return PlainTextResponse(f"The call {name!r} is wrong: {error}.", 400)
+        item_of = None if right.standing.is_tied else page.item_of_call
+        if item_of and not right.standing.has(page.group, item_of(name, arguments)):
+            raise NotAdmitted(_FOREIGN)
+        try:
+            if inspect.iscoroutinefunction(function):
+                result = await function(guest, **arguments)
+            else:
+                result = await run_in_threadpool(function, guest, **arguments)
+            if isinstance(result, Path):
+                if not right.standing.is_tied and page.group not in page.ties.personal:  # its content is not proven
+                    raise NotAdmitted(_FOREIGN)
+                result.stat()
+                return FileAnswer(result)
+        except Refusal as refusal:
+            return PlainTextResponse(str(refusal), 409)
+        except OSError as error:
+            return PlainTextResponse(f"The computer cannot use the file: {error.strerror}.", 507)
+        return result if isinstance(result, Response) else JSONResponse(result, headers={"Cache-Control": "no-store"})
+
+
+async def _arguments(request: Request) -> dict[str, Any]:
+    body = bytearray()
+    async for piece in request.stream():
+        body += piece
+        if len(body) > _LONGEST:
+            raise ValueError(f"it has over {_LONGEST >> 20} MiB")
+    if request.headers.get("content-type") == "application/octet-stream":
+        return {**request.query_params, "body": bytes(body)}
+    fields = json.loads(body or "{}")
+    json.dumps(fields, ensure_ascii=False, allow_nan=False).encode()  # half of an emoji would fail later, in a file
+    return {**request.query_params, **fields}
+
+
+def _checked(function: Callable[..., Any], arguments: Mapping[str, Any], texts: set[str]) -> dict[str, Any]:
+    """Return the arguments for a function, with the types that it names. Those in ``texts`` come from a query, and are
+    converted. The argument ``version`` only changes an address, so that browsers do not use their cache."""
+    signature = inspect.signature(function)
+    given = {name: value for name, value in arguments.items() if name != "version" or name in signature.parameters}
+    signature.bind(None, **given)
+    for name, parameter in signature.parameters.items():
+        hint = parameter.annotation
+        kind = _TYPES.get((hint if isinstance(hint, str) else getattr(hint, "__name__", "")).partition("[")[0])
+        if kind is None or name not in given:
+            continue
+        value = json.loads(given[name]) if name in texts and kind is not str else given[name]
+        given[name] = value = float(value) if kind is float and type(value) is int else value
+        if type(value) is not kind or (isinstance(value, float) and not math.isfinite(value)):
+            raise TypeError(f"{name} must be of the type {kind.__name__}")
+    return given

@@ -1,0 +1,398 @@
+"""Serves a site, and makes the links to it. Its pages join the cluster as guests."""
+
+from __future__ import annotations
+
+import logging
+import os
+import secrets
+import socket
+from collections.abc import Iterable
+from contextlib import ExitStack
+from dataclasses import replace
+from importlib.util import find_spec
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
+from urllib.parse import quote
+
+from zyre.errors import InvalidConfig, NodeNotStarted
+from zyre.node.base import BaseNode
+from zyre.support.closing import Closing
+from zyre.support.installation import how_to_install
+from zyre.support.textfiles import user_path
+from zyre.valid_names import check_collection, check_group
+from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
+from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.served_site import ServedSite
+from zyre.web.access.ties import Ties, digest_of, ties_of
+from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.files.single_page import group_of
+from zyre.web.http.certificate import check_certificate
+from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.limits import WebLimits
+from zyre.web.site.addresses import bind_address, link_hosts
+from zyre.web.site.app import WebApp
+from zyre.web.site.qr import qr_svg, qr_text
+from zyre.web.site.wifi import Wifi
+from zyre.web.stores.gateway_machine import runner_of
+
+if TYPE_CHECKING:
+    from zyre.web.site.household.setup import Setup
+
+__all__ = [
+    "Link",
+    "Listening",
+    "Site",
+    "app",
+    "new_invitation",
+    "new_key",
+    "serve",
+    "serve_folder",
+    "folder_ties",
+    "start_site",
+]
+
+#: Characters of the keys in links: letters and digits that cannot be confused in any font.
+_ALPHABET: Final = "23456789abcdefghjkmnpqrstuvwxyz"
+_KEY_LENGTH: Final = 8
+
+_log = logging.getLogger("zyre")
+
+
+def new_key(length: int = _KEY_LENGTH) -> str:
+    """Return a random text for a link."""
+    return "".join(secrets.choice(_ALPHABET) for _ in range(length))
+
+
+def new_invitation(
+    groups: Iterable[str] = (),
+    *,
+    read_only: bool = False,
+    seconds: float | None = None,
+    guests: int = 200,
+    key: str | None = None,
+    documents: Iterable[str] = (),
+    once: bool = False,
+    rights: Rights = "all",
+) -> Invitation:
+    """Return an invitation with a new key. With a link that contains this key, up to ``guests`` web pages at a time may
+    join ``groups`` and edit ``documents``, for ``seconds`` or without end. With ``read_only`` they may not send, and
+    with ``once`` only the first page may join. Raises InvalidName, InvalidConfig."""
+    if rights not in get_args(Rights):
+        raise InvalidConfig(f"rights= is 'all', 'own' or 'nothing', not {rights!r}")
+    if guests < 1 or (seconds is not None and seconds <= 0):
+        raise InvalidConfig("a link needs room for at least one guest, and a time above 0")
+    if not isinstance(key, str | None):
+        raise InvalidConfig(f"the key of a link is a text: write key='{key}'")
+    expires = float("inf") if seconds is None else steady_time() + seconds
+    chosen = new_key() if key is None else key
+    names = check_collection("groups", groups)
+    wanted = frozenset(group if group == EVERY_GROUP else check_group(group) for group in names)
+    editable = frozenset(map(check_group, check_collection("documents", documents)))  # the rules are those of groups
+    if editable and find_spec("pycrdt") is None:
+        raise InvalidConfig(f"documents= needs pycrdt; {how_to_install('documents')}")
+    return Invitation(
+        chosen, wanted, read_only or rights == "nothing", expires, guests, editable, once, rights == "own"
+    )
+
+
+def _for_page(invitation: Invitation, path: str | os.PathLike[str] | None) -> Invitation:
+    """Return the invitation for a site. If that is one file, and no groups were given, the file names them."""
+    if invitation.groups or path is None or not os.path.isfile(user_path(path)):
+        return invitation
+    group = group_of(Path(user_path(path)))
+    return replace(invitation, groups=frozenset({group}), main=group)
+
+
+def _check_pages(path: str) -> None:
+    if os.path.isdir(path):
+        if not os.path.isfile(os.path.join(path, "index.html")):
+            _log.warning(
+                "%s has no index.html, so the link shows a list of its files. Anyone in this network can read them",
+                path,
+            )
+    elif not (os.path.isfile(path) and path.lower().endswith(PAGE_TYPES)):
+        raise InvalidConfig(f"{path!r} is not a folder with pages, nor a file with the ending .html")
+
+
+class Listening(NamedTuple):
+    """Where a server listens, and how it encrypts; see ``serve``."""
+
+    port: int | None = None
+    address: str | None = None
+    hosts: tuple[str, ...] = ()
+    tls: str | os.PathLike[str] | None = None
+    tls_key: str | os.PathLike[str] | None = None
+    household: str | os.PathLike[str] | bool = False
+
+
+class Link:
+    """A link to a web page that joins the cluster. It contains the key that the page needs to join."""
+
+    def __init__(self, url: str) -> None:
+        self.url = url
+
+    @property
+    def qr(self) -> str:
+        """QR code for a terminal."""
+        return qr_text(self.url)
+
+    @property
+    def svg(self) -> str:
+        """QR code as an SVG picture."""
+        return qr_svg(self.url)
+
+    def __str__(self) -> str:
+        return self.url
+
+
+class Site(Link, Closing):
+    """A running web server. Its thread has an event loop of its own, so it works beside threads, asyncio, trio and
+    GUIs. Use it in a ``with`` block, or call ``close``."""
+
+    def __init__(
+        self,
+        app: WebApp,
+        sockets: list[socket.socket],
+        hosts: list[str],
+        first: Invitation,
+        name: str,
+        tls: tuple[str, str] | None,
+        private: frozenset[str] = frozenset(),
+        setup: Setup | None = None,
+        ties: Ties | None = None,
+        history: LinkHistory | None = None,
+    ) -> None:
+        self._setup = setup
+        self.setup: Link | None = None if setup is None else Link(setup.url)
+        """With ``household``: the link to the steps by which a phone comes to trust the household."""
+        self.fingerprint = "" if setup is None else setup.fingerprint
+        """With ``household``: the SHA-256 hash of its certificate, which people compare with that on the phone."""
+        scheme = "http" if tls is None else "https"
+        self.port: int = sockets[0].getsockname()[1]
+        self._app, self._key = app, first.key
+        origins = [f"{scheme}://{host}:{self.port}" for host in hosts]
+        self._places = [f"{origin}/" for origin in origins]
+        gateway, access, ties = app.gateway, app.gateway.access, ties or ties_of(app.gateway.node)
+        ties.private |= private
+        access.site = ServedSite(name, origins, access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
+        app.host = f"{hosts[0]}:{self.port}"
+        self.urls = tuple(f"{place}#{quote(first.key)}" for place in self._places)
+        """The link to the site, once for each address of this computer. ``url`` is the first one."""
+        super().__init__(self.urls[0])
+        largest = max(2 * gateway.limits.frame, gateway.limits.edit)
+        self._server = ServerThread(app, sockets[0], tls, largest, self._restore, gateway.farewell)
+        self._announce()
+
+    def _announce(self) -> None:
+        """Send the addresses of this site and its invitations (keys for links) to the other nodes that serve it."""
+        with runner_of(self._app.gateway.node).use() as directory:
+            directory.open(self._app.gateway.access.site)
+
+    def _restore(self) -> None:
+        self._app.gateway.stores.restore(tuple(self._app.gateway.access.invitations.values()))
+
+    def invite(
+        self,
+        groups: Iterable[str] = (),
+        *,
+        read_only: bool = False,
+        seconds: float | None = None,
+        guests: int = 200,
+        documents: Iterable[str] = (),
+        once: bool = False,
+        rights: Rights = "all",
+        key: str | None = None,
+        private: bool = False,
+    ) -> Link:
+        """Return another link to the site, with the rights that the arguments describe; see ``serve``. With ``once``,
+        only the first page that opens the link may join, but this page may be reloaded. Pages that were opened with a
+        ``private`` link invite others with the first link of the site, not with their own."""
+        invitation = new_invitation(
+            groups,
+            read_only=read_only,
+            seconds=seconds,
+            guests=guests,
+            documents=documents,
+            once=once,
+            rights=rights,
+            key=key,
+        )
+        access = self._app.gateway.access
+        first = access.invitations.get(self._key)
+        if invitation.key == self._key:
+            raise InvalidConfig("the first link of this site has the same key; each link needs its own")
+        if first is not None and first.main and not invitation.groups:
+            invitation = replace(invitation, groups=first.groups, main=first.main)
+        access.add(replace(invitation, is_private=private))
+        self._announce()
+        return self.link(invitation.key)
+
+    def show_wifi(self, wifi: Wifi | None) -> None:
+        """Let the button "Invite" on the pages show a code for this Wi-Fi, too."""
+        self._app.wifi = wifi
+
+    def link(self, key: str) -> Link:
+        """Return the link that has a key of this site."""
+        return Link(f"{self._places[0]}#{quote(key)}")
+
+    @property
+    def guests(self) -> int:
+        """Number of web pages that have joined the cluster."""
+        return len(self._app.gateway.sessions)
+
+    def close(self) -> None:
+        """Stop the server. All pages that have joined the cluster through it leave. A second call does nothing."""
+        with runner_of(self._app.gateway.node).use() as directory:
+            directory.close(self._app.gateway.access.site)
+        self._server.stop()
+        if self._setup is not None:
+            self._setup.close()
+
+    def __repr__(self) -> str:
+        return f"<Site {self._places[0]}, {self.guests} guests>"  # the key is left out, because a repr may be logged
+
+
+def serve(
+    node: BaseNode,
+    folder: str | os.PathLike[str] | None = None,
+    *,
+    groups: Iterable[str] = (),
+    read_only: bool = False,
+    seconds: float | None = None,
+    guests: int = 200,
+    port: int | None = None,
+    address: str | None = None,
+    hosts: Iterable[str] = (),
+    latest: Iterable[str] = (),
+    limits: WebLimits | None = None,
+    key: str | None = None,
+    files: str | os.PathLike[str] | None = None,
+    tls: str | os.PathLike[str] | None = None,
+    tls_key: str | os.PathLike[str] | None = None,
+    documents: Iterable[str] = (),
+    rights: Rights = "all",
+    store: str | os.PathLike[str] | None = None,
+    develop: bool = False,
+    household: str | os.PathLike[str] | bool = False,
+) -> Site:
+    """Serve the pages in a folder, or one HTML file, and let them join the cluster as guests of a running node.
+
+    The link in ``site.url`` and ``site.qr`` allows up to ``guests`` pages at a time to join ``groups``, for ``seconds``
+    or without end, and to send unless ``read_only``. In the groups of ``latest``, a slow page gets only the newest
+    message of each sender. Without ``groups``, one file gets those that it names, and one with its name in capitals.
+
+    Pages share the state and the event log of their groups. With ``rights="own"``, they may not change the values of
+    others. ``store`` is a folder in which these states are kept. With ``develop``, open pages are loaded again when
+    their files were saved, and errors in their scripts are logged.
+
+    ``key`` is the secret text in the link, by default a new random one. If a program gives ``key`` and ``port``, the
+    link stays the same after a restart: printed codes stay valid, and open pages continue.
+
+    ``files`` is a folder: pages can download its files, and upload files to it. ``documents`` are names of documents
+    that editors in pages can open; see docs/documents.md.
+
+    ``port`` is by default the first free one from 8080. ``address`` is where the server listens: by default on all
+    addresses, or on loopback if the node uses loopback. ``hosts`` are further names of this computer; the link contains
+    the first of them.
+
+    ``tls`` is a certificate in PEM that browsers trust, followed by its chain, and ``tls_key`` its private key if that
+    is in another file. With ``household``, the authority of a household makes the certificate: True for the one in
+    the home folder, or its folder; see docs/household.md. Without these arguments, the pages are not encrypted.
+
+    Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
+    valid at all of them, and when a node dies, its pages continue at another. The link opens the ``files`` of another
+    node only if both are tied: by ``groups``, the same ``key``, a household, or a secured or named cluster.
+
+    Raises InvalidName, InvalidConfig, NodeNotStarted, AddressInUse, NetworkError, and UsageError for a node in the
+    simulator.
+    """
+    if not node.endpoint:
+        raise NodeNotStarted("zyre.web.serve")
+    node._real_host("zyre.web.serve()")
+    invitation = new_invitation(
+        groups, read_only=read_only, seconds=seconds, guests=guests, key=key, documents=documents, rights=rights
+    )
+    listening = Listening(port, address, tuple(check_collection("hosts", hosts)), tls, tls_key, household)
+    ties, history = folder_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
+    options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
+    return serve_folder(node, folder, invitation, listening, ties, history, **options)
+
+
+def folder_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
+    """Return the ties for ``serve_folder``. ``is_chosen`` tells whether a person has chosen the key."""
+    return ties_of(node, bool(invitation.groups - {EVERY_GROUP}), invitation if is_chosen else None)
+
+
+def serve_folder(
+    node: BaseNode,
+    folder: str | os.PathLike[str] | None,
+    invitation: Invitation,
+    listening: Listening,
+    ties: Ties,
+    history: LinkHistory,
+    **options: Any,
+) -> Site:
+    """Like ``serve``. ``options`` are arguments for ``WebApp``."""
+    if folder is not None:
+        _check_pages(folder := user_path(folder))
+    name = " ".join(["" if folder is None else Path(folder).resolve().name, *sorted(invitation.groups)])
+    invitation = _for_page(invitation, folder)
+    application = WebApp(node, folder, [invitation], hosts=listening.hosts, **options)
+    ties.has_files = bool(application.gateway.stores.files)
+    return start_site(application, invitation, name, listening, ties, history)
+
+
+def start_site(
+    application: WebApp, first: Invitation, name: str, listening: Listening, ties: Ties, history: LinkHistory
+) -> Site:
+    """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, as far as
+    the ``ties`` permit. Raises InvalidConfig, AddressInUse, NetworkError."""
+    node, (port, address, names, tls, tls_key, household) = application.gateway.node, listening
+    node._open_clock()  # it needs two seconds to settle, which the first page would otherwise wait
+    bound = bind_address(node) if address is None else address
+    places = list(dict.fromkeys((*names, *link_hosts(node, bound))))
+    with ExitStack() as stack:
+        keys = setup = None
+        if tls is not None and household:
+            raise InvalidConfig(
+                "a site has either a certificate of its own (--tls), or one of the household (--encrypt)"
+            )
+        if tls is not None:
+            check_certificate(*(keys := (user_path(tls), user_path(tls_key or tls))))
+        listener = stack.enter_context(listen(bound, port))
+        if household:
+            from zyre.web.site.household.authority import Authority
+            from zyre.web.site.household.setup import Setup
+
+            ties.secrets.append(digest_of(Authority(household).secret))
+            setup = stack.enter_context(Setup(household, bound, places, listener.getsockname()[1]))
+            keys = setup.tls
+        site = Site(application, [listener], places, first, name, keys, setup=setup, ties=ties, history=history)
+        stack.pop_all()
+    return site
+
+
+def app(
+    node: BaseNode,
+    folder: str | os.PathLike[str] | None = None,
+    *,
+    groups: Iterable[str] = (),
+    read_only: bool = False,
+    guests: int = 200,
+    key: str = "",
+    hosts: Iterable[str] = (),
+    latest: Iterable[str] = (),
+    limits: WebLimits | None = None,
+    files: str | os.PathLike[str] | None = None,
+    documents: Iterable[str] = (),
+    rights: Rights = "all",
+    store: str | os.PathLike[str] | None = None,
+) -> WebApp:
+    """Return an ASGI application for a program with a web server of its own: ``fastapi.mount("/room", app(node))``.
+
+    Without a ``key``, every page that reaches the application may join, so the program itself must decide which pages
+    reach it.
+    """
+    invitation = new_invitation(groups, read_only=read_only, guests=guests, key=key, documents=documents, rights=rights)
+    invitations = [_for_page(invitation, folder)]
+    return WebApp(node, folder, invitations, hosts=hosts, limits=limits, latest=latest, files=files, store=store)

@@ -1,0 +1,95 @@
+"""The stores that pages only read: the people in a group, and the files in the shared folder."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+
+from zyre.identity import PeerId
+from zyre.node.base import BaseNode
+from zyre.services.circles import circles_of
+from zyre.web.frames import json_text
+from zyre.web.stores.gateway_machine import runner_of
+from zyre.web.stores.store import Store
+
+__all__ = ["FilesStore", "PeopleStore"]
+
+#: Seconds between two looks at the shared folder, because other programs can change it. The pause is at least
+#: ``_REST`` times as long as a look, so that a large folder does not keep a small computer busy.
+_LOOK: Final = 0.2
+_REST: Final = 20
+_LONGEST_PAUSE: Final = 10.0
+
+
+class PeopleStore(Store):
+    """The guests in a group, at all gateways. The fields that a guest shows are an item of their own, because they
+    change far more often than its name."""
+
+    def __init__(self, name: str, node: BaseNode, group: str) -> None:
+        super().__init__(name)
+        self._group = group
+        self._runner, self._circles = runner_of(node), circles_of(node)
+        self._changed: deque[str] = deque()
+
+    async def serve(self) -> None:
+        """Pass changes of people to the pages."""
+        with self._runner.use() as machine:
+            people = machine.people
+            people.listeners.add(self._on_change)
+            self._changed.extend(people.present)
+
+        def on_circle(group: str, peer: PeerId) -> None:
+            self._changed.extend(people.present)
+            self.wake()
+
+        self._circles.listeners.append(on_circle)
+        try:
+            while True:
+                for uuid in {self._changed.popleft() for _ in range(len(self._changed))}:
+                    person = people.present.get(uuid)
+                    if person is None or not people.is_in(uuid, self._group, self._circles):
+                        self.index.delete((uuid, "is"), json_text([uuid, "is"]))
+                        self.index.delete((uuid, "shows"), json_text([uuid, "shows"]))
+                        continue
+                    about = {"name": person.name, "color": person.color, "since": person.since, "away": person.away}
+                    self.index.put((uuid, "is"), json_text([uuid, "is", about]))
+                    self.index.put((uuid, "shows"), f'[{json_text(uuid)},"shows",{person.shown}]')
+                self.publish()
+                await self.wait(None)
+        finally:
+            self._circles.listeners.remove(on_circle)
+            with self._runner.use():
+                people.listeners.discard(self._on_change)
+
+    def _on_change(self, uuid: str) -> None:
+        self._changed.append(uuid)
+        self.wake()
+
+
+class FilesStore(Store):
+    """The files in the shared folder, as ``read`` returns them."""
+
+    def __init__(self, name: str, read: Callable[[], list[dict[str, Any]]]) -> None:
+        super().__init__(name)
+        self._read = read
+
+    async def serve(self) -> None:
+        """Pass changes of the folder to the pages."""
+        before: dict[str, dict[str, Any]] = {}
+        while True:
+            began = time.monotonic()
+            with suppress(OSError):  # its drive is not there at the moment, which does not delete the files
+                if self.followers:
+                    files = {file["name"]: file for file in await asyncio.to_thread(self._read)}
+                    for name in before.keys() - files.keys():
+                        self.index.delete(name, json_text([name]))
+                    for name, file in files.items():
+                        if file != before.get(name):
+                            self.index.put(name, json_text([name, file]))
+                    before = files
+            self.publish()
+            await self.wait(min(_LONGEST_PAUSE, max(_LOOK, _REST * (time.monotonic() - began))))

@@ -1,0 +1,156 @@
+"""Connects pages with ``node.eventlog``.
+
+A record of a page has two frames of JSON: its value, and an object with the ``name`` and the ``uuid`` of the guest and
+an ``id``. Pages repeat a record until it is confirmed, and the ``id`` shows that the log already has it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import b64encode
+from contextlib import suppress
+from typing import Any, Final
+
+from zyre.errors import NodeStopped, PayloadError, StoreError, UsageError
+from zyre.eventlog.log import EventLog
+from zyre.eventlog.receipt import Receipt
+from zyre.eventlog.records import Record as LogRecord
+from zyre.node.base import BaseNode
+from zyre.state.guest_writes import DONE, Outcome
+from zyre.state.values import encode_value
+from zyre.web.frames import Record, json_text
+from zyre.web.limits import WebLimits
+from zyre.web.stores.store import Follower, Store, Writer
+from zyre.web.stores.write_frames import read_batch
+
+__all__ = ["LogStore"]
+
+#: Longest time in seconds to wait for the earlier records of other members.
+_PATIENCE: Final = 10.0
+#: Seconds between two checks whether there still is another member that can confirm a record.
+_LOOK: Final = 0.5
+
+
+class LogStore(Store):
+    """The latest records in the event log of a group. ``keep`` is the time in seconds for which the node keeps them,
+    or None for its default."""
+
+    def __init__(self, name: str, node: BaseNode, group: str, limits: WebLimits, keep: float | None) -> None:
+        super().__init__(name)
+        self._node, self._group, self._limits, self._keep = node, group, limits, keep
+        self._log: EventLog | None = None
+        self._receipt: Receipt | None = None
+        """Receipt of the latest record of any page. A repeated batch waits for it, too."""
+        self._jobs: set[asyncio.Task[None]] = set()
+        self._unread: set[str] = set()
+        """The ids of records that were appended, but are not in the index yet."""
+
+    async def serve(self) -> None:
+        """Pass the records of the log to the pages."""
+        log = await asyncio.to_thread(lambda: self._node.eventlog(self._group, keep_seconds=self._keep))
+        await log.wait_complete_async(_PATIENCE)
+        reading = log.read()
+        try:
+            old = await asyncio.to_thread(lambda: [one for one in reading.at_hand() if isinstance(one, LogRecord)])
+            for record in sorted(old, key=lambda record: record.time)[-self._limits.records :]:
+                self._note(record)
+            self._log = log
+            self.publish()
+            while True:
+                for entry in (await reading.get_async(), *reading.at_hand()):
+                    if isinstance(entry, LogRecord):
+                        self._note(entry)
+                self.publish()
+        finally:
+            reading.close()
+            for job in self._jobs:
+                job.cancel()
+
+    def _note(self, record: LogRecord) -> None:
+        item = {"id": f"{record.writer} {record.life} {record.number}", "name": record.name, "uuid": record.writer}
+        item |= _guest_of(record)
+        self._unread.discard(item["id"])
+        if item["id"] in self.index:  # two gateways have appended it, because the first one has died
+            return
+        self.index.put(item["id"], _encode({**item, "time": record.time}, record))
+        while len(self.index) > self._limits.records or self.index.size > self._limits.state:
+            self.index.forget_oldest()
+
+    def write(self, follower: Follower, writer: Writer, record: Record) -> None:
+        """Begin to append the records of a page. Raises DecodeError."""
+        job = asyncio.create_task(self._append_all(follower, writer, *read_batch(record)))
+        self._jobs.add(job)
+        job.add_done_callback(self._jobs.discard)
+
+    async def _append_all(
+        self, follower: Follower, writer: Writer, page: str, number: int, writes: list[Record]
+    ) -> None:
+        log = self._log
+        assert log is not None
+        outcomes, ids = [], [f"{writer.uuid} {page} {number} {index}" for index in range(len(writes))]
+        with suppress(NodeStopped):  # ``serve`` ends, too, and the page repeats its batch
+            for id, write in zip(ids, writes, strict=True):
+                try:
+                    _require_room(log)
+                    await self._append(log, writer, id, write.get("value"))
+                    outcomes.append(DONE)
+                except StoreError as error:
+                    outcomes.append(Outcome("disk", f"Not saved: {error}."))
+                except UsageError as error:
+                    outcomes.append(Outcome("value", str(error)))
+            try:
+                if self._receipt is not None:
+                    await _wait_until_safe(log, self._receipt)
+            except StoreError:
+                message = "The disk of the host cannot be written: this record is lost if the host stops now."
+                outcomes = [one if one.why else Outcome("disk", message) for one in outcomes]
+            while not (follower.is_closed or self._unread.isdisjoint(ids)):
+                await asyncio.sleep(0.002)
+            follower.answer(number, outcomes)
+
+    async def _append(self, log: EventLog, writer: Writer, id: str, value: object) -> None:
+        if id in self.index or id in self._unread:
+            return
+        frames = (
+            encode_value("record", value),
+            json.dumps({"name": writer.name, "uuid": writer.uuid, "id": id}).encode(),
+        )
+        self._unread.add(id)
+        receipt = await log.append_async(*frames)
+        self._receipt = max(receipt, self._receipt or receipt, key=lambda one: one.number)
+
+
+def _require_room(log: EventLog) -> None:
+    """Raise StoreError if the latest records could not be written to the disk."""
+    if log._disk is not None and log._disk.failure:
+        raise StoreError(f"the disk of the host cannot be written ({log._disk.failure})")
+
+
+async def _wait_until_safe(log: EventLog, receipt: Receipt) -> None:
+    """Wait until a record is on this node's disk, if it has a store, and at another member, if there is one. Raises
+    StoreError."""
+    if log._disk is not None:
+        await receipt.wait_stored_async()
+    while log.members and not await receipt.wait_async(2, _LOOK):
+        pass
+
+
+def _guest_of(record: LogRecord) -> dict[str, str]:
+    """Return ``id``, ``name`` and ``uuid`` for a record of a page, and nothing for other records."""
+    with suppress(PayloadError):
+        match record.json(1) if len(record.content) == 2 else None:
+            case {"id": str(id), "name": str(name), "uuid": str(uuid)}:
+                return {"id": id, "name": name, "uuid": uuid}
+    return {}
+
+
+def _encode(item: dict[str, Any], record: LogRecord) -> str:
+    """Return the item for a record. Its value is the first frame: as JSON, as text, or in Base64."""
+    with suppress(PayloadError, ValueError, RecursionError):
+        return json_text({**item, "value": record.json()})
+    first = bytes(record.content[0])
+    try:
+        return json_text({**item, "value": first.decode()})
+    except UnicodeDecodeError:
+        return json_text({**item, "base64": b64encode(first).decode()})

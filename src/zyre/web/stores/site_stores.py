@@ -1,0 +1,118 @@
+"""All stores of a site. Each is opened for the first page that wants it, and stays open for the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.errors import UsageError
+from zyre.eventlog.reader_positions import file_name
+from zyre.node.base import BaseNode
+from zyre.valid_names import check_group
+from zyre.web.access.grants import Access, Grant, NotAdmitted
+from zyre.web.access.invitation import Invitation
+from zyre.web.files.shared_folder import SharedFolder
+from zyre.web.limits import WebLimits
+from zyre.web.stores.list_stores import FilesStore, PeopleStore
+from zyre.web.stores.log_store import LogStore
+from zyre.web.stores.state_store import StateStore
+from zyre.web.stores.store import Store
+
+__all__ = ["Stores", "state_file"]
+
+#: Largest number of stores of a site. With a link to all groups, a page could otherwise open any number of them.
+_MOST: Final = 1000
+#: Seconds for which a site with a store keeps the records of event logs.
+_KEEP: Final = 100 * 366 * 86400.0
+
+
+def state_file(folder: Path, group: str) -> Path:
+    """Return the file in which a site keeps the shared state of a group."""
+    return folder / f"{file_name(group)}.state"
+
+
+class Stores:
+    """The stores of a site. ``files`` is its shared folder, and ``folder`` is where it keeps shared states."""
+
+    def __init__(
+        self, node: BaseNode, access: Access, limits: WebLimits, files: SharedFolder | None, folder: Path | None
+    ) -> None:
+        self._node, self._access, self._limits, self._folder = node, access, limits, folder
+        self.files = {} if files is None else {"": files}
+        """The shared folders, by the prefix of their page."""
+        self.unstored: set[str] = set()
+        """Groups with a state that is not kept in ``folder``."""
+        self.guarded: set[str] = set()
+        """Groups with a state in which guests with limited rights write only to maps and counters."""
+        self._stores: dict[str, Store] = {}
+
+    def open(self, name: str, invitation: Invitation, prefix: str = "", grant: Grant | None = None) -> Store:
+        """Return a store: "files", or "state", "log" or "people" with a space and a group. Raises UsageError with a
+        sentence for people if the link does not permit it."""
+        kind, _, group = name.partition(" ")
+        if name != "files" and not invitation.permits(group):
+            raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
+        foreign = None if grant is None or grant.is_own else grant  # it may open only some files
+        place = f"{name}{prefix} {foreign}" if name == "files" else name
+        store = self._stores.get(place)
+        if store is None or store.task.done():
+            self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
+            if len(self._stores) >= _MOST:
+                raise UsageError(f"This site has {_MOST} states and logs, which is the limit.")
+            store = self._stores[place] = self._make(name, kind, group, prefix, foreign)
+        return store
+
+    def _is_kept(self, store: Store) -> bool:
+        if isinstance(store, PeopleStore | FilesStore) and not store.followers:
+            store.task.cancel()
+            return False
+        return not store.task.done()
+
+    def _make(self, name: str, kind: str, group: str, prefix: str, foreign: Grant | None) -> Store:
+        if name == "files":
+            if prefix not in self.files:
+                raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
+            folder = self.files[prefix]
+            if foreign is not None:
+                return FilesStore(name, partial(self._visible_files, folder, foreign))
+            store = FilesStore(name, folder.files)
+            folder.on_upload = store.wake
+            return store
+        check_group(group)
+        if kind == "state":
+            return StateStore(name, self._node, group, self._limits, self._path(group))
+        if kind == "log":
+            return LogStore(name, self._node, group, self._limits, None if self._folder is None else _KEEP)
+        if kind == "people":
+            return PeopleStore(name, self._node, group)
+        raise UsageError(f"There is no store {kind!r}.")
+
+    def _visible_files(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:
+        try:
+            is_visible = folder.visible(self._access.right(grant), grant.group)
+        except NotAdmitted:
+            return []
+        return [file for file in folder.files() if is_visible(file["name"])]
+
+    def _path(self, group: str) -> Path | None:
+        return None if self._folder is None or group in self.unstored else state_file(self._folder, group)
+
+    def restore(self, invitations: Iterable[Invitation]) -> None:
+        """Open the states that an earlier run has stored, so that programs get them before any page has returned."""
+        for invitation in invitations:
+            for group in invitation.groups:
+                if (path := self._path(group)) is not None and path.exists():
+                    self.open(f"state {group}", invitation)
+
+    def authors(self) -> dict[str, str]:
+        """Return the names of the guests that have written to a state, by uuid."""
+        states = [store for store in self._stores.values() if isinstance(store, StateStore)]
+        return {uuid: name for state in states for uuid, name in state.authors.items()}
+
+    def close(self) -> None:
+        """Stop following the states and logs. They stay open on the node."""
+        for store in self._stores.values():
+            store.task.cancel()
+        self._stores.clear()

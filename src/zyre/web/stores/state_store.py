@@ -1,0 +1,170 @@
+"""Connects pages with ``node.state``."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from base64 import b64encode
+from collections import OrderedDict
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from zyre.errors import DecodeError, InvalidConfig
+from zyre.node.base import BaseNode
+from zyre.services.machine import ANSWER_TIME
+from zyre.state import State
+from zyre.state.guest_access import Entry, GuestAccess, Mark
+from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Room
+from zyre.web.frames import Record, json_text
+from zyre.web.limits import WebLimits
+from zyre.web.stores.gateway_machine import runner_of
+from zyre.web.stores.store import Follower, Store, Writer
+from zyre.web.stores.write_frames import read_batch, read_write
+
+__all__ = ["StateStore"]
+
+#: Flags of an item: its writer had not seen the value that it replaces; its value is bytes in Base64.
+_UNSEEN: Final = 1
+_BYTES: Final = 2
+#: Longest time in seconds to wait for writes of other nodes that are on their way.
+_PATIENCE: Final = 5.0
+#: Seconds between two checks while something waits for other nodes, and at other times.
+_SOON: Final = 0.02
+_SELDOM: Final = 1.0
+#: Seconds without any confirmation after which the other members are asked for one.
+_REMIND: Final = 0.25
+#: Number of authors with names that new guests do not get.
+_MOST_AUTHORS: Final = 10_000
+
+
+class _Job(NamedTuple):
+    """A batch that was not written yet."""
+
+    follower: Follower
+    batch: GuestBatch
+
+
+class _Written(NamedTuple):
+    """A batch that was not confirmed yet. ``time`` is the time of its items."""
+
+    job: _Job
+    outcomes: list[Outcome]
+    time: int
+
+
+class StateStore(Store):
+    """The shared state of a group. With ``path``, it is kept in that file.
+
+    A write is confirmed when it is in the node's store, if there is one, and when another member has it, if there is
+    one. Writes with a condition wait until it is this node's turn; see ``Turns``.
+    """
+
+    def __init__(self, name: str, node: BaseNode, group: str, limits: WebLimits, path: Path | None) -> None:
+        super().__init__(name)
+        self.authors: OrderedDict[str, str] = OrderedDict()
+        """The names of the guests that have written values, by uuid."""
+        self._node, self._group, self._path = node, group, path
+        self._room = Room(limits.keys, limits.state)
+        self._runner = runner_of(node)
+        self._plain: list[_Job] = []
+        self._conditional: list[_Job] = []
+        self._written: list[_Written] = []
+        self._remind_at = 0.0
+        self._blocked_since: float | None = None
+
+    def write(self, follower: Follower, writer: Writer, record: Record) -> None:
+        """Begin to process a batch of a page. Raises DecodeError."""
+        page, number, records = read_batch(record)
+        writes = [read_write(one) for one in records]
+        is_repeated = record.get("repeated") is True
+        batch = GuestBatch(writer.uuid, writer.name, page, number, writes, writer.rights != "all", is_repeated)
+        if batch.has_condition and len(writes) > 1:
+            raise DecodeError("a write with a condition is not alone in its batch")
+        (self._conditional if batch.has_condition else self._plain).append(_Job(follower, batch))
+        self.wake()
+
+    async def serve(self) -> None:
+        """Exchange changes between the state and the pages."""
+        access = GuestAccess(await asyncio.to_thread(self._open), self._room, self.wake)
+        try:
+            await self._fetch(access)
+            while True:
+                self._write_all(access, self._plain)
+                if self._conditional:
+                    self._decide(access)
+                for entry in access.take():
+                    self._note(entry)
+                self.publish()
+                self._confirm(access)
+                await self.wait(_SOON if self._conditional or self._written else _SELDOM)
+        finally:
+            access.close()
+            with self._runner.use() as machine:
+                machine.turns.end(self._group)
+
+    def _open(self) -> State:
+        try:
+            return self._node.state(self._group, store=self._path)
+        except InvalidConfig:  # the program keeps the state in a file of its own
+            return self._node.state(self._group)
+
+    async def _fetch(self, access: GuestAccess) -> None:
+        """Wait until this node has met the others, and has their values. Otherwise, a page would find all places
+        free."""
+        await self._node.clock.wait_async()
+        began = time.monotonic()
+        while not access.is_complete and time.monotonic() - began < (_PATIENCE if access.is_fetching else ANSWER_TIME):
+            await self.wait(_SOON)
+
+    def _write_all(self, access: GuestAccess, jobs: list[_Job]) -> None:
+        if not self._written:
+            self._remind_at = time.monotonic() + _REMIND
+        self._written += [_Written(job, *access.write(job.batch)) for job in jobs if not job.follower.is_closed]
+        jobs.clear()
+
+    def _decide(self, access: GuestAccess) -> None:
+        """Make the writes with a condition, if it is this node's turn, and if it has those of the earlier turns."""
+        now = time.monotonic()
+        with self._runner.use() as machine:
+            marks = machine.turns.begin(self._group, self._node._host.unadjusted_time(), self.wake)
+            if marks is None:
+                return
+            if not all(access.has(Mark(*mark)) for mark in marks):
+                self._blocked_since = self._blocked_since or now
+                if now < self._blocked_since + _PATIENCE:  # after that, the other node probably has a wrong clock
+                    return
+            self._blocked_since = None
+            self._write_all(access, self._conditional)
+            machine.turns.end(self._group, access.mark)
+
+    def _confirm(self, access: GuestAccess) -> None:
+        copied, now = access.copied, time.monotonic()
+        written, self._written = self._written, []
+        for one in written:
+            if one.time <= copied:
+                one.job.follower.answer(one.job.batch.number, one.outcomes, one.time)
+                self._remind_at = now + _REMIND if one.time else self._remind_at
+            elif not one.job.follower.is_closed:
+                self._written.append(one)
+        if self._written and now >= self._remind_at:
+            self._remind_at = now + _REMIND
+            access.remind()
+
+    def _note(self, entry: Entry) -> None:
+        section, key, value = entry[:3]
+        flags = _UNSEEN * entry.was_unseen
+        if isinstance(value, bytes):
+            value, flags = b64encode(value).decode(), flags | _BYTES
+        item = [section, key, entry.time, flags, entry.name, entry.guest]
+        if value is DELETED:
+            self.index.delete((section, key), json_text(item))
+            return
+        try:
+            text = json_text([*item, value])
+        except (ValueError, RecursionError):  # a defective peer has written a number such as 1e999
+            text = json_text([*item, None])
+        self.index.put((section, key), text)
+        if entry.guest:
+            self.authors[entry.guest] = entry.name
+            if len(self.authors) > _MOST_AUTHORS:
+                self.authors.popitem(last=False)

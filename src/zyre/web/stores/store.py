@@ -1,0 +1,202 @@
+"""Base class of the *stores* that pages follow: a shared state, an event log, the people in a group, or files.
+
+A store has no queue for each page. When a page can take more, it gets the last change of each key that it lacks. So a
+slow page skips values, and takes no memory. Only the event loop of the web server uses these classes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+from zyre.errors import NodeStopped, ZyreError
+from zyre.state.guest_writes import Outcome
+from zyre.web.access.invitation import Rights
+from zyre.web.frames import Record, json_text
+from zyre.web.stores.change_index import ChangeIndex
+
+__all__ = ["Follower", "Store", "Writer"]
+
+#: Characters of items in one frame. More items are sent in several frames, so that other frames can pass.
+_PIECE: Final = 128 << 10
+#: Estimated seconds to send a frame to one page, and characters per second to all pages. After a change, further ones
+#: are collected until all pages have the first. Otherwise, many busy pages would fill the Wi-Fi and the processor.
+_FRAME_TIME: Final = 0.0001
+_SPEED: Final = 10e6
+#: Longest time in seconds for which changes are collected.
+_LONGEST_PAUSE: Final = 0.5
+
+_log = logging.getLogger("zyre")
+
+
+class Writer(NamedTuple):
+    """The guest that a page belongs to, and the rights of the page's link."""
+
+    uuid: str
+    name: str
+    rights: Rights
+
+
+class Follower:
+    """One connection of a page that follows a store. ``wake`` is called when ``next_frame`` may have a frame. ``seen``
+    is the number of the last change that the page has; with ``latest``, the page wants only that many items."""
+
+    def __init__(self, store: Store, wake: Callable[[], None], seen: int | None, latest: int = 0) -> None:
+        self.store = store
+        self.seen = seen
+        self.is_writing = False
+        """Whether a batch of the page waits for its answer."""
+        self.is_closed = False
+        self._wake, self._latest = wake, latest
+        self._is_due = self._is_new = True
+        self._pieces: Iterator[str] = iter(())
+        self._answer: tuple[int, str] | None = None
+        """A frame that must follow the change with this number."""
+        store.followers.add(self)
+
+    def close(self) -> None:
+        """Stop following."""
+        self.is_closed = True
+        self.store.followers.discard(self)
+
+    def tell(self) -> None:
+        """Let the page get the changes that it lacks."""
+        self._is_due = True
+        self._wake()
+
+    def answer(self, number: int, outcomes: Sequence[Outcome], time: int = 0) -> None:
+        """Tell the page the outcomes of its batch, after the changes that the batch has made."""
+        record: Record = {"type": "written", "store": self.store.name, "id": number, "time": time}
+        record["failures"] = {index: outcome for index, outcome in enumerate(outcomes) if outcome.why}
+        self._answer = self.store.index.number, json_text(record)
+        self.is_writing = False
+        self.tell()
+
+    def end(self, error: str) -> None:
+        """Tell the page that the store has ended. Without an ``error``, the page opens it again at once."""
+        self.close()
+        self._pieces = iter([json_text({"type": "closed", "store": self.store.name, "error": error})])
+        self._wake()
+
+    def next_frame(self) -> str | None:
+        """Return the next frame for the page, or None if there is none now."""
+        frame = next(self._pieces, None)
+        if frame is not None or self.is_closed or not self.store.is_ready:
+            return frame
+        if self._answer is not None and self.seen is not None and self.seen >= self._answer[0] and not self._is_new:
+            (_, frame), self._answer = self._answer, None
+            return frame
+        is_due, self._is_due = self._is_due, False
+        if not (self._is_new or (is_due and self.seen != self.store.index.number)):
+            return None
+        self._pieces = self.store.frames(self.seen, self._latest)
+        self.seen, self._is_new = self.store.index.number, False
+        return next(self._pieces)
+
+
+class Store(ABC):
+    """Keeps an index of something that is shared, for the pages that follow it. ``name`` identifies it in frames."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.index = ChangeIndex()
+        self.followers: set[Follower] = set()
+        self.is_ready = False
+        """Whether the index is complete."""
+        self._loop = asyncio.get_running_loop()
+        self._news = asyncio.Event()
+        self._is_woken = False
+        self._told = 0
+        self._quiet_until = 0.0
+        self._timer: asyncio.TimerHandle | None = None
+        self._cached: tuple[object, str] = (None, "")
+        """The latest frame, because most pages lack the same changes."""
+        self.task = self._loop.create_task(self._run())
+
+    @abstractmethod
+    async def serve(self) -> None:
+        """Fill the index, and call ``publish`` after each change, until the task is cancelled. Raises ZyreError."""
+
+    def write(self, follower: Follower, writer: Writer, record: Record) -> None:
+        """Begin to process a batch of a page, and later call ``follower.answer``. Raises DecodeError."""
+        follower.end("This store cannot be written.")
+
+    async def _run(self) -> None:
+        error = "The host has a defect."
+        try:
+            await self.serve()
+        except NodeStopped:  # also if the program has closed the state or the log
+            error = "" if self.is_ready else "The program of the host has stopped."
+        except ZyreError as failure:
+            error = str(failure)
+            _log.warning("pages cannot use the %s: %s", self.name, error)
+        except Exception:
+            _log.exception("pages cannot use the %s", self.name)
+        for follower in tuple(self.followers):
+            follower.end(error)
+
+    def wake(self) -> None:
+        """End the current or next call of ``wait``. Any thread may call this."""
+        if not self._is_woken:
+            self._is_woken = True
+            with suppress(RuntimeError):  # the event loop has ended
+                self._loop.call_soon_threadsafe(self._news.set)
+
+    async def wait(self, seconds: float | None) -> None:
+        """Wait until ``wake`` is called, but at most ``seconds``."""
+        timer = None if seconds is None else self._loop.call_later(seconds, self._news.set)
+        await self._news.wait()
+        if timer is not None:
+            timer.cancel()
+        self._news.clear()
+        self._is_woken = False
+
+    def publish(self) -> None:
+        """Let all pages get the changes of the index: at once, or at the end of the pause after earlier changes."""
+        if self._timer is not None or (self.is_ready and self._told == self.index.number):
+            return
+        pause = self._quiet_until - time.monotonic()
+        if pause > 0:
+            self._timer = self._loop.call_later(pause, self._tell_all)
+        else:
+            self._tell_all()
+
+    def _tell_all(self) -> None:
+        size = sum(map(len, self.index.since(self._told)[0])) if self.is_ready else 0
+        self._quiet_until = time.monotonic() + min(_LONGEST_PAUSE, len(self.followers) * (_FRAME_TIME + size / _SPEED))
+        self._timer, self._told, self.is_ready = None, self.index.number, True
+        for follower in self.followers:
+            follower.tell()
+
+    def frames(self, seen: int | None, latest: int) -> Iterator[str]:
+        """Return the frames for a page that has the changes up to ``seen``."""
+        index = self.index
+        wanted = (seen, index.number, latest)
+        if self._cached[0] == wanted:
+            return iter(self._cached[1:])
+        items, is_whole = index.since(seen)
+        if len(items) > latest > 0:
+            items, is_whole = items[-latest:], True
+        head = json_text(
+            {"type": "store", "store": self.name, "life": index.life, "n": index.number, "whole": is_whole}
+        )
+        frames = _pieces(head[:-1], items)
+        if sum(map(len, items)) >= _PIECE:
+            return frames
+        self._cached = wanted, next(frames)
+        return iter(self._cached[1:])
+
+
+def _pieces(head: str, items: list[str]) -> Iterator[str]:
+    first = size = 0
+    for number, item in enumerate(items):
+        if size >= _PIECE:
+            yield f'{head},"more":true,"items":[{",".join(items[first:number])}]}}'
+            first, size = number, 0
+        size += len(item)
+    yield f'{head},"items":[{",".join(items[first:])}]}}'
