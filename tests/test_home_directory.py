@@ -4,7 +4,7 @@ import pytest
 
 import zyre
 import zyre.filemq
-from zyre.cli.options import UserPath
+from zyre.cli.common.options import UserPath
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.recording.reading import Reader
 from zyre.wire.zpl import Setting

@@ -9,8 +9,8 @@ import zyre
 from tests.bridge.hub import Hub
 from tests.guests.support import events_of
 from zyre.bridge.broker_records import PeerRecord
-from zyre.cli.broker_bridge import run_bridge
-from zyre.cli.exit_codes import SystemFailure
+from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.messages.broker_bridge import run_bridge
 from zyre.identity import PeerId
 
 MQTT, NATS = (pytest.mark.parametrize("hub", [scheme], indirect=True) for scheme in ("mqtt", "nats"))

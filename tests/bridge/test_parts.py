@@ -16,7 +16,7 @@ from zyre.bridge.relay import SiteStatus
 from zyre.bridge.route import Crossing, Selection, claim_of, offered, returns
 from zyre.bridge.site import Site
 from zyre.bridge.wire import PIECE, FarPeer, Gone, Hello, Part, Received, Shout, Whisper, decode, encode
-from zyre.cli.bridge import _follow
+from zyre.cli.messages.bridge import _follow
 from zyre.core.guests.resending import ShoutNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId

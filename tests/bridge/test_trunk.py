@@ -17,7 +17,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre.bridge.check import check
 from zyre.bridge.connection import listening_socket
-from zyre.cli.options import Size
+from zyre.cli.common.options import Size
 from zyre.services import own_certificate
 
 pytestmark = pytest.mark.lan

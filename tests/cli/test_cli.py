@@ -14,8 +14,8 @@ from click.testing import CliRunner
 import zyre
 from tests.support.patience import PATIENCE
 from zyre.cli import COMMANDS, READY_PAGES, cli
-from zyre.cli.exit_codes import NoResult, SystemFailure, exit_codes
-from zyre.cli.options import NodeSettings
+from zyre.cli.common.exit_codes import NoResult, SystemFailure, exit_codes
+from zyre.cli.common.options import NodeSettings
 
 from .command import run
 

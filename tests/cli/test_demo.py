@@ -10,12 +10,12 @@ import pytest
 
 from tests.support.nodes import until
 from tests.support.patience import patience
-from zyre.cli.demo import stage
-from zyre.cli.demo.cast import NAMES, Cast
-from zyre.cli.demo.chronicle import Chronicle, Measurement, Report
-from zyre.cli.demo.screen import PlainScreen
-from zyre.cli.demo.stage import NotSeen
-from zyre.cli.demo.story import Story
+from zyre.cli.start.demo import stage
+from zyre.cli.start.demo.cast import NAMES, Cast
+from zyre.cli.start.demo.chronicle import Chronicle, Measurement, Report
+from zyre.cli.start.demo.screen import PlainScreen
+from zyre.cli.start.demo.stage import NotSeen
+from zyre.cli.start.demo.story import Story
 
 from .command import Command, run
 

@@ -11,8 +11,8 @@ from unittest.mock import Mock
 import pytest
 
 from tests.support.patience import PATIENCE
-from zyre.cli.dir_files import NodeFiles
-from zyre.cli.dir_server import NodeServer
+from zyre.cli.watch_and_test.dir_files import NodeFiles
+from zyre.cli.watch_and_test.dir_server import NodeServer
 
 ADA = "A" * 32
 BEN = "B" * 32

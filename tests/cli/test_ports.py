@@ -6,7 +6,7 @@ import pytest
 
 import zyre
 from tests.cli.command import Command
-from zyre.cli.ports import firewall_commands, openings
+from zyre.cli.security_and_network.ports import firewall_commands, openings
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from zyre.cli.progress import asking, follow, readable
+from zyre.cli.common.progress import asking, follow, readable
 from zyre.files.values import Progress
 
 

@@ -11,13 +11,13 @@ import zyre
 from tests.cli.command import Command
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
-from zyre.cli.receive import ask, while_it_runs
+from zyre.cli.files.receive import ask, while_it_runs
 from zyre.files.source import Source
 from zyre.files.values import Progress
 
 #: Code that lets ``zyre send`` wait for both members of the group.
 UNTIL_BOTH = """if True:
-    import zyre.cli.send as command
+    import zyre.cli.files.send as command
     def wait(node, wait=command.let_others_answer):
         while len(node.peers_in("LAB")) < 2:
             wait(node)

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from zyre.cli.input_lines import input_lines_and_pauses
-from zyre.cli.sending import messages
+from zyre.cli.common.input_lines import input_lines_and_pauses
+from zyre.cli.common.sending import messages
 
 
 def test_lines_come_as_they_were_typed(monkeypatch, capsys):

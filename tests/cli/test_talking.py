@@ -10,10 +10,10 @@ import pytest
 import zyre
 from tests.support.nodes import expect
 from tests.support.patience import PATIENCE
-from zyre.cli.exit_codes import NoResult
-from zyre.cli.find_peer import find_peer
-from zyre.cli.options import split_pairs
-from zyre.cli.output import safe
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.find_peer import find_peer
+from zyre.cli.common.options import split_pairs
+from zyre.cli.common.output import safe
 
 from .command import Command, run, run_until
 

@@ -10,8 +10,8 @@ import zyre
 from tests.cli.command import Command
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
-from zyre.cli.clock import _print
-from zyre.cli.output import make_output
+from zyre.cli.common.output import make_output
+from zyre.cli.data_and_work.clock import _print
 from zyre.clock.service import ClockPeer
 from zyre.identity import PeerId
 

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 
 import zyre
 from tests.cli.command import run
-from zyre.cli.dask import dask
+from zyre.cli.data_and_work.dask import dask
 from zyre.compute import client
 from zyre.compute.announcements import (
     SCHEDULER_HEADER,

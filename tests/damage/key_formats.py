@@ -10,7 +10,7 @@ from click.testing import CliRunner
 import zyre
 from tests.damage.frame import Format, touched
 from zyre.bridge.keys import BridgeKeys
-from zyre.cli.keys import keys
+from zyre.cli.security_and_network.keys import keys
 from zyre.engine.discovery.known_peers import read_places, write_places
 from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.authority import Authority, load_member, new_request

@@ -27,7 +27,7 @@ def guests():
 
 
 def links(folder):
-    from zyre.cli.site_store import open_site_store
+    from zyre.cli.start.web.site_store import open_site_store
 
     with open_site_store("quiz", "", str(folder)) as store:
         return {"guest": store.guest_key, "host": store.host_key}

@@ -26,7 +26,7 @@ def options(command: click.Command) -> set[str]:
 def command_of(text: str) -> click.Command:
     """The command that a line starts. One verb stands for three kinds of bridges."""
     if kind := re.search("(mqtt|nats)s?://", text):
-        return getattr(import_module(f"zyre.cli.{kind[1]}_bridge"), f"{kind[1]}_bridge")
+        return getattr(import_module(f"zyre.cli.messages.{kind[1]}_bridge"), f"{kind[1]}_bridge")
     return cli.get_command(click.Context(cli), text.split()[0])
 
 

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from zyre.cli.exit_codes import SystemFailure
-from zyre.cli.job_results import ResultFiles
+from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.data_and_work.job_results import ResultFiles
 
 
 def job(text, number):

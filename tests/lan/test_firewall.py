@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.support.patience import PATIENCE
-from zyre.cli.ports import openings
+from zyre.cli.security_and_network.ports import openings
 
 from ..peers.harness import ReferencePeer
 

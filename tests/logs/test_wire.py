@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zyre.cli.logs import _JsonPrinter, _Printer
+from zyre.cli.watch_and_test.logs import _JsonPrinter, _Printer
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.logs.viewer import LogView, Wish

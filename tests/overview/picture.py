@@ -71,7 +71,7 @@ def main():
         program(*json.loads(sys.argv[1]))
     enter_private_network()
     import zyre
-    from zyre.cli.output import safe
+    from zyre.cli.common.output import safe
     from zyre.overview import Overview
     from zyre.overview.observer import Observer
     from zyre.vitals import Watch

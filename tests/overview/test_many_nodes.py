@@ -10,8 +10,8 @@ from tests.cli.conftest import place, port  # noqa: F401  # fixtures
 from tests.overview.test_overview import press, text
 from tests.support.crowd import crowd
 from zyre.cli import cli
-from zyre.cli.output import safe
-from zyre.cli.waiting import wait_for_all_peers
+from zyre.cli.common.output import safe
+from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.vitals import Vitals, Watch
 from zyre.vitals.selection import Selection

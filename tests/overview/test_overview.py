@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 from rich.cells import cell_len
 
-from zyre.cli.output import safe
+from zyre.cli.common.output import safe
 from zyre.errors import RecvTimeout, WouldBlock
 from zyre.events import Exit, Silent
 from zyre.identity import GuestId, PeerId

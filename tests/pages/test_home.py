@@ -77,7 +77,7 @@ def test_a_folder_with_the_name_of_a_ready_page_is_still_served(tmp_path, monkey
     (tmp_path / "films").mkdir()
     (tmp_path / "films" / ("index.html" if has_page else "a.mp4")).touch()
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("zyre.cli.web_run.run_pages", lambda *given: print("ready"))
+    monkeypatch.setattr("zyre.cli.start.web.run.run_pages", lambda *given: print("ready"))
     result = CliRunner().invoke(cli, ["web", "films", *arguments, "--interface", "lo", "--port", "0", "--for", "0.01"])
     assert (result.exit_code, result.output == "ready\n") == (0, is_ready), result.output
 

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from tests.support.nodes import until
-from zyre.cli.web_screen import Code, side_by_side
+from zyre.cli.start.web.screen import Code, side_by_side
 from zyre.web.site.qr import qr_text
 from zyre.web.site.wifi import Wifi
 

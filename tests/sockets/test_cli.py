@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from tests.cli.command import Command, run
 from tests.support.patience import PATIENCE
-from zyre.cli.sockets import Setup, sockets
+from zyre.cli.messages.sockets import Setup, sockets
 from zyre.sockets import Message, Socket, version
 
 

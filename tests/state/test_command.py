@@ -10,9 +10,9 @@ import zyre
 from tests.cli.command import Command, run
 from tests.support.nodes import unused_port
 from tests.support.patience import PATIENCE
-from zyre.cli.output import make_output
-from zyre.cli.state import _watch
-from zyre.cli.waiting import deadline_after
+from zyre.cli.common.output import make_output
+from zyre.cli.common.waiting import deadline_after
+from zyre.cli.data_and_work.state import _watch
 
 pytestmark = pytest.mark.slow
 
@@ -96,7 +96,7 @@ def test_watch_shows_counters_and_votes(stage):
 def test_watch_prints_a_change_at_once(stage):
     """Of several changes of one key within a tenth of a second, it printed only the last one."""
     show, options = stage
-    without_looks = f"import zyre.cli.state as command; command._PAUSE = {100 * PATIENCE}\n"
+    without_looks = f"import zyre.cli.data_and_work.state as command; command._PAUSE = {100 * PATIENCE}\n"
     with Command("state", "SHOW", "watch", "scene", *options, first=without_looks) as watcher:
         watcher.wait_for("scene  3")
         show["scene"] = 4

@@ -10,7 +10,7 @@ import zyre
 from tests.cli.command import Command
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
-from zyre.cli.web_pages import vote
+from zyre.cli.start.web.ready_pages import vote
 from zyre.web.pages.map.traffic import Traffic
 from zyre.web.pages.vote.program import _Vote
 
@@ -54,7 +54,7 @@ def test_a_vote_counts_if_ctrl_c_comes_while_it_is_read(port, monkeypatch):
         voter.shout("VOTE Q", {"vote": "No"}, codec="json")
 
     monkeypatch.setattr(_Vote, "on_event", interrupt_and_count)
-    monkeypatch.setattr("zyre.cli.web_run.show_codes", give_a_vote)
+    monkeypatch.setattr("zyre.cli.start.web.run.show_codes", give_a_vote)
     with ExitStack() as stack:
         stack.callback(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         voter = stack.enter_context(zyre.Node("voter", interface="lo", port=port))

@@ -24,7 +24,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
-from zyre.cli.web_run import show_codes
+from zyre.cli.start.web.run import show_codes
 from zyre.web import WebLimits, serve
 from zyre.web.site.addresses import link_hosts
 from zyre.web.site.app import PAGES

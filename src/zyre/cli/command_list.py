@@ -17,62 +17,104 @@ class Subcommand(NamedTuple):
 
 HEADINGS: Final = {
     "Start here": {
-        "demo": Subcommand("zyre.cli.demo", "demo", "Watch four nodes meet and talk. Needs no network."),
-        "web": Subcommand("zyre.cli.web", "web", "Serve pages to phones: votes, photos, films, or your own."),
-        "peers": Subcommand("zyre.cli.peers", "peers", "List the nodes on the network."),
+        "demo": Subcommand("zyre.cli.start.demo", "demo", "Watch four nodes meet and talk. Needs no network."),
+        "web": Subcommand(
+            "zyre.cli.start.web.command", "web", "Serve pages to phones: votes, photos, films, or your own."
+        ),
+        "peers": Subcommand("zyre.cli.start.peers", "peers", "List the nodes on the network."),
         "doctor": Subcommand(
-            "zyre.cli.doctor", "doctor", "Find out why nodes do not see each other, and how to fix it."
+            "zyre.cli.start.doctor", "doctor", "Find out why nodes do not see each other, and how to fix it."
         ),
     },
     "Messages": {
-        "listen": Subcommand("zyre.cli.listen", "listen", "Print nodes that enter and leave, and messages to groups."),
-        "shout": Subcommand("zyre.cli.shout", "shout", "Send a message to a group."),
-        "whisper": Subcommand("zyre.cli.whisper", "whisper", "Send a message to one node."),
-        "on": Subcommand("zyre.cli.on", "on", "Run a program whenever an event occurs."),
-        "bridge": Subcommand("zyre.cli.bridge", "bridge", "Connect groups with another network, MQTT or NATS."),
-        "sockets": Subcommand("zyre.cli.sockets", "sockets", "Use plain ZeroMQ sockets from the shell."),
+        "listen": Subcommand(
+            "zyre.cli.messages.listen", "listen", "Print nodes that enter and leave, and messages to groups."
+        ),
+        "shout": Subcommand("zyre.cli.messages.shout", "shout", "Send a message to a group."),
+        "whisper": Subcommand("zyre.cli.messages.whisper", "whisper", "Send a message to one node."),
+        "on": Subcommand("zyre.cli.messages.on", "on", "Run a program whenever an event occurs."),
+        "bridge": Subcommand(
+            "zyre.cli.messages.bridge", "bridge", "Connect groups with another network, MQTT or NATS."
+        ),
+        "sockets": Subcommand("zyre.cli.messages.sockets", "sockets", "Use plain ZeroMQ sockets from the shell."),
     },
     "Files": {
-        "send": Subcommand("zyre.cli.send", "send", "Send files and folders to a node or a group."),
-        "receive": Subcommand("zyre.cli.receive", "receive", "Receive files from other nodes."),
-        "share": Subcommand("zyre.cli.share", "share", "Keep a folder the same on all nodes that share it."),
-        "localsend": Subcommand("zyre.cli.localsend", "localsend", "Exchange files with the app LocalSend on phones."),
-        "filemq": Subcommand("zyre.cli.filemq", "filemq", "Publish a folder to, or copy one from, any FILEMQ program."),
+        "send": Subcommand("zyre.cli.files.send", "send", "Send files and folders to a node or a group."),
+        "receive": Subcommand("zyre.cli.files.receive", "receive", "Receive files from other nodes."),
+        "share": Subcommand("zyre.cli.files.share", "share", "Keep a folder the same on all nodes that share it."),
+        "localsend": Subcommand(
+            "zyre.cli.files.localsend", "localsend", "Exchange files with the app LocalSend on phones."
+        ),
+        "filemq": Subcommand(
+            "zyre.cli.files.filemq", "filemq", "Publish a folder to, or copy one from, any FILEMQ program."
+        ),
     },
     "Shared data and work": {
-        "state": Subcommand("zyre.cli.state", "state", "Read, change and watch the shared state of a group."),
-        "log": Subcommand("zyre.cli.log", "log", "Append records to the event log of a group, or read them."),
-        "clock": Subcommand("zyre.cli.clock", "clock", "Show the time that all nodes share, and how exact it is."),
-        "jobs": Subcommand("zyre.cli.jobs", "jobs", "Give jobs to the workers of a group, or work on them."),
-        "dask": Subcommand("zyre.cli.dask", "dask", "Add this machine to the Dask cluster of this network."),
+        "state": Subcommand(
+            "zyre.cli.data_and_work.state", "state", "Read, change and watch the shared state of a group."
+        ),
+        "log": Subcommand(
+            "zyre.cli.data_and_work.log", "log", "Append records to the event log of a group, or read them."
+        ),
+        "clock": Subcommand(
+            "zyre.cli.data_and_work.clock", "clock", "Show the time that all nodes share, and how exact it is."
+        ),
+        "jobs": Subcommand(
+            "zyre.cli.data_and_work.jobs", "jobs", "Give jobs to the workers of a group, or work on them."
+        ),
+        "dask": Subcommand(
+            "zyre.cli.data_and_work.dask", "dask", "Add this machine to the Dask cluster of this network."
+        ),
     },
     "Watch and test": {
-        "top": Subcommand("zyre.cli.top", "top", "Watch nodes, groups, rates and losses in a live table."),
-        "logs": Subcommand("zyre.cli.logs", "logs", "Show what the programs of all nodes log, in one view."),
+        "top": Subcommand(
+            "zyre.cli.watch_and_test.top", "top", "Watch nodes, groups, rates and losses in a live table."
+        ),
+        "logs": Subcommand(
+            "zyre.cli.watch_and_test.logs", "logs", "Show what the programs of all nodes log, in one view."
+        ),
         "metrics": Subcommand(
-            "zyre.cli.metrics", "metrics", "Serve the metrics of this computer's nodes to Prometheus."
+            "zyre.cli.watch_and_test.metrics", "metrics", "Serve the metrics of this computer's nodes to Prometheus."
         ),
-        "record": Subcommand("zyre.cli.record", "record", "Record messages and presence in a file."),
-        "play": Subcommand("zyre.cli.play", "play", "Send the messages of a recording again."),
-        "collect": Subcommand("zyre.cli.collect", "collect", "Save what all nodes saw in the last minute in one file."),
-        "ping": Subcommand("zyre.cli.ping", "ping", "Greet all nodes and log all events, like libzyre's zpinger."),
+        "record": Subcommand("zyre.cli.watch_and_test.record", "record", "Record messages and presence in a file."),
+        "play": Subcommand("zyre.cli.watch_and_test.play", "play", "Send the messages of a recording again."),
+        "collect": Subcommand(
+            "zyre.cli.watch_and_test.collect", "collect", "Save what all nodes saw in the last minute in one file."
+        ),
+        "ping": Subcommand(
+            "zyre.cli.watch_and_test.ping", "ping", "Greet all nodes and log all events, like libzyre's zpinger."
+        ),
         "dir": Subcommand(
-            "zyre.cli.dir", "keep_directory", "Keep a directory with one JSON file for each node online."
+            "zyre.cli.watch_and_test.dir", "keep_directory", "Keep a directory with one JSON file for each node online."
         ),
-        "replay": Subcommand("zyre.cli.replay", "replay", "Replay the journal of a node, and print its events."),
-        "conform": Subcommand("zyre.cli.conform", "conform", "Check a running node for conformance with the protocol."),
-        "sim": Subcommand("zyre.cli.sim", "sim", "Simulate the network of a scenario file in virtual time."),
+        "replay": Subcommand(
+            "zyre.cli.watch_and_test.replay", "replay", "Replay the journal of a node, and print its events."
+        ),
+        "conform": Subcommand(
+            "zyre.cli.watch_and_test.conform", "conform", "Check a running node for conformance with the protocol."
+        ),
+        "sim": Subcommand(
+            "zyre.cli.watch_and_test.sim", "sim", "Simulate the network of a scenario file in virtual time."
+        ),
     },
     "Security and network": {
-        "keys": Subcommand("zyre.cli.keys", "keys", "Create and show secrets and certificates, for encryption."),
+        "keys": Subcommand(
+            "zyre.cli.security_and_network.keys", "keys", "Create and show secrets and certificates, for encryption."
+        ),
         "invite": Subcommand(
-            "zyre.cli.enrolment", "invite", "Add a machine to a secured cluster: print a code for it."
+            "zyre.cli.security_and_network.invite_and_enroll",
+            "invite",
+            "Add a machine to a secured cluster: print a code for it.",
         ),
         "enroll": Subcommand(
-            "zyre.cli.enrolment", "enroll", "Make this machine a member, with the code of 'zyre invite'."
+            "zyre.cli.security_and_network.invite_and_enroll",
+            "enroll",
+            "Make this machine a member, with the code of 'zyre invite'.",
         ),
-        "ports": Subcommand("zyre.cli.ports", "ports", "Show which ports a firewall must open."),
-        "gossip": Subcommand("zyre.cli.gossip", "gossip", "Run a gossip hub, or publish and print tuples."),
+        "ports": Subcommand("zyre.cli.security_and_network.ports", "ports", "Show which ports a firewall must open."),
+        "gossip": Subcommand(
+            "zyre.cli.security_and_network.gossip", "gossip", "Run a gossip hub, or publish and print tuples."
+        ),
     },
 }
 COMMANDS: Final = {name: command for commands in HEADINGS.values() for name, command in commands.items()}

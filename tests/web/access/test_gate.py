@@ -16,7 +16,7 @@ from tests.pages.host import Guest, opens
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.cli import READY_PAGES
-from zyre.cli.web_run import _start_programs
+from zyre.cli.start.web.run import _start_programs
 from zyre.web import serve
 from zyre.web.access import invitation
 from zyre.web.access.gate import Public

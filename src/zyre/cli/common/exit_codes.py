@@ -1,0 +1,137 @@
+"""Exit codes of all commands, and the conversion of exceptions to exit codes.
+
+======  ==================================================================================================
+code    meaning
+======  ==================================================================================================
+0       success (also if the reader of the output closes the pipe early)
+1       no result: no peer was found, or not within the timeout
+2       wrong usage, or an optional package is missing; nothing was done
+3       a problem with the network or the disk
+130     interrupted by Ctrl-C, after cleaning up
+143     terminated by SIGTERM, after cleaning up
+======  ==================================================================================================
+
+Every code except 0 comes with a message on standard error. A traceback is a bug in zyre.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from enum import IntEnum
+from typing import IO, Any
+
+import click
+
+import zyre
+from zyre.cli.common.wrapping import fit
+from zyre.support.plain_text import safe_lines
+
+__all__ = ["EPILOG", "ExitCode", "NoResult", "SystemFailure", "exit_codes"]
+
+EPILOG = (
+    "Exit codes: 0 success, 1 no result (no peer found, or timeout), 2 wrong usage, "
+    "3 network or disk problem, 130 interrupted."
+)
+
+#: Errors for a full disk or quota. They name no file if standard output or a temporary file could not be written.
+_FULL = (errno.ENOSPC, errno.EFBIG, getattr(errno, "EDQUOT", errno.ENOSPC))
+_OPTIONS = {
+    "Node(interface='lo')": "--interface lo",
+    "encrypted=False": "--plain",
+    "connect(endpoint, public_key=...)": "--connect 'ENDPOINT|KEY'",
+}
+
+
+class ExitCode(IntEnum):
+    """Exit codes of the commands."""
+
+    SUCCESS = 0
+    NO_RESULT = 1
+    USAGE = 2
+    SYSTEM_FAILURE = 3
+    INTERRUPTED = 130
+    TERMINATED = 143
+
+
+class NoResult(click.ClickException):
+    """The command had no result. The message contains the reason, and advice."""
+
+    exit_code = ExitCode.NO_RESULT
+
+    def show(self, file: IO[Any] | None = None) -> None:
+        message = fit(f"zyre: {safe_lines(self.format_message())}", file or sys.stderr)
+        click.echo(message, file=file, err=file is None)
+
+
+class SystemFailure(NoResult):
+    """The command failed because of the network or the disk."""
+
+    exit_code = ExitCode.SYSTEM_FAILURE
+
+
+class WrongUsage(click.UsageError):
+    """A usage error whose lines fit the terminal."""
+
+    def format_message(self) -> str:
+        """The message, as click prints it after "Error: "."""
+        return fit(f"Error: {safe_lines(self.message)}", sys.stderr).removeprefix("Error: ")
+
+
+@contextmanager
+def exit_codes() -> Iterator[None]:
+    """Run a command in a ``with`` block. Exceptions become an exit code and at most one message."""
+    try:
+        yield
+    except (KeyboardInterrupt, click.Abort):  # click raises Abort if Ctrl-C ends a question
+        if sys.stderr.isatty():
+            click.echo(err=True)  # start a new line after the ^C that the terminal shows
+        raise click.exceptions.Exit(ExitCode.INTERRUPTED) from None
+    except click.NoSuchOption as error:
+        message = error.format_message()
+        if not error.option_name.startswith("--"):  # such as the -5 of "zyre state SHOW set temperature -5"
+            message += " To pass a text that begins with '-', put '--' before it."
+        raise WrongUsage(message, error.ctx) from None
+    except click.UsageError as error:
+        if type(error).show is not click.UsageError.show:  # prints the help instead of a message
+            raise
+        raise WrongUsage(error.format_message(), error.ctx) from None
+    except BrokenPipeError:
+        _be_silent()
+        raise click.exceptions.Exit(ExitCode.SUCCESS) from None
+    except zyre.UsageError as error:
+        raise WrongUsage(_for_the_shell(error)) from None
+    except zyre.ResourceError as error:
+        raise SystemFailure(_for_the_shell(error)) from None
+    except zyre.ZyreError as error:
+        raise NoResult(str(error)) from None
+    except OSError as error:
+        if error.filename is not None:
+            raise SystemFailure(f"{error.filename}: {error.strerror}") from None
+        if error.errno not in _FULL:  # neither a named file nor a full disk, so it is a bug
+            raise
+        _be_silent()
+        raise SystemFailure(f"cannot write: {error.strerror}") from None
+
+
+def _for_the_shell(error: zyre.ZyreError) -> str:
+    """In an error message, replace Python arguments by the command-line options of the same meaning."""
+    message = str(error)
+    for argument, option in _OPTIONS.items():
+        message = message.replace(argument, option)
+    return message
+
+
+def _be_silent() -> None:
+    """After a closed pipe or a full disk, discard the output that is still buffered. Otherwise the interpreter would
+    try to write it at exit, and report the error again."""
+    nowhere = os.open(os.devnull, os.O_WRONLY)
+    try:
+        os.dup2(nowhere, sys.stdout.fileno())
+    except OSError:  # standard output is not a file, as in tests
+        pass
+    finally:
+        os.close(nowhere)

@@ -1,0 +1,324 @@
+"""Options that several commands share, and the node that they configure."""
+
+from __future__ import annotations
+
+import functools
+import os
+import socket
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from shlex import quote
+from typing import Any, TypeAlias
+
+import click
+from click.core import ParameterSource
+
+import zyre
+from zyre.cli.common.output import make_output
+from zyre.config import DISCOVERY_PORT
+from zyre.support.sizes import read_size
+from zyre.support.textfiles import user_path
+
+__all__ = [
+    "NodeSettings",
+    "ProgramCommand",
+    "Size",
+    "UserPath",
+    "combined",
+    "ending_options",
+    "for_option",
+    "json_option",
+    "node_options",
+    "seconds_option",
+    "setting_of",
+    "split_pairs",
+    "store_option",
+    "timeout_option",
+]
+
+Command: TypeAlias = Callable[..., Any]
+Decorator: TypeAlias = Callable[[Command], Command]
+
+#: Largest accepted time in seconds. It is a year, because not every platform accepts a longer timeout.
+_MOST_SECONDS = 86400.0 * 365
+#: A secret with fewer characters causes a warning. Each guess takes 0.1 s of processor time, so many computers together
+#: can try all 2e9 secrets of 6 lowercase letters and digits within days.
+_SHORTEST_SECRET = 8
+
+
+class _Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
+    name = "seconds"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        try:
+            seconds = float(value)
+        except ValueError:
+            seconds = 0.0
+        if not 0 < seconds <= _MOST_SECONDS:
+            self.fail(f"{value!r} is not a number of seconds; it must be above 0, and at most a year", param, ctx)
+        return seconds
+
+
+class UserPath(click.Path):
+    """A path in which ``~`` is replaced. Most shells do not do this in ``--certificate=~/node.cert``."""
+
+    def convert(self, value: Any, parameter: click.Parameter | None, context: click.Context | None) -> Any:
+        return super().convert(user_path(value), parameter, context)
+
+
+SECONDS = _Seconds()
+
+
+class Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
+    """A number of bytes, written as 500kB, 100M or 2G. ``mistake`` says what is wrong with other values, and with those
+    below ``least``."""
+
+    name = "SIZE"
+
+    def __init__(self, mistake: str, least: int = 1) -> None:
+        self._mistake, self._least = mistake, least
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        size = read_size(str(value)) or 0
+        if size < self._least:
+            self.fail(f"{value!r} {self._mistake}", param, ctx)
+        return size
+
+
+class ProgramCommand(click.Command):
+    """A command whose last argument is a program to run. All later arguments belong to the program, even if this
+    command has options of the same name."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if (position := self._find_program(args)) is not None:
+            args = [*args[:position], "--", *args[position:]]
+        return super().parse_args(ctx, args)
+
+    def _find_program(self, args: list[str]) -> int | None:
+        """The position of the program; None if there is none, or if ``--`` precedes it."""
+        options = [one for one in self.params if isinstance(one, click.Option)]
+        with_value = {name for option in options if not option.is_flag for name in option.opts}
+        left = len(self.params) - len(options)
+        is_value = False
+        for position, word in enumerate(args):
+            if word == "--" and not is_value:
+                return None
+            if not is_value and not word.startswith("-"):
+                left -= 1
+                if left == 0:
+                    return position
+            is_value = not is_value and word in with_value
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class NodeSettings:
+    """The options of a command that configure its node."""
+
+    name: str | None
+    port: int
+    cluster: str | None
+    scope: str | None
+    interface: str | None
+    headers: dict[str, str]
+    endpoints: tuple[str, ...]
+    join: tuple[str, ...]
+    certificate: str | None
+    access: str | None
+    membership: str | None
+
+    def node(
+        self,
+        command: str,
+        groups: Iterable[str] = (),
+        config: zyre.NodeConfig | None = None,
+        store: str | None = None,
+        uuid: bytes | None = None,
+        secret: str | None = None,
+    ) -> zyre.Node:
+        """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
+        node = zyre.Node(
+            self.name or f"{command}@{socket.gethostname()}",
+            uuid=uuid,
+            port=self.port,
+            cluster=self.cluster,
+            scope=self.scope,
+            interface=self.interface,
+            headers=self.headers,
+            groups=groups,
+            join=self.join or None,
+            config=config,
+            store=store,
+            secret=secret,
+            certificate=self.certificate,
+            access=self.access,
+            membership=self.membership,
+        )
+        for endpoint in self.endpoints:
+            node.connect(endpoint)
+        if node.public_key and not (self.certificate or self.access or self.membership):
+            _warn_of_short_secrets()
+        if self.port != DISCOVERY_PORT:
+            _explain_port(self.port)
+        return node
+
+
+def _explain_port(port: int) -> None:
+    """Print a hint if ``--port`` was given to a command that also has ``--http``, but not ``--http`` itself. Probably
+    the port for browsers was meant, and with another ``--port``, the node does not find its peers."""
+    context = click.get_current_context(silent=True)
+    http = next((option for option in context.command.params if "--http" in option.opts), None) if context else None
+    if context and http and context.get_parameter_source(str(http.name)) is ParameterSource.DEFAULT:
+        make_output(False).hint(
+            f"--port {port} is the port at which nodes find each other: this one meets only nodes with the same port; "
+            "--http chooses the port for browsers"
+        )
+
+
+def _warn_of_short_secrets() -> None:
+    """Print a warning if a secret in the environment is easy to guess."""
+    from zyre.engine.security.arguments_and_environment import SecretFile, secret_of_environment
+
+    given = secret_of_environment()
+    secrets = given.secrets if isinstance(given, SecretFile) else (given or "",)
+    if any(0 < len(secret.strip()) < _SHORTEST_SECRET for secret in secrets):
+        click.echo(
+            f"zyre: the cluster's secret has fewer than {_SHORTEST_SECRET} characters, so others can guess it; "
+            "'zyre keys secret' makes a better one",
+            err=True,
+        )
+
+
+def split_pairs(form: str) -> Callable[[click.Context, click.Parameter, tuple[str, ...]], dict[str, str]]:
+    """Return the callback of an option or argument with values like NAME=VALUE. ``form`` describes them in the error
+    message."""
+
+    def split(ctx: click.Context, parameter: click.Parameter, values: tuple[str, ...]) -> dict[str, str]:
+        pairs = {}
+        for value in values:
+            name, equals, text = value.partition("=")
+            if name != name.rstrip():  # spaces around the equals sign, as in "role = printer"
+                text = text.lstrip()
+            name = name.strip()
+            if not equals or not name:
+                raise click.BadParameter(f"{value!r} is not of the form {form}")
+            pairs[name] = text
+        return pairs
+
+    return split
+
+
+_NODE_OPTIONS = (
+    click.option("--name", metavar="NAME", help="Public name of this node.  [default: COMMAND@HOST]"),
+    click.option(
+        "--interface",
+        metavar="NAME|IP",
+        help="Network interfaces to use: names, addresses, networks, 'en*, !en5'.  [default: ZYRE_INTERFACE, else all]",
+    ),
+    click.option(
+        "--port",
+        type=click.IntRange(0, 65535),
+        default=DISCOVERY_PORT,
+        show_default=True,
+        help="UDP port of the beacons, the same for all nodes of a network; 0 disables them.",
+    ),
+    click.option(
+        "--cluster",
+        metavar="NAME",
+        help="Meet only the nodes of this cluster.  [default: ZYRE_CLUSTER, else the unnamed cluster]",
+    ),
+    click.option(
+        "--scope",
+        type=click.Choice(["any", "link", "host"]),
+        help="How far away peers may be.  [default: ZYRE_SCOPE, else any]",
+    ),
+    click.option(
+        "--header",
+        "headers",
+        multiple=True,
+        metavar="NAME=VALUE",
+        callback=split_pairs("NAME=VALUE, such as role=printer"),
+        help="Header of this node, visible to peers; may be given several times.",
+    ),
+    click.option(
+        "--connect",
+        "endpoints",
+        multiple=True,
+        metavar="ENDPOINT",
+        help="Node that beacons do not reach, such as tcp://10.0.0.7:49155; may be given several times.",
+    ),
+    click.option(
+        "--join",
+        multiple=True,
+        metavar="HOST",
+        help="Host that knows other nodes: 10.0.0.7, 10.0.0.7:5680, dns://NAME, dns+srv://NAME.  [default: ZYRE_JOIN]",
+    ),
+    click.option(
+        "--certificate",
+        type=UserPath(dir_okay=False, exists=True),
+        metavar="PATH",
+        help="Certificate that proves this node's identity. (For a secret: ZYRE_SECRET, ZYRE_SECRET_FILE.)",
+    ),
+    click.option(
+        "--access",
+        metavar="DIRECTORY|*",
+        help="Public certificates that a node with a certificate accepts; '*' for any peer that encrypts.",
+    ),
+    click.option(
+        "--membership",
+        type=UserPath(file_okay=False, exists=True),
+        metavar="DIRECTORY",
+        help="Membership in a cluster with an authority: see 'zyre enroll'.  [default: ZYRE_MEMBERSHIP]",
+    ),
+)
+
+
+def combined(*options: Decorator) -> Decorator:
+    """One decorator for several options, which ``--help`` lists in this order."""
+    return lambda command: functools.reduce(lambda inner, option: option(inner), reversed(options), command)
+
+
+def node_options(function: Command) -> Command:
+    """Add the options that configure a node. The command gets them as one argument, ``settings``."""
+
+    @functools.wraps(function)
+    def with_settings(**options: Any) -> Any:
+        settings = NodeSettings(**{name: options.pop(name) for name in NodeSettings.__slots__})
+        return function(settings=settings, **options)
+
+    return combined(json_option, *_NODE_OPTIONS)(with_settings)
+
+
+#: The option ``--json``, which the command gets as the argument ``as_json``.
+json_option = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
+
+
+def setting_of(variable: str, path: str | Path) -> str:
+    """The shell command that sets an environment variable to a path, made absolute so that it stays valid."""
+    absolute = os.path.abspath(path)
+    return f"set {variable}={absolute}" if os.name == "nt" else f"export {variable}={quote(absolute)}"
+
+
+def seconds_option(*names: str, help: str, default: float | None = None) -> Decorator:
+    """An option with a time in seconds."""
+    return click.option(
+        *names, type=SECONDS, metavar="SECONDS", help=help, default=default, show_default=default is not None
+    )
+
+
+#: The option of a command that otherwise runs until Ctrl-C.
+for_option = seconds_option("--for", "seconds", help="End after this time.")
+#: How long to wait for peers.
+timeout_option = seconds_option("--timeout", default=5.0, help="How long to wait for peers.")
+
+
+def store_option(help: str) -> Decorator:
+    """The option for a file in which a command keeps its data."""
+    return click.option("--store", type=click.Path(dir_okay=False), metavar="PATH", help=help)
+
+
+def ending_options(unit: str) -> Decorator:
+    """``--count`` and ``--for``, for a command that otherwise runs until Ctrl-C. ``unit`` says what is counted."""
+    help = f"End after N {unit}; with --for, exit code 1 if they do not arrive in time."
+    return combined(click.option("--count", type=click.IntRange(1), metavar="N", help=help), for_option)

@@ -1,0 +1,100 @@
+"""Show the progress of a file transfer, as a bar or as JSON objects. Without a terminal, report only pauses."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Iterable
+from typing import Final
+
+import click
+
+from zyre.cli.common.output import JsonOutput, safe
+from zyre.files.values import Progress
+
+__all__ = ["asking", "follow", "readable"]
+
+#: Smallest width in characters of a terminal that shows size and speed beside the bar, not only the percentage.
+_WIDE: Final = 70
+
+_bar = threading.Lock()
+"""Held while a bar is shown. The terminal has room for one, so other transfers report only pauses."""
+asking = threading.Lock()
+"""Lock that keeps questions to the user one at a time, because each offer arrives in a thread of its own."""
+
+
+def readable(size: float) -> str:
+    """Format a number of bytes for people, such as ``3.1 GB``."""
+    if size < 999.5:
+        return f"{size:.0f} bytes"
+    for unit in ("kB", "MB", "GB"):
+        size /= 1000
+        if size < 999.5:
+            return f"{size:.3g} {unit}"
+    return f"{size / 1000:,.4g} TB"
+
+
+def follow(transfer: Iterable[Progress], title: str, as_json: bool) -> Progress:
+    """Show the progress of a transfer until it ends. Returns the last state of the transfer."""
+    last = None
+    if as_json:
+        output = JsonOutput()
+        before = None
+        for last in transfer:
+            if last != before:  # do not repeat a state: a receiver may take hours to accept the files
+                output.result("progress", "", **last._asdict())
+            before = last
+    elif sys.stderr.isatty() and _bar.acquire(blocking=False):
+        try:
+            last = _with_bar(transfer, title)
+        finally:
+            _bar.release()
+    else:
+        last = _with_pause(transfer)
+    assert last is not None, "a transfer ends with its last progress"
+    return last
+
+
+def _with_pause(transfer: Iterable[Progress]) -> Progress | None:
+    """Print the reason of the first pause, because a full disk, for example, stays full until a person makes room."""
+    last = None
+    is_told = False
+    for last in transfer:
+        if last.state == "paused" and not is_told:
+            is_told = True
+            click.echo(f"paused: {safe(last.why)}; the transfer continues by itself", err=True)
+    return last
+
+
+def _with_bar(transfer: Iterable[Progress], title: str) -> Progress | None:
+    """Show a bar while data arrive, and the reason for the pause while none arrive."""
+    from rich.console import Console
+    from rich.live import Live
+    from rich.progress import (
+        BarColumn,
+        DownloadColumn,
+        ProgressColumn,
+        TaskProgressColumn,
+        TextColumn,
+        TimeRemainingColumn,
+        TransferSpeedColumn,
+    )
+    from rich.progress import Progress as Bar
+    from rich.text import Text
+
+    last = None
+    console = Console(stderr=True, markup=False, highlight=False)  # questions about other transfers go through it
+    name = Text(safe(title))
+    name.truncate(max(12, console.width // 4), overflow="ellipsis")
+    columns: list[ProgressColumn] = [TextColumn("{task.description}", markup=False), BarColumn()]
+    columns += [DownloadColumn(), TransferSpeedColumn()] if console.width >= _WIDE else [TaskProgressColumn()]
+    bar = Bar(*columns, TimeRemainingColumn(), console=console)
+    task = bar.add_task(name.plain, total=None)
+    if asking.locked():
+        console.print()  # start a new line: the bar would delete the question about another transfer
+    with Live(name, console=console, transient=True) as live:
+        for last in transfer:
+            bar.update(task, total=last.total or None, completed=last.bytes)
+            is_idle = last.state in ("waiting", "paused")
+            live.update(Text(f"{name}  {last.state}: {safe(last.why)}") if is_idle else bar)
+    return last

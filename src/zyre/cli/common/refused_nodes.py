@@ -1,0 +1,58 @@
+"""Tells people that a command meets no other node because of its settings, such as a wrong secret."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.services.absence import why_absent
+
+__all__ = ["refusals_explained", "refusals_reported", "with_refusal"]
+
+#: Seconds between two checks. Nodes send a beacon each second, so the first check finds peers that are present.
+_LOOK: Final = 3.0
+
+
+def with_refusal(node: zyre.Node, sentence: str) -> str:
+    """Add the reason to the message of a command that found nothing, if other nodes were refused or do not answer. One
+    of these may be the wanted node, even if others are connected."""
+    statistics = node.statistics()
+    why = why_absent(statistics.violations)
+    if not why and statistics.pending and not node.peers:
+        why = "a known node does not answer: `zyre doctor` finds out why"
+    return f"{sentence}; {why}" if why else sentence
+
+
+@contextmanager
+def refusals_explained(node: zyre.Node) -> Iterator[None]:
+    """If this block raises NoResult and other nodes were refused, add the reason of the refusal to the message."""
+    try:
+        yield
+    except NoResult as error:
+        raise type(error)(with_refusal(node, error.message)) from None
+
+
+@contextmanager
+def refusals_reported(node: zyre.Node) -> Iterator[None]:
+    """During this block, report once on standard error if the node has no peers and has refused others."""
+    over = threading.Event()
+    threading.Thread(target=_watch, args=(node, over), daemon=True).start()
+    try:
+        yield
+    finally:
+        over.set()
+
+
+def _watch(node: zyre.Node, over: threading.Event) -> None:
+    while not over.wait(_LOOK):
+        if node.peers:
+            return
+        if why := why_absent(node.statistics().violations):
+            click.echo(f"zyre: no other node is here; {why}", err=True)
+            return

@@ -1,0 +1,52 @@
+"""Common part of ``zyre shout`` and ``zyre whisper``: read the messages, and send them all."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+import zyre
+from zyre.cli.common.input_lines import input_lines
+
+__all__ = ["TURN", "forget_events", "messages", "send_all", "sending_config"]
+
+#: Largest number of messages that are queued for one receiver. It is small, so that little is left to send when the
+#: input ends.
+_WAITING = 64
+#: While a command waits, it discards the events of its node at this interval in seconds, because nothing else reads
+#: them.
+TURN = 1.0
+
+
+def sending_config(patience: float) -> zyre.NodeConfig:
+    """Return a configuration that waits for slow receivers, up to ``patience`` seconds for each message."""
+    return zyre.NodeConfig(timing=zyre.Timing(send_patience=patience), limits=zyre.Limits(link_messages=_WAITING))
+
+
+def messages(texts: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...]]:
+    """Yield one message with the arguments as frames. Without arguments, or for ``-``, yield each line of standard
+    input as a message."""
+    if texts and texts != ("-",):
+        yield texts
+        return
+    for line in input_lines():
+        yield (line,)
+
+
+def send_all(node: zyre.Node, texts: tuple[str, ...], send: Callable[..., object]) -> tuple[int, bool]:
+    """Send messages until one is refused. Return the number of sent messages, and whether all were sent."""
+    sent = 0
+    for frames in messages(texts):
+        if not send(*frames):
+            return sent, False
+        sent += 1
+        forget_events(node)
+    return sent, True
+
+
+def forget_events(node: zyre.Node) -> None:
+    """Discard events, which would fill the queue: commands such as ``tail -f log | zyre shout LOGS`` run for weeks."""
+    try:
+        while True:
+            node.recv_nowait()
+    except zyre.WouldBlock:
+        pass

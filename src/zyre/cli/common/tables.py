@@ -1,0 +1,71 @@
+"""Console and table style of all commands. This module imports rich, which takes time, so commands import it only when
+they print."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any, NoReturn
+
+from rich import box
+from rich.console import Console
+from rich.measure import Measurement
+from rich.table import Table
+
+from zyre.support.plain_text import safe_lines
+
+__all__ = ["make_console", "make_table", "print_rows"]
+
+#: Line width in a pipe, in characters. It is so large that lines are never wrapped.
+_ENDLESS = 100_000
+
+
+class _Console(Console):
+    def on_broken_pipe(self) -> NoReturn:
+        """Raise the exception again, because ``zyre.cli.common.exit_codes`` treats a closed pipe as a success. rich would exit
+        with code 1."""
+        raise BrokenPipeError
+
+
+def make_console() -> Console:
+    """A console on standard output. It is as wide as the terminal; in a pipe, its width is unlimited."""
+    in_pipe = not sys.stdout.isatty() and "COLUMNS" not in os.environ
+    return _Console(highlight=False, markup=False, emoji=False, width=_ENDLESS if in_pipe else None)
+
+
+def print_rows(rows: Sequence[Mapping[str, str]], whole: Collection[str], least_needed: Iterable[str]) -> None:
+    """Print a table with a column for each key.
+
+    Columns in ``whole`` are never wrapped, so that people can copy the text. If the terminal is too narrow, columns are
+    left out in the order of ``least_needed`` until the other columns fit.
+    """
+    console = make_console()
+    headers = list(rows[0])
+    for header in (*least_needed, None):
+        table = make_table(*headers)
+        for column, name in zip(table.columns, headers, strict=True):
+            column.no_wrap = name in whole
+        for row in rows:
+            table.add_row(*(row[name] for name in headers))
+        width = Measurement.get(console, console.options.update(max_width=_ENDLESS), table).minimum
+        if width <= console.width or header is None:
+            break
+        headers.remove(header)
+    console.print(table)
+
+
+class _Table(Table):
+    """A table whose cells can contain names from other machines."""
+
+    def add_row(self, *cells: Any, **options: Any) -> None:
+        """Add a row. Control characters in its texts are replaced."""
+        super().add_row(*(safe_lines(cell) if isinstance(cell, str) else cell for cell in cells), **options)
+
+
+def make_table(*columns: str) -> Table:
+    """Create an empty table with these columns."""
+    table = _Table(box=box.SIMPLE_HEAD, pad_edge=False, show_edge=False, header_style="bold")
+    for column in columns:
+        table.add_column(column, overflow="fold")
+    return table

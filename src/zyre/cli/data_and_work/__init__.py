@@ -1,0 +1,1 @@
+"""The commands under "Shared data and work" in ``zyre --help``."""

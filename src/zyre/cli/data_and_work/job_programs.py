@@ -1,0 +1,219 @@
+"""Runs a program for each job; for ``zyre jobs work``."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from contextlib import suppress
+from typing import IO, Any, Final
+
+import zyre
+from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.output import Output, safe
+from zyre.cli.common.sending import forget_events
+from zyre.cli.common.waiting import deadline_after
+from zyre.jobs import Job, Jobs
+from zyre.triggers.program import runnable
+
+__all__ = ["JobPrograms"]
+
+#: Seconds between two checks whether the job of a running program was cancelled.
+_LOOK: Final = 0.5
+#: Seconds that a program has to end after SIGTERM.
+_GRACE: Final = 5.0
+#: Longest first frame, in characters, that is passed in the environment. Linux refuses variables of more than 128 KiB.
+_LONGEST_VARIABLE: Final = 32_000
+#: Number of bytes to keep from the end of a program's standard error. Their last line is the reason of a failure.
+_REASON: Final = 500
+
+
+class JobPrograms:
+    """Takes jobs in several threads, and runs a program for each. Ends after ``count`` jobs."""
+
+    def __init__(
+        self, program: tuple[str, ...], jobs: Jobs, output: Output, limit: float | None, count: int | None
+    ) -> None:
+        self._command = runnable(program)
+        self._jobs = jobs
+        self._output = output
+        self._limit = limit
+        self._left = count
+        self._guard = threading.Lock()
+        """Lock for the output, for ``_left`` and for ``_running``."""
+        self._running: set[subprocess.Popen[bytes]] = set()
+        self._is_over = False
+        self._error: OSError | SystemFailure | None = None
+        """The error that has ended a thread, such as a closed output, a full disk or a missing program."""
+
+    def run(self, node: zyre.Node, at_once: int) -> None:
+        """Work in ``at_once`` threads, until ``count`` jobs have ended or Ctrl-C interrupts this."""
+        threads = [threading.Thread(target=self._work, daemon=True) for _ in range(at_once)]
+        for thread in threads:
+            thread.start()
+        try:
+            while self._error is None and any(thread.is_alive() for thread in threads):
+                for thread in threads:
+                    thread.join(1.0 / at_once)
+                forget_events(node)
+            if self._error:
+                raise self._error
+        finally:
+            self._end_all()
+
+    def _work(self) -> None:
+        try:
+            while self._may_begin():
+                self._do(self._jobs.get())
+        except zyre.NodeStopped:
+            pass
+        except (OSError, SystemFailure) as error:
+            self._error = error
+
+    def _may_begin(self) -> bool:
+        with self._guard:
+            if self._left is None:
+                return not self._is_over
+            self._left -= 1
+            return self._left >= 0 and not self._is_over
+
+    def _do(self, job: Job) -> None:
+        """Run the program for a job, and report the outcome."""
+        # Files instead of pipes: so a long input or output cannot block the program, and takes no memory.
+        with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as result:
+            given.write(job.content[-1] if job.content else b"")
+            given.seek(0)
+            try:
+                process = self._start(job, given, result)
+            except (FileNotFoundError, PermissionError) as error:  # it was there when the command started
+                job.give_back()
+                raise SystemFailure(f"{self._command[0]} cannot be started any more: {error.strerror}") from None
+            except OSError as error:
+                job.fail(error)
+                return
+            errors = _Errors(process)
+            deadline = deadline_after(self._limit)
+            code = self._wait(process, job, deadline, result)
+            reason = errors.end()
+            if code and deadline is not None and time.monotonic() > deadline:
+                reason = f"took longer than {self._limit:g} s"
+            if self._is_over:
+                job.give_back()
+                return
+            self._report(job, code, reason, result)
+
+    def _start(self, job: Job, given: IO[bytes], result: IO[bytes]) -> subprocess.Popen[bytes]:
+        variables = {"ZYRE_JOB_ID": job.id, "ZYRE_JOB_TRIES": str(job.tries), "ZYRE_JOB_FROM": job.name}
+        if len(job.text) <= _LONGEST_VARIABLE:
+            variables["ZYRE_JOB"] = job.text
+        environment = {name: value for name, value in os.environ.items() if name != "ZYRE_JOB"}
+        for name, text in variables.items():  # the bytes are UTF-8, whatever the locale is
+            environment[name] = os.fsdecode(text.replace("\0", "\ufffd").encode("utf-8", "replace"))
+        # In a process group of its own, because a program that Ctrl-C ends would be reported as failed.
+        group: dict[str, Any] = {"process_group": 0} if os.name == "posix" else {}
+        with self._guard:  # so that ``_end_all`` misses no program
+            if self._is_over:
+                raise zyre.NodeStopped("jobs")
+            process = subprocess.Popen(
+                self._command, stdin=given, stdout=result, stderr=subprocess.PIPE, env=environment, **group
+            )
+            self._running.add(process)
+        return process
+
+    def _wait(self, process: subprocess.Popen[bytes], job: Job, deadline: float | None, result: IO[bytes]) -> int:
+        is_too_long = False
+        while True:
+            try:
+                left = _LOOK if deadline is None else max(0.0, min(_LOOK, deadline - time.monotonic()))
+                code = process.wait(left)
+                break
+            except subprocess.TimeoutExpired:
+                is_late = deadline is not None and time.monotonic() > deadline
+                # An output that is too long cannot be sent. Without an end, it would fill the disk.
+                is_too_long = os.fstat(result.fileno()).st_size > Jobs.MOST_BYTES
+                if job.cancelled or self._is_over or is_late or is_too_long:
+                    _end(process)
+        with self._guard:
+            self._running.discard(process)
+        return 0 if is_too_long else code  # the length of the output is the reason, not the signal
+
+    def _report(self, job: Job, code: int, reason: str, result: IO[bytes]) -> None:
+        if job.cancelled:
+            state, reason = "cancelled", ""
+        elif code:
+            ending = f"exit code {code}" if code > 0 else f"ended by {_signal_name(-code)}"
+            state, reason = "failed", f"{ending}: {reason}" if reason else ending
+            job.fail(reason)
+        else:
+            state, reason = "done", ""
+            result.seek(0)
+            try:
+                job.done(result.read(Jobs.MOST_BYTES + 1))
+            except zyre.UsageError as error:
+                state, reason = "failed", str(error)
+                job.fail(reason)  # for good: another try would have the same result
+        with self._guard:
+            self._output.result(
+                "job",
+                f"{state:<9}  {safe(job.text[:200])}  {safe(reason)}".rstrip(),
+                id=job.id, state=state, text=job.text[:200], reason=reason, peer=str(job.peer), name=job.name,
+            )  # fmt: skip
+
+    def _end_all(self) -> None:
+        with self._guard:
+            self._is_over = True
+            running = list(self._running)
+        for process in running:
+            _end(process)
+
+
+def _signal_name(number: int) -> str:
+    try:
+        return signal.Signals(number).name
+    except ValueError:  # most real-time signals have no name
+        return f"signal {number}"
+
+
+def _end(process: subprocess.Popen[bytes]) -> None:
+    """End a program and the processes that it has started: first with SIGTERM, then with SIGKILL."""
+    if os.name != "posix":
+        process.terminate()
+        return
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        try:
+            os.killpg(process.pid, number)
+            process.wait(_GRACE)
+            return
+        except ProcessLookupError:
+            return
+        except subprocess.TimeoutExpired:
+            pass
+
+
+class _Errors:
+    """Copies the standard error of a program to that of this command, and keeps the last bytes."""
+
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        assert process.stderr is not None
+        self._stream = process.stderr
+        self._tail = b""
+        self._thread = threading.Thread(target=self._copy, daemon=True)
+        self._thread.start()
+
+    def _copy(self) -> None:
+        for line in iter(lambda: self._stream.readline(1 << 16), b""):
+            self._tail = (self._tail + line)[-_REASON:]
+            with suppress(OSError):  # such as a full disk; continue to read, or the program would block
+                sys.stderr.write(line.decode("utf-8", "replace"))
+                sys.stderr.flush()
+        self._stream.close()
+
+    def end(self) -> str:
+        """Return the last line. A process in the background may keep the stream open, so this does not wait long."""
+        self._thread.join(_LOOK)
+        lines = self._tail.decode("utf-8", "replace").split("\n")
+        return next((line.strip() for line in reversed(lines) if line.strip()), "")

@@ -1,0 +1,63 @@
+"""Saves the results of jobs in files, for ``zyre jobs put --results``."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import click
+
+from zyre.cli.common.exit_codes import SystemFailure
+from zyre.jobs import JobInfo, Result
+
+__all__ = ["ResultFiles"]
+
+#: Suffix of a file that is not complete yet.
+_PARTIAL: Final = ".part"
+#: Largest number of bytes of a job's text in the name of its file. Most file systems allow names of 255 bytes.
+_LONGEST: Final = 200
+
+
+class ResultFiles:
+    """The files of a pattern such as ``pictures/{}.png``, where {} stands for the job."""
+
+    def __init__(self, pattern: str) -> None:
+        """Raises UsageError."""
+        self._folder, self._name = os.path.split(pattern)
+        if "{}" not in self._name:
+            ending = os.path.splitext(self._name)[1]
+            example = os.path.join(self._folder if ending else pattern, "{}" + (ending or ".png"))
+            raise click.UsageError(f"--results needs {{}} in the name of the file, as in {example}")
+        if not os.path.isdir(self._folder or "."):
+            raise click.UsageError(f"there is no directory {self._folder} for the results")
+        self._taken: set[str] = set()
+
+    def path(self, info: JobInfo) -> str:
+        """Return the path of the file for a job. The file name contains the job's ID if an earlier job has the same
+        name, or if the job's text is too long and was cut."""
+        text, suffix = os.path.splitext(info.text)
+        if suffix[1:].isdigit() or not suffix[1:].isalnum():  # no file name, but a text such as "0.25" or "Mr. Smith"
+            text = info.text
+        text = text.replace("/", "_").replace(os.sep, "_").replace("\0", "_")
+        stem = text.encode()[:_LONGEST].decode("utf-8", "ignore")
+        path = os.path.join(self._folder, self._name.replace("{}", stem))
+        if stem != text or path.casefold() in self._taken:  # some file systems do not distinguish upper and lower case
+            path = os.path.join(self._folder, self._name.replace("{}", f"{stem}-{info.id}"))
+        self._taken.add(path.casefold())
+        return path
+
+    def save(self, path: str, result: Result) -> None:
+        """Write the last frame of a result. Other programs never see an incomplete file. Raises SystemFailure."""
+        partial = Path(path + _PARTIAL)
+        try:
+            partial.write_bytes(b"".join(result.content[-1:]))
+            partial.replace(path)
+        except OSError as error:
+            with suppress(OSError):
+                partial.unlink(missing_ok=True)
+            raise SystemFailure(
+                f"{path} cannot be written: {error.strerror}. Jobs with --store keep their results: run the command "
+                "again with --store and --results, and without a TEXT"
+            ) from None

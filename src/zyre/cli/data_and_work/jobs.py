@@ -1,0 +1,407 @@
+"""``zyre jobs``: put jobs for the workers of a group, list and cancel them, and do them with any program."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+from shlex import quote
+from typing import Any
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.input_lines import input_lines_and_pauses
+from zyre.cli.common.options import (
+    NodeSettings,
+    ProgramCommand,
+    node_options,
+    seconds_option,
+    store_option,
+    timeout_option,
+)
+from zyre.cli.common.output import Output, make_output, safe, shown
+from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
+from zyre.cli.common.sending import TURN, forget_events
+from zyre.cli.data_and_work.job_results import ResultFiles
+from zyre.jobs import JobFailed, JobInfo, Jobs
+from zyre.jobs.values import STATES, parse_id
+from zyre.support.event_json import content_record, timestamp
+
+__all__ = ["jobs"]
+
+#: Seconds to find further members of the group, after the first one was found.
+_SETTLE = 0.5
+#: Seconds after which ``put`` reports that no worker is in the group.
+_NO_WORKER = 5.0
+#: Largest size in bytes of a file that is put as a job. The job also needs room for the file's name.
+_MOST_BYTES = Jobs.MOST_BYTES - 1024
+_FINAL = ("done", "failed", "cancelled")
+
+_group_argument = click.argument("group")
+_store_option = store_option("File of this node, beside which it keeps the jobs on disk.")
+
+
+@click.group()
+def jobs() -> None:
+    """Jobs for the workers of a group. Each job goes to one free worker, and to another one if the first fails.
+
+    \b
+    zyre jobs work RENDER -- ./render.sh    on each machine that works: run a program for each job
+    zyre jobs put RENDER scene-1 scene-2    on any machine: put two jobs, and wait for their results
+    zyre jobs list RENDER                   all jobs, with states and workers
+    zyre jobs cancel RENDER ID              take a job back
+    """
+
+
+# -- put ---------------------------------------------------------------------------------------------------------------
+
+
+@jobs.command()
+@_group_argument
+@click.argument("texts", nargs=-1, metavar="[TEXT]...")
+@click.option("--file", "as_files", is_flag=True, help="Each TEXT is a file: the job has its name and its content.")
+@click.option(
+    "--results",
+    metavar="PATH",
+    help="Save each result in a file. {} in PATH stands for the job, or for its file without the suffix.",
+)
+@click.option("--priority", type=int, default=0, show_default=True, help="Jobs with a higher number come first.")
+@click.option(
+    "--tries",
+    type=click.IntRange(1, 10_000),
+    default=3,
+    show_default=True,
+    help="Tries of each job.",
+)
+@click.option("--retry", is_flag=True, help="Also try the jobs again that have failed before. Needs --store.")
+@seconds_option("--for", "seconds", help="Longest time to wait for the results.")
+@_store_option
+@node_options
+def put(
+    settings: NodeSettings,
+    group: str,
+    texts: tuple[str, ...],
+    as_files: bool,
+    results: str | None,
+    priority: int,
+    tries: int,
+    retry: bool,
+    seconds: float | None,
+    store: str | None,
+    as_json: bool,
+) -> None:
+    """Put a job for each TEXT, and wait until all are done. With `-`, each line of standard input is a job.
+
+    With --store, the jobs survive the end of this command: run it again with the same file, and without a TEXT, to
+    continue. With --results, this also saves results that have no file yet. Exit code 1 if a job has failed.
+    """
+    files = None if results is None else ResultFiles(results)
+    if retry and store is None:
+        raise click.UsageError("--retry needs --store: without it, no earlier jobs are here")
+    if not texts and store is None:
+        raise click.UsageError("give at least one TEXT, or '-' for the lines of standard input")
+    contents = _files(texts) if as_files else _contents(texts)
+    output = make_output(as_json)
+    with settings.node("jobs", store=store) as node, refusals_reported(node):
+        queue = node.jobs(group)
+        for info in queue.list("failed") if retry else ():
+            ticket = queue.ticket(info.id)
+            if ticket is not None:
+                ticket.retry()
+        waiting = _Waiting(node, queue, output, files, seconds)
+        if not texts:
+            waiting.save_missing()
+        if texts or waiting.open:
+            output.hint(f"waiting for the results of workers in {group}; press Ctrl-C to stop")
+        else:
+            output.hint(f"no open jobs in {store}; failed jobs, which --retry tries again: {queue.count('failed'):,}")
+        try:
+            for frames in contents:
+                if frames is None:
+                    waiting.pause()
+                else:
+                    waiting.put(frames, priority, tries)
+            waiting.finish(group, store)
+        except KeyboardInterrupt:
+            if waiting.open and store is None:
+                output.hint("\nthe other jobs are gone; with --store, they wait for the next run of this command")
+            raise
+        finally:
+            if store is None:
+                waiting.cancel()
+
+
+def _contents(texts: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...] | None]:
+    """Yield the frames of each job, and None while standard input has no further line."""
+    if texts == ("-",):
+        for line in input_lines_and_pauses():
+            if line != b"":
+                yield None if line is None else (line,)
+    else:
+        yield from ((text,) for text in texts)
+
+
+def _files(paths: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...]]:
+    """Yield name and content of each file. All are checked before the first job is put."""
+    for path in paths:
+        if os.path.isdir(path):
+            raise click.UsageError(f"{path} is a folder: name its files, as in {os.path.join(path, '*')}")
+        if not os.path.isfile(path):
+            raise click.UsageError(f"there is no file {path}")
+        if os.path.getsize(path) > _MOST_BYTES:
+            raise click.UsageError(
+                f"{path} is larger than {Jobs.MOST_BYTES >> 20} MiB: share its folder with the workers, for instance "
+                "with 'zyre share', and put its name without --file"
+            )
+    return ((os.path.basename(path), Path(path).read_bytes()) for path in paths)
+
+
+class _Waiting:
+    """Puts jobs, waits for them, and prints each one that has ended."""
+
+    def __init__(
+        self, node: zyre.Node, queue: Jobs, output: Output, files: ResultFiles | None, seconds: float | None
+    ) -> None:
+        self._node, self._queue, self._output, self._files = node, queue, output, files
+        self._changes = queue.changes()
+        self._deadline = None if seconds is None else node._host.now() + seconds
+        self.open = {info.id for state in ("waiting", "retrying", "running") for info in queue.list(state)}
+        self._failed = 0
+        self._missed_at: float | None = node._host.now() + _NO_WORKER
+        """Time at which a lack of workers is reported; None after that."""
+
+    def put(self, frames: tuple[bytes | str, ...], priority: int, tries: int) -> None:
+        """Put a job, and print jobs that have ended. If too many are in memory, first wait until some have ended."""
+        while True:
+            try:
+                self.open.add(self._queue.put(*frames, priority=priority, tries=tries).id)
+                break
+            except zyre.WouldBlock:
+                self._next()
+        with suppress(zyre.WouldBlock):
+            while True:
+                self._take(self._changes.get_nowait())
+
+    def save_missing(self) -> None:
+        """Save the results that an earlier run has not written. Take the jobs in the order in which they ended, as that
+        run did, so that each gets the same file name again."""
+        if self._files is None:
+            return
+        for info in sorted(self._queue.list("done"), key=lambda info: info.changed_at):
+            path = self._files.path(info)
+            if not os.path.exists(path):
+                self._print(info, path)
+
+    def finish(self, group: str, store: str | None) -> None:
+        """Wait until all jobs have ended. Raises NoResult if one has failed."""
+        while self.open:
+            self._next()
+        if self._failed:
+            what = "1 job has" if self._failed == 1 else f"{self._failed:,} jobs have"
+            again = "" if store is None else f"; to try again: zyre jobs put {group} --store {quote(store)} --retry"
+            raise NoResult(f"{what} failed{again}")
+
+    def cancel(self) -> None:
+        """Take back the open jobs that no worker has begun, because nothing will read their results."""
+        with suppress(zyre.NodeStopped):
+            for number in self.open.difference(info.id for info in self._queue.list("running")):
+                self._queue.cancel(number)
+
+    def _next(self) -> None:
+        """Wait a moment for a change, and print a job that has ended. Raises NoResult after the time of ``--for``."""
+        if self._deadline is not None and self._node._host.now() > self._deadline:
+            what = "1 job has" if len(self.open) == 1 else f"{len(self.open):,} jobs have"
+            group = self._queue.group
+            raise NoResult(f"{what} not ended in time; workers of {group} run: zyre jobs work {group} -- PROGRAM")
+        self.pause()
+
+    def pause(self) -> None:
+        """Wait a moment for a change, and print a job that has ended."""
+        try:
+            self._take(self._changes.get(TURN))
+        except zyre.RecvTimeout:
+            forget_events(self._node)
+            self._report_no_worker()
+            self._take_lost()
+
+    def _take_lost(self) -> None:
+        """Stop waiting for jobs that damage to the store has cost. A warning has named the damage."""
+        if not self.open or any(self._queue.count(state) for state in ("waiting", "retrying", "running")):
+            return
+        tickets = filter(None, map(self._queue.ticket, self.open))
+        infos = [info for ticket in tickets if (info := ticket.info) is not None]
+        self._failed += len(self.open) - len(infos)
+        self.open = {info.id for info in infos}
+        for info in sorted(infos, key=lambda info: info.changed_at):  # the order decides the names of their files
+            self._take(info)
+
+    def _take(self, info: JobInfo) -> None:
+        """Print a job if it has ended."""
+        if info.state in _FINAL and info.id in self.open:
+            self.open.discard(info.id)
+            self._failed += info.state != "done"
+            self._print(info)
+
+    def _report_no_worker(self) -> None:
+        """Warn once on standard error, also in a script, if there is no worker."""
+        if self._missed_at is None or self._node._host.now() < self._missed_at:
+            return
+        self._missed_at = None
+        group = self._queue.group
+        if not self._queue._group.has_workers:
+            click.echo(f"no worker is in {group} yet; to start one: zyre jobs work {group} -- PROGRAM", err=True)
+
+    def _print(self, info: JobInfo, path: str | None = None) -> None:
+        """Print a job that has ended. Save its result at ``path``, by default in a new file."""
+        ticket = self._queue.ticket(info.id)
+        try:
+            result = None if ticket is None else ticket.result(0)
+        except JobFailed:
+            result = None
+        if result is not None and self._files is not None:
+            path = path or self._files.path(info)
+            self._files.save(path, result)
+            self._output.result("job", _sentence(info, safe(path)), **_record(info), path=path)
+        elif result is not None:
+            what = shown(result.content) if result.content else ""
+            self._output.result("job", _sentence(info, what), **_record(info), **content_record(result.content))
+        else:
+            self._output.result("job", _sentence(info, safe(info.reason)), **_record(info))
+
+
+def _sentence(info: JobInfo, what: str) -> str:
+    worker = f"  by {safe(info.worker)}" if info.worker else ""
+    return f"{info.state:<9}  {safe(info.text)}{worker}  {what}".rstrip()
+
+
+def _record(info: JobInfo) -> dict[str, Any]:
+    times = {name: timestamp(datetime.fromtimestamp(getattr(info, name), UTC)) for name in ("put_at", "changed_at")}
+    return {**info._asdict(), **times, "peer": str(info.peer)}
+
+
+# -- list and cancel ---------------------------------------------------------------------------------------------------
+
+
+@jobs.command("list")
+@_group_argument
+@click.option("--state", type=click.Choice(list(STATES)), help="List only jobs in this state.")
+@click.option("--limit", type=click.IntRange(1), default=1000, show_default=True, help="Most jobs of a node.")
+@_store_option
+@timeout_option
+@node_options
+def list_jobs(
+    settings: NodeSettings,
+    group: str,
+    state: str | None,
+    limit: int,
+    store: str | None,
+    timeout: float,
+    as_json: bool,
+) -> None:
+    """List the jobs of all nodes of GROUP. Exit code 1 if no node with jobs is found."""
+    output = make_output(as_json)
+    with settings.node("jobs", store=store) as node:
+        queue = node.jobs(group)
+        _find_members(node, queue, timeout, store)
+        infos = queue.list_all(state, limit, timeout)
+    if as_json:
+        for info in infos:
+            output.result("job", "", **_record(info))
+    elif infos:
+        from zyre.cli.common.tables import print_rows
+
+        rows = [
+            {
+                "id": info.id,
+                "state": info.state,
+                "job": safe(info.text),
+                "worker": safe(info.worker),
+                "tries": str(info.tries),
+                "reason": safe(info.reason),
+            }
+            for info in infos
+        ]
+        print_rows(rows, whole=("id", "state"), least_needed=("tries", "worker", "reason"))
+    else:
+        what = f"{group} has no jobs" if state is None else f"{group} has no jobs that are {state}"
+        # Also in a script, because an empty list looks like a failure.
+        click.echo(
+            f"{what}. Each node lists the jobs that it has put, until it ends; with --store, also later", err=True
+        )
+
+
+@jobs.command()
+@_group_argument
+@click.argument("ids", nargs=-1, required=True, metavar="ID...")
+@_store_option
+@timeout_option
+@node_options
+def cancel(
+    settings: NodeSettings, group: str, ids: tuple[str, ...], store: str | None, timeout: float, as_json: bool
+) -> None:
+    """Take jobs back; `zyre jobs list GROUP` shows their IDs. Workers are told to stop.
+
+    Exit code 1 if one of them has already ended, or is not found.
+    """
+    for id in ids:
+        parse_id(id)
+    output = make_output(as_json)
+    left = []
+    with settings.node("jobs", store=store) as node:
+        queue = node.jobs(group)
+        _find_members(node, queue, timeout, store)
+        for id in ids:
+            if queue.cancel(id, timeout):
+                output.result("cancelled", f"cancelled: {id}", group=group, id=id)
+            else:
+                left.append(id)
+    if left:
+        raise NoResult(f"not cancelled, because it has ended or is not known: {', '.join(left)}")
+
+
+def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | None) -> None:
+    """Wait for other members of the group. Raises NoResult if there are none, unless ``store`` is given."""
+    if not queue.wait_for_members(timeout if store is None else min(timeout, TURN), settle=_SETTLE) and store is None:
+        why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
+        raise NoResult(with_refusal(node, why))
+
+
+# -- work --------------------------------------------------------------------------------------------------------------
+
+
+@jobs.command(cls=ProgramCommand)
+@_group_argument
+@click.argument("program", nargs=-1, required=True, type=click.UNPROCESSED, metavar="[--] PROGRAM [ARGUMENT]...")
+@click.option("--at-once", type=click.IntRange(1, 1024), default=1, show_default=True, help="Jobs at the same time.")
+@seconds_option("--limit", help="A job that takes longer has failed.")
+@click.option("--count", type=click.IntRange(1), metavar="N", help="End after N jobs.")
+@node_options
+def work(
+    settings: NodeSettings,
+    group: str,
+    program: tuple[str, ...],
+    at_once: int,
+    limit: float | None,
+    count: int | None,
+    as_json: bool,
+) -> None:
+    """Run PROGRAM for each job of GROUP, until Ctrl-C.
+
+    PROGRAM reads the job from standard input, and prints the result. If its exit code is not 0, the job has failed, and
+    is tried again. If this command ends during a job, another worker gets the job.
+
+    The job is also in the variable ZYRE_JOB. If it has several frames, ZYRE_JOB is the first one, and standard input
+    the last one. Further variables are ZYRE_JOB_ID, ZYRE_JOB_TRIES, and ZYRE_JOB_FROM, the name of the node that put
+    the job.
+    """
+    from zyre.cli.data_and_work.job_programs import JobPrograms
+
+    output = make_output(as_json)
+    with settings.node("worker") as node, refusals_reported(node):
+        programs = JobPrograms(program, node.jobs(group), output, limit, count)
+        output.hint(f"{node.name} works for {group}; press Ctrl-C to stop")
+        programs.run(node, at_once)

@@ -1,0 +1,205 @@
+"""``zyre log``: append to the event log of a group, read it and follow it."""
+
+from __future__ import annotations
+
+import re
+import time
+from datetime import UTC, datetime
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
+from zyre.cli.common.output import Output, counted, make_output, safe, shown
+from zyre.cli.common.refused_nodes import refusals_explained
+from zyre.cli.common.sending import TURN, forget_events, messages
+from zyre.cli.common.waiting import check_reader, deadline_after
+from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
+from zyre.support.event_json import content_record, timestamp
+
+__all__ = ["log"]
+
+#: Seconds to find further members of the group, which may have older records, after the first one was found.
+_SETTLE = 0.3
+#: Smallest timeout in seconds for a log without other members to become complete. A busy computer may need that long.
+_ALONE = 10.0
+#: Seconds for which the command keeps records: longer than any program does, so that it shows and stores all records.
+_KEEP = 100 * 365 * 86400.0
+
+
+@click.command()
+@click.argument("group")
+@click.argument("texts", nargs=-1, metavar="[TEXT]...")
+@click.option("-f", "--follow", is_flag=True, help="Also print new records, until Ctrl-C.")
+@click.option(
+    "--since",
+    default="beginning",
+    show_default=True,
+    metavar="PLACE",
+    help="Where to begin: beginning, now, a number of last records, or a time such as 2026-12-20T18:00.",
+)
+@store_option("File of this node, beside which it keeps the records on disk.")
+@ending_options("records")
+@timeout_option
+@node_options
+def log(
+    settings: NodeSettings,
+    group: str,
+    texts: tuple[str, ...],
+    follow: bool,
+    since: str,
+    store: str | None,
+    count: int | None,
+    seconds: float | None,
+    timeout: float,
+    as_json: bool,
+) -> None:
+    """Append a record to the event log of GROUP. Without TEXT, print all its records.
+
+    Each TEXT is one frame of the record. With `-`, every line of standard input is a record.
+
+    The programs that use the log keep its records. So one of them must run, such as `zyre log GROUP --follow --store
+    log.db`, or this command needs a --store of its own. Otherwise the exit code is 1, as for a log without records.
+    """
+    output = make_output(as_json)
+    place = _place(since)
+    with settings.node("log", store=store) as node, refusals_explained(node):
+        eventlog = node.eventlog(group, keep_seconds=_KEEP)
+        if texts:
+            if store is None:
+                eventlog.only_append()
+            _append(node, eventlog, texts, output, timeout, store)
+            return
+        reading = eventlog.read(place, order="time")
+        if follow or since == "now" or count is not None or seconds is not None:
+            output.hint(f"{node.name} reads the event log of {group}; press Ctrl-C to stop")
+            printed = _follow(node, reading, output, count, seconds)
+            if count is not None and printed < count:
+                raise NoResult(f"timeout: only {printed} of {count} records arrived within {seconds:g} s")
+            return
+        _wait_for_records(eventlog, timeout, store)
+        printed = _print_all(reading, output)
+    if not printed:
+        place = "" if since == "beginning" else f" since {since}"
+        raise NoResult(f"the event log of {group!r} has no records{place}")
+
+
+def _place(text: str) -> str | int | datetime:
+    """Convert the value of ``--since`` to the position in the log at which to begin: a keyword, a number of records, a
+    time, or the position of a record."""
+    if text in ("beginning", "now") or re.match("[0-9A-Fa-f]{32}:", text):
+        return text
+    if text.isdecimal():
+        return int(text)
+    try:
+        return datetime.fromisoformat(text)
+    except ValueError:
+        raise click.BadParameter(
+            f"{text!r} is neither 'beginning', 'now', a number, nor a time such as 2026-12-20T18:00",
+            param_hint="--since",
+        ) from None
+
+
+def _find_members(eventlog: EventLog, timeout: float, store: str | None) -> bool:
+    """Wait until another member has this log. If there is none, return False; without a store, raise NoResult."""
+    found = eventlog.wait_until(lambda: bool(eventlog.members), timeout)
+    if not found and store is None:
+        raise NoResult(
+            f"no other node has an event log of {eventlog.group!r}; nothing was found within {timeout:g} s. "
+            f"Keep one with: zyre log {eventlog.group} --follow"
+        )
+    return found
+
+
+def _wait_for_records(eventlog: EventLog, timeout: float, store: str | None) -> None:
+    """Wait until the records of other members have arrived."""
+    if _find_members(eventlog, timeout, store):
+        eventlog.wait_until(lambda: False, _SETTLE)
+    else:
+        timeout = max(timeout, _ALONE)
+    if not eventlog.wait_complete(timeout):
+        raise NoResult(f"the records of {eventlog.group!r} did not arrive within {timeout:g} s")
+
+
+def _append(
+    node: zyre.Node, eventlog: EventLog, texts: tuple[str, ...], output: Output, timeout: float, store: str | None
+) -> None:
+    has_members = _find_members(eventlog, timeout, store)
+    receipt = None
+    appended = 0
+    for frames in messages(texts):
+        receipt = eventlog.append(*frames)
+        appended += 1
+        forget_events(node)
+    if receipt is not None:
+        _confirm(eventlog, receipt, timeout, has_members, store)
+    copies = 1 if receipt is None else receipt.copies
+    stored = "" if store is None else f"; stored beside {safe(store)}"
+    output.result(
+        "appended",
+        f"{counted(appended, 'record')} appended to {eventlog.group}{stored}",
+        group=eventlog.group,
+        records=appended,
+        members=copies - 1,
+    )
+
+
+def _confirm(eventlog: EventLog, receipt: Receipt, timeout: float, has_members: bool, store: str | None) -> None:
+    """Wait until the last record is on the disk (if there is a store) and at another member (if there is one)."""
+    if store is not None and not receipt.wait_stored(timeout):
+        raise SystemFailure(f"the disk has not written the records within {timeout:g} s")
+    if has_members and not receipt.wait(copies=2, timeout=timeout):
+        raise NoResult(f"no other member of {eventlog.group!r} has confirmed the records within {timeout:g} s")
+
+
+def _follow(node: zyre.Node, reading: Reading, output: Output, count: int | None, seconds: float | None) -> int:
+    """Print records as they come, and return how many."""
+    deadline = deadline_after(seconds)
+    printed = 0
+    while count is None or printed < count:
+        forget_events(node)
+        left = TURN if deadline is None else min(TURN, deadline - time.monotonic())
+        if left <= 0:
+            break
+        try:
+            printed += _print(reading.get(left), output)
+        except zyre.RecvTimeout:
+            check_reader()
+    return printed
+
+
+def _print_all(reading: Reading, output: Output) -> int:
+    """Print the records that are here, and return how many."""
+    printed = 0
+    try:
+        while True:
+            printed += _print(reading.get(_SETTLE), output)
+    except zyre.RecvTimeout:
+        return printed
+
+
+def _print(entry: Record | Missed, output: Output) -> bool:
+    """Print a record, or a notice of missing ones. Return whether it is a record."""
+    if isinstance(entry, Missed):
+        what = f"record {entry.first}" if entry.first == entry.last else f"records {entry.first} to {entry.last}"
+        output.result(
+            "missed",
+            f"{what} of {safe(entry.name)} have been removed",
+            peer=str(entry.writer),
+            name=entry.name,
+            first=entry.first,
+            last=entry.last,
+        )
+        return False
+    moment = datetime.fromtimestamp(entry.time, UTC)
+    output.result(
+        "record",
+        f"{moment.astimezone():%Y-%m-%d %H:%M:%S}  {safe(entry.name):<12}  {shown(entry.content)}",
+        time=timestamp(moment),
+        peer=str(entry.writer),
+        name=entry.name,
+        number=entry.number,
+        **content_record(entry.content),
+    )
+    return True

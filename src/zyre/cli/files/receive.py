@@ -1,0 +1,153 @@
+"""``zyre receive``: receive files from other nodes."""
+
+from __future__ import annotations
+
+import io
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+import click
+
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.options import NodeSettings, ending_options, node_options
+from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.progress import asking, follow, readable
+from zyre.cli.common.refused_nodes import refusals_reported
+from zyre.cli.common.sending import TURN, forget_events
+from zyre.cli.common.waiting import deadline_after
+from zyre.files.incoming import Incoming
+from zyre.files.values import Offer, Progress
+from zyre.support.closing import Closing
+
+__all__ = ["ask", "receive", "while_it_runs"]
+
+#: With --count, the command checks at this interval in seconds whether enough transfers have arrived.
+_CHECK: Final = 0.1
+#: Longest time in seconds to wait for the last lines of output at the end.
+_LAST_LINES: Final = 3.0
+
+
+@click.command()
+@click.option("--into", "folder", default=".", show_default=True, metavar="DIR", help="Folder for the files.")
+@click.option("--group", "groups", multiple=True, metavar="GROUP", help="Join this group; may be given several times.")
+@click.option("--yes", is_flag=True, help="Accept all files without a question.")
+@ending_options("transfers")
+@node_options
+def receive(
+    settings: NodeSettings,
+    folder: str,
+    groups: tuple[str, ...],
+    yes: bool,
+    count: int | None,
+    seconds: float | None,
+    as_json: bool,
+) -> None:
+    """Receive files that others send with 'zyre send', until Ctrl-C. Asks before each transfer, unless --yes is given.
+
+    Nothing is overwritten: a file whose name is taken gets a number. An interrupted transfer continues when it is
+    repeated.
+    """
+    if as_json and not yes:
+        raise click.UsageError("--json cannot ask questions: add --yes")
+    output = make_output(as_json)
+    deadline = deadline_after(seconds)
+    reports = _Reports(output, deadline, as_json=as_json)
+    with reports, settings.node("receive", groups) as node, refusals_reported(node):
+        inbox = node.files.receive(folder, "always" if yes else _ask)
+        output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
+        while reports.received < (count or float("inf")):
+            forget_events(node)
+            left = TURN if deadline is None else min(TURN, deadline - time.monotonic())
+            if left <= 0:
+                reports.wait()
+                break
+            transfer = inbox.next(left if count is None else min(left, _CHECK))
+            if transfer is not None:
+                reports.begin(transfer)
+    if count is not None and reports.received < count:
+        raise NoResult(f"{reports.received} of {count} transfers arrived in time")
+
+
+class _Reports(Closing):
+    """Follows each transfer in a thread of its own, and prints its result. One transfer can wait for its sender for an
+    hour, and others must be reported in the meantime."""
+
+    def __init__(self, output: Output, deadline: float | None, *, as_json: bool) -> None:
+        self._output, self._deadline, self._as_json = output, deadline, as_json
+        self._threads: list[threading.Thread] = []
+        self._states: list[str] = []
+        self._error: BaseException | None = None
+
+    @property
+    def received(self) -> int:
+        """Number of transfers that have arrived. Raises the error if one could not be reported, for example because
+        nothing reads the output any more."""
+        if self._error is not None:
+            raise self._error
+        return self._states.count("done")
+
+    def begin(self, transfer: Incoming) -> None:
+        self._threads = [thread for thread in self._threads if thread.is_alive()]
+        self._threads.append(threading.Thread(target=self._follow, args=(transfer,), daemon=True))
+        self._threads[-1].start()
+
+    def _follow(self, transfer: Incoming) -> None:
+        offer = transfer.offer
+        try:
+            last = follow(while_it_runs(transfer, self._deadline), ", ".join(offer.names), self._as_json)
+            self._output.result(
+                "received",
+                f"{last.state}: {', '.join(map(safe, offer.names))} from {safe(offer.name)}"
+                + (f" ({safe(last.why)})" if last.why else ""),
+                state=last.state,
+                why=last.why,
+                name=offer.name,
+                bytes=last.bytes,
+                paths=[str(path) for path in transfer.paths],
+            )
+            self._states.append(last.state)
+        except BaseException as error:  # raised again by ``received``, in the main thread
+            self._error = error
+
+    def wait(self, timeout: float | None = None) -> None:
+        for thread in self._threads:
+            thread.join(timeout)
+
+    def close(self) -> None:
+        """Wait for the last lines. The node has been stopped before, which ends all transfers."""
+        self.wait(_LAST_LINES)
+
+
+def while_it_runs(transfer: Iterable[Progress], deadline: float | None) -> Iterator[Progress]:
+    """Yield the progress of a transfer until it ends. After the deadline, also stop if the transfer waits for its
+    sender or for room on the disk, because this can take an hour."""
+    for progress in transfer:
+        yield progress
+        if deadline is not None and time.monotonic() > deadline and progress.state in ("waiting", "paused"):
+            return
+
+
+def _ask(offer: Offer) -> bool:
+    names = ", ".join(map(safe, offer.names))
+    return ask(f"{safe(offer.name)} sends {names}: {counted(offer.files, 'file')}, {readable(offer.size)}.")
+
+
+def ask(offer: str) -> bool:
+    with asking:
+        _unbuffer_input()
+        try:
+            return click.confirm(f"{offer} Accept?", default=False)
+        except click.Abort:  # the end of standard input, as in a service
+            click.echo("\nrefused: there is no terminal for an answer; to accept all files, add --yes", err=True)
+            return False
+
+
+def _unbuffer_input() -> None:
+    """Remove the buffer of standard input. A thread that waits for an answer holds the lock of the buffer, and Python
+    would abort when it exits after Ctrl-C. If input and output are a terminal, questions do not use the buffer."""
+    buffer = getattr(sys.stdin, "buffer", None)
+    if isinstance(buffer, io.BufferedReader) and not (sys.stdin.isatty() and sys.stdout.isatty()):
+        sys.stdin = io.TextIOWrapper(buffer.raw, sys.stdin.encoding)

@@ -1,0 +1,82 @@
+"""``zyre send``: send files and folders to a node, or to all members of a group."""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.find_peer import find_peer
+from zyre.cli.common.options import NodeSettings, node_options, timeout_option
+from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.progress import follow
+from zyre.cli.common.refused_nodes import with_refusal
+from zyre.cli.common.waiting import let_others_answer, wait_for
+from zyre.files.values import RECEIVES_NO_FILES
+
+__all__ = ["send"]
+
+
+@click.command()
+@click.argument("paths", nargs=-1, type=click.Path(exists=True), metavar="PATH...")
+@click.argument("target", metavar="PEER|GROUP")
+@click.option("--links", is_flag=True, help="Also send symbolic links whose target is in the same folder.")
+@timeout_option
+@node_options
+def send(
+    settings: NodeSettings, paths: tuple[str, ...], target: str, links: bool, timeout: float, as_json: bool
+) -> None:
+    """Send files and folders to PEER, or to all members of GROUP, and wait until they have them.
+
+    The receivers run 'zyre receive', or a program with node.files.receive(). If a connection breaks or a program is
+    restarted, the transfer continues. Exit code 1 if a receiver did not get the files. Members of GROUP that receive no
+    files, such as 'zyre listen', do not count if another member has got them.
+    """
+    if not paths:
+        raise click.UsageError(f"name the files and then their receiver: zyre send {target} PEER|GROUP")
+    output = make_output(as_json)
+    with settings.node("send") as node:
+        receiver = wait_for(node, lambda: _find(node, target), timeout)
+        if receiver is None:
+            here = ", ".join(sorted({safe(peer.name) for peer in node.peers})) or "no other nodes"
+            why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
+            raise NoResult(with_refusal(node, why))
+        if isinstance(receiver, str):
+            let_others_answer(node)
+        transfer = node.files.send(receiver, *paths, links=links)
+        if transfer.left_out and not links:
+            output.hint("--links sends symbolic links")
+        try:
+            last = follow(transfer, ", ".join(os.path.basename(os.path.abspath(path)) for path in paths), as_json)
+        except (KeyboardInterrupt, SystemExit):  # otherwise the receivers would wait for an hour
+            transfer.cancel()
+            raise
+    failed = {name: status for name, status in transfer.results.items() if status != "done"}
+    arrived = [name for name in transfer.results if name not in failed]
+    if arrived:  # other programs, such as 'zyre listen GROUP', may be members without receiving files
+        without = [name for name in failed if RECEIVES_NO_FILES in transfer.reasons.get(name, "")]
+        failed = {name: status for name, status in failed.items() if name not in without}
+        for name in without:
+            click.echo(f"{safe(name)} receives no files", err=True)
+    names = ", ".join(map(safe, arrived))
+    if not failed:
+        output.result("sent", f"sent {last.total:,} bytes to {names}", bytes=last.total, results=transfer.results)
+        return
+    if as_json:
+        output.result("sent", "", bytes=last.bytes, results=transfer.results, reasons=transfer.reasons)
+    why = "; ".join(
+        f"{safe(name)}: {_reason(status, transfer.reasons.get(name, ''))}" for name, status in failed.items()
+    )
+    raise NoResult(f"not sent to {len(failed)} of {len(transfer.results)} receivers: {why}")
+
+
+def _reason(status: str, why: str) -> str:
+    """Join status and reason. If the reason already begins with the status, return only the reason."""
+    return safe(why) if why.startswith(status) else f"{status}, {safe(why)}"
+
+
+def _find(node: zyre.Node, target: str) -> object:
+    """Return the peer ``target``, or ``target`` itself if it is a group with members. None if neither is found yet."""
+    return find_peer(node.peers, target) or (target if node.peers.in_group(target) else None)

@@ -1,0 +1,206 @@
+"""``zyre share``: synchronize a folder between all nodes that share it."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.options import NodeSettings, for_option, node_options
+from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.progress import readable
+from zyre.cli.common.refused_nodes import refusals_reported
+from zyre.cli.common.waiting import deadline_after
+from zyre.share.folder import SharedFolder
+from zyre.share.own_node import GROUP
+from zyre.share.values import Change, Status
+from zyre.support.left_out import LeftOut
+from zyre.support.plain_text import safe_lines
+
+__all__ = ["share"]
+
+#: Largest number of changes that are printed at one time for people; further ones are counted.
+_MOST_LINES: Final = 20
+#: Seconds for which changes are collected before they are printed together with the status.
+_MOMENT: Final = 0.3
+#: Seconds without another node after which the names of other shared folders are printed.
+_ALONE: Final = 3.0
+
+_SIGNS: Final = {"added": "+", "changed": "~", "deleted": "-", "conflict": "!"}
+
+
+@click.command()
+@click.argument("folder", metavar="DIR")
+@click.argument("share_name", metavar="NAME")
+@click.option(
+    "--direction",
+    type=click.Choice(["both", "send", "receive"]),
+    default="both",
+    show_default=True,
+    help="'send' changes nothing in DIR; 'receive' sends nothing, and undoes changes made here.",
+)
+@click.option("--keep-deleted", is_flag=True, help="Keep the files that others delete.")
+@click.option(
+    "--confirm-deletions",
+    is_flag=True,
+    help="Delete files everywhere although most of DIR has vanished at once, or a disk in it is not mounted.",
+)
+@click.option(
+    "--play", metavar="FILE", help="Print an address at which a video player can watch FILE while it arrives."
+)
+@for_option
+@node_options
+def share(
+    settings: NodeSettings,
+    folder: str,
+    share_name: str,
+    direction: str,
+    keep_deleted: bool,
+    confirm_deletions: bool,
+    play: str | None,
+    seconds: float | None,
+    as_json: bool,
+) -> None:
+    """Keep DIR in step with the folders that other nodes share under the same NAME, until Ctrl-C.
+
+    Run the same command on each machine. A file that two nodes change at the same time is kept in both versions. Files
+    that match a pattern in DIR/.zyreignore are not shared.
+    """
+    output = make_output(as_json)
+    with (
+        settings.node("share") as node,
+        refusals_reported(node),
+        SharedFolder(node, folder, share_name, direction=direction, keep_deleted=keep_deleted) as shared,
+    ):
+        if confirm_deletions:
+            shared.confirm()
+        output.result(
+            "sharing",
+            f"{safe(node.name)} shares {shared.path} as {safe(share_name)!r}",
+            name=node.name,
+            folder=str(shared.path),
+            share=share_name,
+        )
+        output.hint("run the same command on other machines; Ctrl-C ends it")
+        _follow(shared, output, deadline_after(seconds), play, as_json, _Partners(node, shared, output).check)
+
+
+class _Partners:
+    """Helps if the name of the shared folder is misspelled: prints the names of the folders that other nodes share."""
+
+    def __init__(self, node: zyre.Node, shared: SharedFolder, output: Output) -> None:
+        self._node, self._shared, self._output = node, shared, output
+        self._due = time.monotonic() + _ALONE
+
+    def check(self, status: Status) -> None:
+        """Print the other names once, if no other node has shared this folder for some seconds."""
+        if status.peers:
+            self._due = float("inf")
+        names = sorted(group[len(GROUP) :] for group in self._node.peer_groups if group.startswith(GROUP))
+        if names and time.monotonic() > self._due:
+            self._due = float("inf")
+            others = ", ".join(repr(safe(name)) for name in names)
+            sentence = f"no other node shares {safe(self._shared.name)!r}; they share {others}"
+            self._output.result("alone", sentence, others=names)
+
+
+def _follow(
+    shared: SharedFolder,
+    output: Output,
+    deadline: float | None,
+    film: str | None,
+    as_json: bool,
+    check: Callable[[Status], None],
+) -> None:
+    """Print the changes of files, and important changes of the status."""
+    said, left_out = _Said(output), LeftOut("not shared")
+    with _progress(as_json) as show:
+        while deadline is None or time.monotonic() < deadline:
+            changes = list(_of_a_moment(shared))
+            for number, change in enumerate(changes):
+                if as_json or number < _MOST_LINES or change.kind == "conflict":
+                    output.result(change.kind, _line(change), path=change.path, name=change.name, here=change.here)
+            if not as_json and len(changes) > _MOST_LINES:
+                output.result("change", f"  … and {len(changes) - _MOST_LINES:,} more files")
+            if film is not None and shared.knows(film):
+                url = shared.url(film)
+                output.result("play", f"play {safe(film)} at {url}", path=film, url=url)
+                film = None
+            status = shared.status
+            said.tell(status)
+            left_out.update(dict.fromkeys(shared.system_files, "named like a file of the system or an editor"))
+            check(status)
+            show(status)
+    if film is not None:
+        raise NoResult(f"no node here has shared a file {safe(film)!r}")
+
+
+def _of_a_moment(shared: SharedFolder) -> Iterator[Change]:
+    end = time.monotonic() + _MOMENT
+    while (left := end - time.monotonic()) > 0:
+        change = shared.next(left)
+        if change is not None:
+            yield change
+
+
+def _line(change: Change) -> str:
+    by = f"  ({safe(change.name)})" if change.name and not change.here else ""
+    if change.kind == "conflict":
+        return f"! {safe(change.path)}  is the version that lost a conflict: two nodes changed the file"
+    return f"{_SIGNS[change.kind]} {safe(change.path)}{by}"
+
+
+class _Said:
+    """Prints the status of the shared folder: each part when it changes."""
+
+    def __init__(self, output: Output) -> None:
+        self._output = output
+        self._before: dict[str, object] = {"with": (), "held": "", "lacking": (), "problems": {}}
+        self._problems: dict[str, str] = {}
+
+    def tell(self, status: Status) -> None:
+        names = ", ".join(map(safe, status.peers))
+        size = f"{status.files:,} files, {readable(status.size)}"
+        self._say("with", status.peers, f"in touch with {names}" if names else "no other node shares this folder now")
+        self._say("held", status.held, f"held: {safe_lines(status.held)}" if status.held else f"goes on: {size}")
+        lacking = "nothing is lacking any more"
+        if status.lacking:
+            lacking = f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"
+        self._say("lacking", status.lacking, lacking)
+        before, self._problems = self._problems, status.problems
+        new = [(path, why) for path, why in status.problems.items() if before.get(path) != why]
+        lines = "\n".join(safe(why if path == "." else f"{path} {why}") for path, why in new)
+        rest = f"{counted(len(status.problems), 'problem')} left" if status.problems else "all problems are solved"
+        self._say("problems", status.problems, lines or rest)
+
+    def _say(self, about: str, value: Any, sentence: str) -> None:
+        if value != self._before[about]:
+            self._before[about] = value
+            self._output.result(about, sentence, **{about: value})
+
+
+@contextmanager
+def _progress(as_json: bool) -> Iterator[Any]:
+    """Yield a function that shows how much is still to come: a bar on a terminal, nothing elsewhere."""
+    if as_json or not sys.stderr.isatty():
+        yield lambda status: None
+        return
+    from rich.console import Console
+    from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TransferSpeedColumn
+
+    columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TransferSpeedColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
+        task = bar.add_task("", total=None, visible=False)
+
+        def show(status: Status) -> None:
+            total = status.received + status.coming_size
+            bar.update(task, total=total, completed=status.received, visible=status.coming > 0)
+            bar.update(task, description=f"{counted(status.coming, 'file')} to come")
+
+        yield show

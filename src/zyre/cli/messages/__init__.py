@@ -1,0 +1,1 @@
+"""The commands under "Messages" in ``zyre --help``."""

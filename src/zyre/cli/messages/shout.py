@@ -1,0 +1,67 @@
+"""``zyre shout``: send a message to a group."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.options import NodeSettings, node_options, timeout_option
+from zyre.cli.common.output import make_output
+from zyre.cli.common.refused_nodes import refusals_explained
+from zyre.cli.common.sending import send_all, sending_config
+from zyre.cli.common.waiting import let_it_leave, let_others_answer, wait_for
+from zyre.valid_names import check_group
+
+__all__ = ["shout"]
+
+
+@click.command()
+@click.argument("group")
+@click.argument("texts", nargs=-1, metavar="[TEXT]...")
+@click.option(
+    "--members",
+    "wanted",
+    type=click.IntRange(1),
+    default=1,
+    show_default=True,
+    metavar="N",
+    help="Wait until the group has N members.",
+)
+@timeout_option
+@node_options
+def shout(
+    settings: NodeSettings, group: str, texts: tuple[str, ...], wanted: int, timeout: float, as_json: bool
+) -> None:
+    """Send a message to all members of GROUP. Each TEXT is one frame of it.
+
+    Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if the group has no members.
+    """
+    output = make_output(as_json)
+    check_group(group)
+    with settings.node("shout", config=sending_config(timeout)) as node, refusals_explained(node):
+        if wait_for(node, lambda: len(node.peers_in(group)) >= wanted or None, timeout) is None:
+            raise NoResult(_missing(node, group, wanted, timeout))
+        let_others_answer(node)
+        members = len(node.peers_in(group))
+        sent, complete = send_all(node, texts, partial(node.shout, group))
+        let_it_leave(node)
+    if not complete:
+        raise NoResult(f"all members left {group!r} after {sent} messages")
+    what = "1 message" if sent == 1 else f"{sent} messages"
+    receivers = "1 node" if members == 1 else f"{members} nodes"
+    output.result("sent", f"{what} to {receivers} in {group}", verb="shout", group=group, messages=sent, peers=members)
+
+
+def _missing(node: zyre.Node, group: str, wanted: int, timeout: float) -> str:
+    found = len(node.peers_in(group))
+    if found:
+        return f"{group!r} had only {found} of {wanted} members within {timeout:g} s; nothing was sent"
+    groups = ", ".join(sorted(node.peer_groups))
+    if groups:
+        others = f"existing groups: {groups}"
+    else:
+        others = "other nodes are here, but no groups" if node.peers else "no other node is connected"
+    return f"{group!r} had no members within {timeout:g} s; {others}"

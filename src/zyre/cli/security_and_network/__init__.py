@@ -1,0 +1,1 @@
+"""The commands under "Security and network" in ``zyre --help``."""

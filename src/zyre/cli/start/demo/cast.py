@@ -1,0 +1,130 @@
+"""The four processes of the demo: start them, send them commands, and always end them."""
+
+from __future__ import annotations
+
+import json
+import queue
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from contextlib import suppress
+from typing import IO, Any, Self
+
+from zyre.cli.start.demo.chronicle import Report
+from zyre.support.closing import Closing
+
+__all__ = ["NAMES", "Actor", "Cast"]
+
+NAMES = ("ada", "ben", "cleo", "dan")
+
+#: Seconds that a process has for its goodbye before it is killed.
+_PATIENCE = 2.0
+
+
+class Actor:
+    """A node of the demo in a process of its own.
+
+    The process has its own session, so that Ctrl-C reaches only the main process of the demo, which ends the node.
+    """
+
+    def __init__(self, name: str, port: int, heard: queue.SimpleQueue[Report]) -> None:
+        self.name = name
+        self.uuid = ""
+        self._heard = heard
+        self._errors: IO[bytes] = tempfile.TemporaryFile()  # noqa: SIM115  # it is closed by end()
+        self._process = subprocess.Popen(
+            [sys.executable, "-m", "zyre.cli.start.demo", name, str(port)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._errors,
+            start_new_session=True,
+        )
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def _read(self) -> None:
+        assert self._process.stdout is not None
+        for line in self._process.stdout:
+            record = json.loads(line)
+            if record["type"] == "ready":
+                self.uuid = record["uuid"]
+            self._heard.put(Report.read(self.name, record))
+        self._heard.put(Report(time.monotonic(), self.name, "ended"))
+
+    def do(self, verb: str, **fields: Any) -> None:
+        """Send a command to the node, for example to join a group."""
+        assert self._process.stdin is not None
+        with suppress(BrokenPipeError):  # the process has ended; the demo reports the events that are missing
+            self._process.stdin.write(json.dumps({"do": verb, **fields}).encode() + b"\n")
+            self._process.stdin.flush()
+
+    def kill(self) -> float:
+        """Kill the process without warning. Returns the time, by the monotonic clock."""
+        at = time.monotonic()
+        self._process.send_signal(getattr(signal, "SIGKILL", signal.SIGTERM))
+        return at
+
+    def last_words(self) -> str:
+        """The last line that the process wrote to standard error, usually an error message."""
+        self._errors.seek(0)
+        lines = self._errors.read().decode("utf-8", "replace").strip().splitlines()
+        return lines[-1] if lines else ""
+
+    def release(self) -> None:
+        """Close the input of the process. Without input, the process ends."""
+        assert self._process.stdin is not None
+        with suppress(BrokenPipeError):
+            self._process.stdin.close()
+
+    def end(self, deadline: float) -> None:
+        """Wait until the process has ended. Kill it if it still runs at the ``deadline``."""
+        try:
+            self._process.wait(max(0.0, deadline - time.monotonic()))
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            self._process.wait()
+        self._reader.join()
+        assert self._process.stdout is not None
+        self._process.stdout.close()
+        self._errors.close()
+
+
+class Cast(Closing):
+    """The four nodes of the demo. They run during a ``with`` block."""
+
+    def __init__(self) -> None:
+        self.heard: queue.SimpleQueue[Report] = queue.SimpleQueue()
+        self.port = _free_port()
+        self.actors: list[Actor] = []
+
+    def __enter__(self) -> Self:
+        try:
+            for name in NAMES:
+                self.actors.append(Actor(name, self.port, self.heard))
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    def close(self) -> None:
+        for actor in self.actors:
+            actor.release()
+        deadline = time.monotonic() + _PATIENCE
+        for actor in self.actors:
+            actor.end(deadline)
+
+
+def _free_port() -> int:
+    """An unused UDP port. The nodes search for each other there, so they do not meet other nodes of this machine."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        probe.bind(("", 0))
+        port: int = probe.getsockname()[1]
+        return port

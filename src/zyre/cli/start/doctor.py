@@ -1,0 +1,99 @@
+"""``zyre doctor``: find out why nodes do not see each other, and how to fix it."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import asdict, replace
+
+import click
+
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.options import NodeSettings, node_options, seconds_option
+from zyre.cli.common.output import JsonOutput, safe
+from zyre.diagnosis import Diagnosis, Finding
+from zyre.errors import AddressInUse
+from zyre.support.event_json import timestamp
+
+__all__ = ["doctor"]
+
+_COLOURS = {"error": "red", "warning": "yellow", "note": "dim"}
+
+
+@click.command()
+@click.argument("peer", required=False)
+@seconds_option("--seconds", default=2.5, help="Duration of the examination.")
+@click.option("--bridge", metavar="HOST[:PORT]", help="Also try to connect to the listening bridge there.")
+@node_options
+def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str | None, as_json: bool) -> None:
+    """Examine this computer's network as a node sees it: interfaces, beacons, ports and peers.
+
+    With PEER, the name or address of another node, both ends test the path between them, and the first finding names
+    the culprit. If the other end does not answer, run 'zyre doctor' there, too, at the same time.
+
+    Each finding has a stable code, a sentence and, where possible, a command that fixes it. Exit code 1 if there are
+    errors or warnings.
+    """
+    if peer is not None and sys.stderr.isatty():
+        click.echo(f"Examining the path to {safe(peer)}; this can take ten seconds.", err=True)
+    try:
+        with settings.node("doctor") as node:
+            diagnosis = node.diagnose(seconds, peer=peer)
+    except AddressInUse:  # another program uses the port; the examination below explains this
+        from zyre.engine.doctor.examination import survey
+
+        diagnosis = survey(settings.interface, settings.port, seconds)
+    if bridge is not None:
+        diagnosis = replace(diagnosis, findings=(*diagnosis.findings, *_findings_about(bridge)))
+    if as_json:
+        _print_json(diagnosis)
+    else:
+        _print_sentences(diagnosis, peer)
+    if not diagnosis.healthy:
+        worst = [finding.code for finding in diagnosis if finding.severity != "note"]
+        raise NoResult(f"{len(worst)} problem{'s' if len(worst) > 1 else ''} found: {', '.join(worst)}")
+
+
+def _findings_about(bridge: str) -> tuple[Finding, ...]:
+    from zyre.bridge.check import check
+    from zyre.cli.messages.bridge import default_keys, read_place
+
+    host, port = read_place(bridge)
+    reason, hello = check(host, port, default_keys())
+    if hello is None:
+        return (Finding.of("bridge-unreachable", subject=bridge, reason=reason),)
+    groups = " ".join(dict.fromkeys(hello.groups + hello.incoming + hello.outgoing))
+    return (Finding.of("bridge-answers", subject=hello.name, detail=groups),)
+
+
+def _print_json(diagnosis: Diagnosis) -> None:
+    output = JsonOutput()
+    for name, address, why in diagnosis.interfaces:
+        output.result("interface", "", name=name, address=address, why=why)
+    for finding in diagnosis:
+        output.write({"type": "finding", "time": timestamp(), **asdict(finding)})
+    output.result("summary", "", healthy=diagnosis.healthy, heard=diagnosis.heard, peers=diagnosis.peers)
+
+
+def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
+    from rich.text import Text
+
+    from zyre.cli.common.tables import make_console, make_table
+
+    console = make_console()
+    table = make_table("interface", "address", "")
+    for name, address, why in diagnosis.interfaces:
+        table.add_row(safe(name), safe(address), why)
+    if diagnosis.interfaces:
+        console.print(table)
+    if peer is None:
+        nodes = "node" if diagnosis.heard == 1 else "nodes"
+        console.print(f"{diagnosis.heard} other {nodes} heard, {diagnosis.peers} connected", highlight=False)
+    for finding in diagnosis:
+        console.print()
+        title = Text(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity])
+        console.print(title, soft_wrap=True)
+        console.print(Text(f"    {safe(finding.sentence)}"), soft_wrap=True)
+        if finding.remedy:
+            console.print(Text(f"    try:  {safe(finding.remedy)}"), soft_wrap=True)
+    if diagnosis.healthy and not diagnosis.codes & {"loopback-only", "scope-host"}:
+        console.print("\nNo problems found.", highlight=False)

@@ -1,0 +1,104 @@
+"""``zyre peers``: list the nodes on the network."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.options import NodeSettings, node_options, seconds_option
+from zyre.cli.common.output import JsonOutput, header_texts, safe
+from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers
+from zyre.support.event_json import peer_record
+
+__all__ = ["peers"]
+
+#: Largest number of nodes in a table with wrapped cells. More get one line each, which is much faster to lay out.
+_MOST_WRAPPED: Final = 200
+#: The columns that a narrow terminal leaves out, in this order.
+_LEAST_NEEDED: Final = ("link", "found by", "uuid", "headers")
+#: Width in cells to which names, groups and headers are cut before a column is left out.
+_NARROWEST: Final = 16
+
+
+@click.command()
+@click.option("--group", metavar="GROUP", help="List only members of this group.")
+@click.option("--filter", "wanted", default="", metavar="TEXT", help="Only nodes with this in name, group or header.")
+@seconds_option("--wait", default=1.5, help="How long to listen; nodes send one beacon per second.")
+@node_options
+def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, as_json: bool) -> None:
+    """List the nodes on the network: name, uuid, address, groups, headers, and how each was found.
+
+    In a large cluster, it listens until no more nodes appear. Exit code 1 if there are none.
+    """
+    with settings.node("peers") as node:
+        refused = [event for event in events_until(node, deadline_after(wait)) if isinstance(event, zyre.Refused)]
+        wait_for_all_peers(node, partial(skip_events, node))
+        total = len(node.peers)
+        members = sorted(node.peers if group is None else node.peers_in(group), key=lambda peer: peer.name)
+    here = [peer for peer in members if _matches(peer, wanted.strip().lower())]
+    if as_json:
+        for peer in here:
+            JsonOutput().result("peer", "", **peer_record(peer))
+    elif here:
+        _print_table(here)
+        if total > _MOST_WRAPPED:
+            click.echo(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes", err=True)
+    if members and not here:
+        raise NoResult(f"no node has {wanted!r} in its name, address, groups or headers")
+    if not here:
+        everywhere = f"on UDP port {settings.port}" if settings.port else "without beacons"
+        place = f"in group {group!r}" if group is not None else everywhere
+        if refused:
+            raise NoResult(f"all nodes were refused; {safe(refused[0].address)}: {refused[0].explanation}")
+        raise NoResult(f"no nodes found {place} within {wait:g} s; `zyre doctor` finds out why")
+
+
+def _matches(peer: zyre.Peer, text: str) -> bool:
+    return any(text in known.lower() for known in (peer.name, peer.address, *peer.groups, *header_texts(peer.headers)))
+
+
+def _print_table(here: list[zyre.Peer]) -> None:
+    from zyre.cli.common.tables import print_rows
+
+    rows = [
+        {
+            "name": safe(peer.name),
+            "uuid": peer.uuid.short,
+            "address": safe(peer.address),
+            "groups": safe(", ".join(sorted(peer.groups))),
+            "headers": ", ".join(header_texts(peer.headers)),
+            "found by": peer.found_by,
+            "link": peer.link,
+        }
+        for peer in here
+    ]
+    if len(rows) > _MOST_WRAPPED:
+        _print_lines(rows)
+    else:
+        print_rows(rows, whole=("uuid", "address"), least_needed=_LEAST_NEEDED)
+
+
+def _print_lines(rows: list[dict[str, str]]) -> None:
+    """Print one line for each row. Texts that are too long for the terminal are cut."""
+    from rich.cells import cell_len
+
+    from zyre.cli.common.tables import make_console
+    from zyre.overview.lines import pad
+
+    room = make_console().width + 2  # the last column has no gap
+    rows = [{title: title for title in rows[0]}, *rows]
+    full = {title: max(cell_len(row[title]) for row in rows) for title in rows[0]}
+    widths = {title: width if title == "address" else min(width, _NARROWEST) for title, width in full.items()}
+    for title in _LEAST_NEEDED:
+        if sum(widths.values()) + 2 * len(widths) > room:
+            del widths[title]
+    for title in widths:
+        spare = room - sum(widths.values()) - 2 * len(widths)
+        widths[title] = min(full[title], widths[title] + max(0, spare))
+    lines = ["  ".join(pad(row[title], width) for title, width in widths.items()).rstrip() for row in rows]
+    rule = "-" * (sum(widths.values()) + 2 * len(widths) - 2)
+    click.echo("\n".join([lines[0], rule, *lines[1:]]))

@@ -1,0 +1,134 @@
+"""The options that all forms of ``zyre web`` have, and what follows from them: the Wi-Fi and the node."""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+import zyre
+from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
+from zyre.support.garbage_collection import without_collections
+
+if TYPE_CHECKING:  # help and completion work without the extra
+    from zyre.web.site.server import Listening
+    from zyre.web.site.wifi import Wifi
+
+__all__ = ["SiteSettings", "site_options"]
+
+_FILE: Final = UserPath(exists=True, dir_okay=False)
+#: If one of these is set, the user has chosen how the cluster is secured.
+_SECURITY: Final = ("ZYRE_SECRET", "ZYRE_SECRET_FILE", "ZYRE_MEMBERSHIP")
+
+_OPTIONS: Final = (
+    click.option("--hotspot", is_flag=True, help="Let this computer be the Wi-Fi (needs NetworkManager)."),
+    click.option("--wifi", metavar="NAME", help="Wi-Fi for the second code.  [default: that of this computer]"),
+    click.option(
+        "--wifi-password", metavar="TEXT", envvar="ZYRE_WIFI_PASSWORD", show_envvar=True, help="Its password."
+    ),
+    click.option("--no-wifi", is_flag=True, help="Show no code for the Wi-Fi."),
+    click.option("--encrypt", is_flag=True, help="Encrypt the pages. Each phone installs a certificate once."),
+    seconds_option("--for", "seconds", help="End the link and the server after this time."),
+    click.option(
+        "--guests", type=click.IntRange(1), default=250, show_default=True, help="Most guests at the same time."
+    ),
+    click.option("--http", type=click.IntRange(0, 65535), metavar="PORT", help="TCP port.  [default: from 8080]"),
+    click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart, and ties computers."),
+    click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
+    click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
+    click.option("--tls", type=_FILE, metavar="PEM", help="Certificate that browsers trust, to encrypt the pages."),
+    click.option("--tls-key", type=_FILE, metavar="PEM", help="Its private key.  [default: in the same file]"),
+    click.option("--events", is_flag=True, help="Print the events of the cluster below the code."),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class SiteSettings:
+    """The values of these options, and of those for the node."""
+
+    settings: NodeSettings
+    as_json: bool
+    hotspot: bool
+    wifi: str | None
+    wifi_password: str | None
+    no_wifi: bool
+    encrypt: bool
+    seconds: float | None
+    guests: int
+    http: int | None
+    key: str | None
+    keep_link: bool | None
+    hosts: tuple[str, ...]
+    tls: str | None
+    tls_key: str | None
+    events: bool
+
+    def keeps_link(self, default: bool) -> bool:
+        """Whether the stored keys are used. ``--new-link`` has replaced them before."""
+        return bool(self.keep_link) or self.key is not None or (default and self.seconds is None)
+
+    @contextmanager
+    def network(self) -> Iterator[Wifi | None]:
+        """Return the Wi-Fi for the second code, if any. A hotspot runs during the ``with`` block."""
+        from zyre.web.site.wifi import Wifi, current_wifi, hotspot
+
+        name, password = self.wifi or "", self.wifi_password or ""
+        if password and not 8 <= len(password) <= 64:
+            raise click.UsageError("the password of a Wi-Fi has 8 to 63 characters")
+        if len(name.encode("utf-8", "replace")) > 32:
+            raise click.UsageError("the name of a Wi-Fi has at most 32 bytes")
+        if self.hotspot:
+            with hotspot(name, password) as wifi:
+                yield wifi
+            return
+        is_local = (self.settings.interface or os.environ.get("ZYRE_INTERFACE")) in ("lo", "127.0.0.1")
+        found = None if self.no_wifi or is_local or (name and password) else current_wifi()
+        if name:
+            found = (found if found and found.name == name else Wifi(name, password))._replace(is_for_guests=True)
+        yield found
+
+    def listening(self, wifi: Wifi | None) -> Listening:
+        """Return the arguments for the server. With a hotspot, the link has the address in it."""
+        from zyre.web.site.server import Listening
+
+        hosts = (*self.hosts, *([wifi.address] if wifi and wifi.address else []))
+        return Listening(self.http, None, hosts, self.tls, self.tls_key, self.encrypt)
+
+    def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
+        """Create the node. With ``--encrypt``, it has the secret of the household, unless it is secured in another way:
+        otherwise, any node in the network could read the messages and the link."""
+        own, secret = self.settings, None
+        if self.encrypt and not (own.certificate or own.access or own.membership or {*_SECURITY} & {*os.environ}):
+            from zyre.web.site.household.authority import Authority
+
+            secret = Authority().secret
+        return own.node(name, groups, store=store, secret=secret)
+
+
+def site_options(function: Command) -> Command:
+    """Add the options. The command gets them as one argument, ``site``, and runs only if the extra is installed."""
+
+    @functools.wraps(function)
+    def with_site(**options: Any) -> Any:
+        try:
+            with without_collections():  # they take a tenth of the start
+                import_module("zyre.web")
+        except ImportError as error:
+            raise zyre.UsageError(str(error).replace("zyre.web", "'zyre web'", 1)) from None
+        try:
+            return function(site=SiteSettings(**{key: options.pop(key) for key in SiteSettings.__slots__}), **options)
+        except zyre.AddressInUse as error:
+            if not error.endpoint.startswith("http"):
+                raise
+            raise SystemFailure(
+                f"{error.endpoint} is in use by another program: choose another port with --http"
+            ) from None
+
+    return combined(*_OPTIONS, node_options)(with_site)

@@ -1,0 +1,231 @@
+"""Runs a site of ``zyre web`` until Ctrl-C."""
+
+from __future__ import annotations
+
+import logging
+import math
+import shutil
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import zyre
+from zyre.cli.command_list import READY_PAGES
+from zyre.cli.common.waiting import deadline_after, handled_events
+from zyre.cli.start.web.options import SiteSettings
+from zyre.cli.start.web.screen import Code, Screen, side_by_side
+from zyre.cli.start.web.site_store import SiteStore, open_site_store
+from zyre.support.plain_text import counted, safe
+from zyre.web.access.link_history import LinkHistory, links_in_use
+from zyre.web.access.ties import ties_of
+from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.site.page import Page, Surroundings
+from zyre.web.site.page_loading import own_page, ready_page, serve_pages, start_program
+from zyre.web.site.server import Site, folder_ties, new_invitation, new_key, serve_folder
+from zyre.web.site.wifi import Wifi
+
+__all__ = ["run_folder", "run_pages"]
+
+#: Seconds between two updates of the live line.
+_LIVE: Final = 0.25
+#: Largest number of events that are still read at the end, so that a busy peer cannot delay it.
+_MOST_UNREAD: Final = 100_000
+#: Pages to which people return, or with a code on a wall. Their link stays the same unless it is made invalid.
+_LASTING: Final = ("home", "films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
+#: The words before the link of the host, for pages that have controls for it.
+_FOR_HOST: Final = {
+    "home": "Only for you, the host",
+    "talk": "Projector and speaker",
+    "vote": "Only for you, to ask again",
+    "photos": "Only for you, to remove any",
+    "door": "Only for you, the guest list",
+}
+
+_log = logging.getLogger("zyre")
+
+
+class HostLink(NamedTuple):
+    """The link for the host, with the words before it. With a ``caption``, it has a code, too."""
+
+    words: str
+    url: str
+    caption: str = ""
+
+
+def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | None, end: str = "") -> None:
+    """Print the codes and the links. ``end`` is added to each link. Advice comes first, so that it leaves a small
+    terminal first."""
+    urls = [url + end for url in site.urls]
+    if site.url.startswith("http://") and not end:
+        screen.hint("Not encrypted: others in this network can read along. --encrypt prevents it.")
+    if "://127.0.0.1:" in site.url:
+        screen.hint("Phones cannot open this link: it works only on this computer.")
+    for url in urls[1:]:
+        screen.hint(f"In another network of this computer: {url}")
+    steps = [Code(f"Join the Wi-Fi {wifi.name}", wifi.code)] if wifi else []
+    steps += [Code("Only once for each phone", site.setup.url)] if site.setup else []
+    steps += [Code("Open the page" if steps else "Scan this in the same Wi-Fi", urls[0])]
+    codes = [Code(f"{number}. {words}" if steps[1:] else words, text) for number, (words, text) in enumerate(steps, 1)]
+    codes += [Code(host.caption, host.url)] if host and host.caption else []
+    lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
+    fields: dict[str, Any] = {"url": urls[0], "urls": urls}
+    if wifi:
+        lines += [f"Wi-Fi {safe(wifi.name)}, password {safe(wifi.password)}"] * bool(wifi.address)
+        fields["wifi"] = wifi.name
+    if site.setup:
+        lines += [f"Once: {site.setup.url}  Fingerprint: {site.fingerprint[:29]} ..."]
+        fields |= {"setup": site.setup.url, "fingerprint": site.fingerprint}
+    screen.result("serving", "\n".join(lines), **fields)
+    if host:
+        screen.result("host", f"{host.words}: {host.url}", url=host.url)
+
+
+def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, pages: Sequence[Page] = ()) -> None:
+    """Pass the events of the node to the pages, and keep the live line up to date. Closes the site at the end."""
+    deadline = deadline_after(seconds)
+
+    def on_event(event: zyre.Event) -> None:
+        for page in pages:
+            page.on_event(event)
+
+    try:
+        with site:
+            while deadline is None or time.monotonic() < deadline:
+                screen.show_notices()
+                phones = counted(site.guests, "phone") if site.guests else "No phone yet"
+                screen.live(", ".join(filter(None, (phones, pages[0].status() if pages else ""))) + ". Ctrl-C ends it.")
+                for event in handled_events(node, min(time.monotonic() + _LIVE, deadline or math.inf), on_event):
+                    screen.event(event)
+    finally:  # the last messages of the pages have arrived, but were not read
+        with suppress(zyre.WouldBlock):
+            for _ in range(_MOST_UNREAD):
+                on_event(node.recv_nowait())
+
+
+def _links(
+    settings: SiteSettings, store: SiteStore, keys: tuple[str, str], has_files: bool
+) -> AbstractContextManager[LinkHistory]:
+    """Make ``keys``, for guests and for the host, the links of a site; see ``links_in_use``."""
+    if settings.key is not None and settings.keep_link is False:
+        _log.warning("--new-link keeps the text of --key valid; to end that link, give all computers another text")
+    is_wanted = settings.keep_link is not None or keys[0] in (settings.key, store.guest_key)
+    return links_in_use(store.history, keys, store.replaced, is_passing=not (is_wanted or has_files))
+
+
+def run_folder(
+    settings: SiteSettings,
+    folder: str,
+    groups: tuple[str, ...],
+    store: str | None,
+    fresh: bool,
+    options: dict[str, Any],
+) -> None:
+    """Serve a user's HTML file or folder. ``options`` are arguments for ``serve``, and ``no_reload``."""
+    if Path(folder).is_file() and not folder.lower().endswith(PAGE_TYPES):
+        hint = ". For slides or notes, put 'talk' or 'notes' before it" * folder.lower().endswith((".md", ".txt"))
+        raise zyre.UsageError(f"{folder!r} is neither a folder, nor a file with the ending .html{hint}")
+    path, develop, files = Path(folder).resolve(), not options.pop("no_reload"), options.pop("files")
+    with ExitStack() as stack:
+        screen = stack.enter_context(Screen(settings.as_json, settings.events))
+        kept = stack.enter_context(
+            open_site_store(path.stem, str(path), store, fresh, settings.keep_link is False, settings.key)
+        )
+        is_kept = settings.keeps_link(path.is_file())
+        key = settings.key if settings.key is not None else kept.guest_key if is_kept else new_key()
+        host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
+        history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
+        wifi = stack.enter_context(settings.network())
+        node = stack.enter_context(
+            settings.node("web", groups, None if kept.data is None else str(kept.data / "node.db"))
+        )
+        invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
+        ties = folder_ties(node, invitation, settings.key is not None)
+        ties.report = screen.notice
+        more = {"files": files, "store": kept.data, "develop": develop}
+        site = serve_folder(node, folder, invitation, settings.listening(wifi), ties, history, **more)
+        stack.callback(site.close)
+        site.show_wifi(shown := None if settings.no_wifi else wifi)
+        host = None
+        if options["rights"] != "all":
+            link = site.invite(
+                groups, seconds=settings.seconds, documents=options["documents"], key=host_key, private=True
+            )
+            host = HostLink("Only for you, with all rights", link.url)
+        if develop:
+            screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
+        show_codes(screen, site, shown, host)
+        follow(node, site, screen, settings.seconds)
+
+
+def run_pages(
+    settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = (), is_named: bool = False
+) -> None:
+    """Serve ``ready`` pages, each with the arguments for its program, and the ``own`` pages of a user. Several pages
+    get a home page. With ``is_named``, the user has named the group."""
+    is_direct = len(ready) + len(own) == 1
+    name = next(iter(ready), "page") if is_direct else "home"
+    # A link that stays must not open other files than before, and a home page no other door or camera.
+    given = [value for options in ready.values() for option, value in options.items() if option != "out"]
+    places = sorted(str(path.resolve()) for path in (*own, *given) if isinstance(path, Path))
+    places += [value for value in given if isinstance(value, str) and value and not is_direct]
+    with ExitStack() as stack:
+        screen = stack.enter_context(Screen(settings.as_json, settings.events))
+        kept = stack.enter_context(
+            open_site_store(name, "\0".join(places), None, has_new_keys=settings.keep_link is False, key=settings.key)
+        )
+        data = kept.data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
+        data.mkdir(exist_ok=True)
+        is_lasting = name in _LASTING or bool(own)
+        guest_key, host_key = (
+            (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())
+        )
+        key = guest_key if settings.key is None else settings.key
+        history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
+        wifi = stack.enter_context(settings.network())
+        node = stack.enter_context(settings.node(name, (), str(data / "node.db") if own else None))
+        is_encrypted = settings.encrypt or settings.tls is not None
+        ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))
+        ties.report = screen.notice
+        former_key = "" if history.ended_keys and settings.key is None else settings.key or kept.guest_key
+        surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, ties, former_key)
+        pages = _start_programs(stack, surroundings, ready, own)
+        invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key)
+        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi), history)
+        site.show_wifi(wifi := None if settings.no_wifi else wifi)
+        stack.callback(site.close)
+        words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
+        host = HostLink(words, link.url, "Only for the speaker" * (name == "talk")) if words else None
+        show_codes(screen, site, wifi, host, pages[0].link_end)
+        for page in pages:
+            page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))
+        follow(node, site, screen, settings.seconds, pages)
+
+
+def _start_programs(
+    stack: ExitStack, surroundings: Surroundings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path]
+) -> list[Page]:
+    """Return the pages, with the home page first if there is one."""
+    pages: list[Page] = []
+
+    def start(page: Page, options: Mapping[str, Any]) -> Page:
+        stack.callback(page.close)
+        start_program(page, **options)
+        return page
+
+    for path in own:
+        page = own_page(path, surroundings)
+        if any(other.name == page.name for other in pages) or page.name in ready:
+            remedy = f"add '--without {page.name}'" if page.name in READY_PAGES else "rename one"
+            raise zyre.UsageError(f"two pages have the name {page.name!r}; {remedy}")
+        pages.append(start(page, {}))
+    for name, options in ready.items():
+        try:
+            pages.append(start(ready_page(name, surroundings), options))
+        except zyre.StoreError as error:
+            if surroundings.is_direct:
+                raise
+            _log.warning("the home page starts without %s: %s", name, error)
+    return pages if surroundings.is_direct else [start(ready_page("home", surroundings), {"pages": pages}), *pages]

@@ -1,0 +1,115 @@
+"""The terminal of ``zyre web``: codes that stay visible, and one live line below them."""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import sys
+import threading
+from collections import deque
+from collections.abc import Sequence
+from itertools import zip_longest
+from typing import Any, Final, NamedTuple, Self
+
+from rich.cells import cell_len, set_cell_size
+
+import zyre
+from zyre.cli.common.output import JsonOutput, make_output, safe
+from zyre.web.frames import is_internal
+from zyre.web.site.qr import qr_text
+
+__all__ = ["Code", "Screen", "side_by_side"]
+
+_CLEAR: Final = "\r\x1b[2K"
+_GAP: Final = "  "
+
+
+class Code(NamedTuple):
+    """A QR code with the words above it."""
+
+    caption: str
+    text: str
+
+
+def side_by_side(codes: Sequence[Code], columns: int) -> str:
+    """Return codes in rows that fit into a terminal. The last codes are in the lowest row, which stays visible."""
+    rows: list[list[list[str]]] = []
+    for caption, text in reversed(codes):
+        lines = qr_text(text).splitlines()
+        block = [set_cell_size(safe(caption), cell_len(lines[0])), *lines]
+        if not rows or sum(cell_len(other[0] + _GAP) for other in rows[0]) + cell_len(block[0]) > columns:
+            rows.insert(0, [])
+        rows[0].insert(0, block)
+    result = []
+    for row in rows:
+        for parts in zip_longest(*row, fillvalue=""):
+            cells = (set_cell_size(part, cell_len(block[0])) for part, block in zip(parts, row, strict=True))
+            result.append(_GAP.join(cells))
+    return "\n".join(result)
+
+
+class Screen:
+    """Prints from any thread. With ``has_events``, people get the events of the node, too; programs always do."""
+
+    def __init__(self, as_json: bool, has_events: bool) -> None:
+        self._output = make_output(as_json)
+        self._has_events = has_events or as_json
+        self._is_live = not as_json and sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+        self._guard = threading.RLock()
+        self._line = ""
+        self._notices: deque[tuple[str, str, str]] = deque()
+
+    def __enter__(self) -> Self:
+        if logging.lastResort is not None:
+            logging.lastResort.addFilter(self._before_log)
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.live("")
+        if logging.lastResort is not None:
+            logging.lastResort.removeFilter(self._before_log)
+
+    def _before_log(self, record: logging.LogRecord) -> bool:
+        self.live("")
+        return True
+
+    def live(self, text: str) -> None:
+        """Replace the live line. It is never wrapped, because only its last part could be replaced then."""
+        room = shutil.get_terminal_size().columns - 1
+        text = safe(text) if cell_len(safe(text)) <= room else set_cell_size(safe(text), room - 1) + "…"
+        with self._guard:
+            if self._is_live and text != self._line:
+                self._line = text
+                sys.stdout.write(_CLEAR + text)
+                sys.stdout.flush()
+
+    def result(self, kind: str, sentence: str, **fields: Any) -> None:
+        """Print a result above the live line. People get only one that has a sentence."""
+        if sentence or isinstance(self._output, JsonOutput):
+            with self._guard:
+                self.live("")
+                self._output.result(kind, sentence, **fields)
+
+    def notice(self, kind: str, sentence: str, name: str) -> None:
+        """Keep a result about another computer for ``show_notices``, so that it stands below the codes."""
+        self._notices.append((kind, sentence, name))
+
+    def show_notices(self) -> None:
+        """Print the results that were kept."""
+        while self._notices:
+            kind, sentence, name = self._notices.popleft()
+            self.result(kind, sentence, name=name, text=sentence)
+
+    def hint(self, sentence: str) -> None:
+        """Print advice for people."""
+        with self._guard:
+            self.live("")
+            self._output.hint(sentence)
+
+    def event(self, event: zyre.Event) -> None:
+        """Print an event, if events are wanted."""
+        if self._has_events and not is_internal(getattr(event, "content", ())):
+            with self._guard:
+                self.live("")
+                self._output.event(event)

@@ -1,0 +1,1 @@
+"""The commands under "Watch and test" in ``zyre --help``."""
