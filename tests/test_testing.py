@@ -11,8 +11,8 @@ import zyre
 import zyre.bridge
 import zyre.metrics
 import zyre.web
-from zyre.sim.chart import describe_message
-from zyre.sim.checkers import CheckFailed
+from zyre.sim.checks.checkers import CheckFailed
+from zyre.sim.reports.chart import describe_message
 from zyre.streams import Stream
 from zyre.testing import LOSSY_WIFI, Conditions, Lan, simulated
 from zyre.wire import zre

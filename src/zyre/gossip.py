@@ -43,7 +43,7 @@ from zyre.node.waiting import checkpoint, new_async_parker, take_in_task
 from zyre.security.access_rules import ANYONE, Access
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
-from zyre.support.textfiles import user_path
+from zyre.support.disk.textfiles import user_path
 from zyre.wire.zgossip import MOST_KEY
 from zyre.wire.zpl import Setting
 

@@ -27,7 +27,7 @@ from typing import Any
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.errors import UsageError
 from zyre.node import Node
-from zyre.sim.checkers import Checker, all_checkers, check_agreement
+from zyre.sim.checks.checkers import Checker, all_checkers, check_agreement
 from zyre.sim.computer import Box
 from zyre.sim.conditions import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions
 from zyre.sim.tasks import Task

@@ -36,7 +36,7 @@ from zyre.compute.scratch import Scratch
 from zyre.errors import InvalidConfig, InvalidName
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.filelock import lock
+from zyre.support.disk.filelock import lock
 
 VERSIONS = Versions("3.11", "2026.11")
 

@@ -19,7 +19,7 @@ from zyre.share.index import Entry, Index
 from zyre.share.mounted_disks import Elsewhere
 from zyre.share.versions import Present, Record, Version
 from zyre.sim.replay import Replay
-from zyre.support.file_threads import wait_for_file_threads
+from zyre.support.disk.file_threads import wait_for_file_threads
 
 TEXTS = [f"invoice {number:02}: pay 100 euros to the bakery" for number in range(30)]
 #: Records of a short event log that can share a checksum.

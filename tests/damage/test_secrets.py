@@ -21,7 +21,7 @@ from tests.damage.key_formats import (
 from tests.damage.service_formats import read_recording, write_recording
 from tests.support.nodes import PATIENCE, expect, maker, until
 from zyre.engine.security.authority import Authority
-from zyre.support.checked_text import read_checked, write_checked
+from zyre.support.disk.checked_text import read_checked, write_checked
 
 SAMPLES = Path(__file__).parents[1] / "compatibility" / "samples" / "b47053c"
 

@@ -16,7 +16,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.filemq.folder import Scan
 from zyre.filemq.inbox import Inbox
-from zyre.support.drives import DriveFolder
+from zyre.support.disk.drives import DriveFolder
 
 ANY = "tcp://127.0.0.1:*"
 

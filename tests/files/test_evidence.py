@@ -15,7 +15,7 @@ from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
 from zyre.files.source import Changed, Source
 from zyre.files.wire import Entry
-from zyre.support.drives import DriveFolder
+from zyre.support.disk.drives import DriveFolder
 
 pytestmark = pytest.mark.lan
 

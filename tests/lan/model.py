@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import zyre
 from zyre.endpoint import Endpoint
-from zyre.sim.checkers import all_checkers
+from zyre.sim.checks.checkers import all_checkers
 from zyre.sim.world import World
 
 from .stage import TIMING, Actor, Sighting, Stage

@@ -2,7 +2,7 @@
 
 import pytest
 
-from zyre.support.textfiles import read_text
+from zyre.support.disk.textfiles import read_text
 from zyre.web.pages.talk.notes import _BLOCKS
 from zyre.web.pages.talk.slides import read_slides
 

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from zyre.support.checked_entries import Damage, packed, read_entries
-from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import set_aside
+from zyre.support.disk.checked_entries import Damage, packed, read_entries
+from zyre.support.disk.checked_text import read_checked, write_checked
+from zyre.support.disk.damage import set_aside
 
 TITLE = b"title\n"
 CONTENTS = [b"one", b"\0" * 40, b"three" * 100, b"four"]

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from zyre.config import NodeConfig, Timing
 from zyre.events import Exit
 from zyre.sim import LOSSY_WIFI, World
-from zyre.sim.checkers import check_agreement
+from zyre.sim.checks.checkers import check_agreement
 
 STALL = 5.0
 BETWEEN = 30.0

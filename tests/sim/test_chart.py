@@ -1,7 +1,7 @@
 """The text chart: its entries, the choice of lanes, and its width."""
 
 from zyre.sim import World
-from zyre.sim.chart import Arrow, Chart, Mark, Note
+from zyre.sim.reports.chart import Arrow, Chart, Mark, Note
 
 
 def test_housekeeping_is_hidden_by_default():

@@ -9,10 +9,10 @@ from zyre.core.states import Input
 from zyre.events import Enter, Evasive, Exit, Gap, Join, Leader, Leave, Returned, Silent, Whisper
 from zyre.identity import PeerId
 from zyre.sim import CheckFailed, World, all_checkers, check_agreement
-from zyre.sim.checkers import check_fates, check_leaders, check_no_events
-from zyre.sim.history import settling_time
-from zyre.sim.message_accounts import MessageAccounts
-from zyre.sim.numbered_messages import message
+from zyre.sim.checks.checkers import check_fates, check_leaders, check_no_events
+from zyre.sim.checks.message_accounts import MessageAccounts
+from zyre.sim.checks.numbered_messages import message
+from zyre.sim.scenarios.history import settling_time
 from zyre.sim.transport import SimTransport
 from zyre.wire import zre
 

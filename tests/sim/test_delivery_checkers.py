@@ -14,8 +14,8 @@ from zyre.events import DurableWhisper, ReliableWhisper, Whisper
 from zyre.fates import Fate
 from zyre.sim import CheckFailed, World, all_checkers
 from zyre.sim.actions import Keep
-from zyre.sim.delivery_checkers import TrueReceipts, check_durable_messages, check_receipts
-from zyre.sim.numbered_messages import message, number_of
+from zyre.sim.checks.delivery_checkers import TrueReceipts, check_durable_messages, check_receipts
+from zyre.sim.checks.numbered_messages import message, number_of
 
 SMALL = NodeConfig(limits=Limits(chunk_bytes=500, chunk_window=2000))
 LARGE = message(7, 5000)

@@ -34,8 +34,8 @@ from zyre.sim.faults import (
     apply,
     verb_of,
 )
-from zyre.sim.history import History, Member, Step, begin
 from zyre.sim.node_names import expand, nodes_named
+from zyre.sim.scenarios.history import History, Member, Step, begin
 
 ONE_OF_EACH = (
     Partition(("a",), 5.0),

@@ -7,10 +7,10 @@ import pytest
 from zyre.core.effects import LinkWritable
 from zyre.errors import InvalidConfig
 from zyre.sim import Conditions, Uniform, World, all_checkers
-from zyre.sim.checkers import check_agreement
-from zyre.sim.history import begin
+from zyre.sim.checks.checkers import check_agreement
 from zyre.sim.host import SimHost
-from zyre.sim.random_history import random_history
+from zyre.sim.scenarios.history import begin
+from zyre.sim.scenarios.random_history import random_history
 from zyre.sim.swarm import run_phases
 
 pytestmark = pytest.mark.slow

@@ -13,7 +13,7 @@ from tests.support.seeds import seeds
 from zyre.config import NodeConfig, Timing
 from zyre.groups.changes import Changes
 from zyre.sim import World, check_agreement
-from zyre.sim.checkers import Lifecycle
+from zyre.sim.checks.checkers import Lifecycle
 from zyre.sim.conditions import Conditions, LongTail
 
 BATCH = 30

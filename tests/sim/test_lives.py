@@ -7,8 +7,8 @@ from zyre.config import NodeConfig, Timing
 from zyre.endpoint import Endpoint
 from zyre.events import Collision, Enter, Exit, Gap, Join, Leave, Updated
 from zyre.sim import World, all_checkers, check_agreement
-from zyre.sim.checkers import Lifecycle, ResourceLimits, Restarts
-from zyre.sim.message_accounts import GreetingLimit
+from zyre.sim.checks.checkers import Lifecycle, ResourceLimits, Restarts
+from zyre.sim.checks.message_accounts import GreetingLimit
 
 QUICK = NodeConfig(timing=Timing.within(6))
 

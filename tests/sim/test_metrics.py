@@ -2,8 +2,8 @@
 
 import pytest
 
-from zyre.sim.scenario import read
-from zyre.sim.scenario_run import run_scenario
+from zyre.sim.scenarios.scenario import read
+from zyre.sim.scenarios.scenario_run import run_scenario
 
 
 def measure(text):

@@ -6,8 +6,8 @@ from itertools import pairwise
 import pytest
 
 from tests.support.pictures import matplotlib
-from zyre.sim.chart import Arrow, Mark, Note
-from zyre.sim.plots import (
+from zyre.sim.reports.chart import Arrow, Mark, Note
+from zyre.sim.reports.plots import (
     PicturesMissing,
     _bundled,
     _draw_sequence,
@@ -17,8 +17,8 @@ from zyre.sim.plots import (
     require_pictures,
     save_pictures,
 )
-from zyre.sim.scenario import read
-from zyre.sim.scenario_run import run_scenario
+from zyre.sim.scenarios.scenario import read
+from zyre.sim.scenarios.scenario_run import run_scenario
 
 SCENARIO = """
 nodes = 12

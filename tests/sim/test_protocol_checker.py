@@ -5,7 +5,7 @@ import pytest
 from zyre.core.driver import Driver
 from zyre.core.peers.groups import Groups
 from zyre.sim import CheckFailed, World, all_checkers
-from zyre.sim.protocol_checker import DeadPeers
+from zyre.sim.checks.protocol_checker import DeadPeers
 
 
 def test_a_wrong_group_counter_is_detected(monkeypatch):

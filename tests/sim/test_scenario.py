@@ -9,10 +9,10 @@ import pytest
 from zyre.config import Timing
 from zyre.sim import LOSSY_WIFI
 from zyre.sim.faults import VERBS, Kill, Partition, Weather
-from zyre.sim.history import History, Member, Step
-from zyre.sim.random_history import random_history
-from zyre.sim.scenario import QUESTIONS, Expectations, Scenario, ScenarioError, load, read, write
-from zyre.sim.scenario_run import run_scenario
+from zyre.sim.scenarios.history import History, Member, Step
+from zyre.sim.scenarios.random_history import random_history
+from zyre.sim.scenarios.scenario import QUESTIONS, Expectations, Scenario, ScenarioError, load, read, write
+from zyre.sim.scenarios.scenario_run import run_scenario
 from zyre.sim.swarm import check_stays_quiet
 
 ROOT = Path(__file__).resolve().parents[2]

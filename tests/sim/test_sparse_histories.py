@@ -9,9 +9,9 @@ from zyre.core.overlay.relay import Relay
 from zyre.core.overlay.stream import Stream
 from zyre.events import Gap
 from zyre.sim import CheckFailed, all_checkers
-from zyre.sim.history import begin
-from zyre.sim.loss_checker import ReportedLosses
-from zyre.sim.sparse_history import is_healthy, sparse_history
+from zyre.sim.checks.loss_checker import ReportedLosses
+from zyre.sim.scenarios.history import begin
+from zyre.sim.scenarios.sparse_history import is_healthy, sparse_history
 from zyre.sim.swarm import run_phases
 
 BATCH = 25

@@ -17,11 +17,11 @@ from tests.support.seeds import seeds
 from zyre.sim import Checker, all_checkers, swarm
 from zyre.sim.actions import Whisper
 from zyre.sim.faults import VERBS, Kill, Partition, Restart
-from zyre.sim.history import Member, Step
-from zyre.sim.parallel_runs import main
-from zyre.sim.random_history import random_history
-from zyre.sim.scenario import load
-from zyre.sim.shrink import shrink
+from zyre.sim.scenarios.history import Member, Step
+from zyre.sim.scenarios.parallel_runs import main
+from zyre.sim.scenarios.random_history import random_history
+from zyre.sim.scenarios.scenario import load
+from zyre.sim.scenarios.shrink import shrink
 from zyre.sim.swarm import examine, run
 
 BATCH = 25
@@ -139,7 +139,7 @@ def test_the_command_prints_totals(tmp_path):
 
 @pytest.mark.slow
 def test_several_processes_give_the_same_outcomes():
-    from zyre.sim.parallel_runs import outcomes
+    from zyre.sim.scenarios.parallel_runs import outcomes
 
     alone = list(outcomes(range(4)))
     assert list(outcomes(range(4), jobs=2)) == alone

@@ -15,7 +15,7 @@ from zyre.config import NodeConfig, Timing
 from zyre.core.host import Life
 from zyre.events import Leader
 from zyre.sim import World
-from zyre.sim.checkers import Lifecycle
+from zyre.sim.checks.checkers import Lifecycle
 from zyre.sim.conditions import Conditions, LongTail
 
 BATCH = 15

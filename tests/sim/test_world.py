@@ -9,7 +9,7 @@ import pytest
 from zyre.config import NodeConfig, Timing
 from zyre.events import Enter, Evasive, Exit, Gap, Leader, Returned, Shout, Silent, Whisper
 from zyre.sim import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions, SimNode, World, all_checkers, check_agreement
-from zyre.sim.numbered_messages import message
+from zyre.sim.checks.numbered_messages import message
 
 QUICK = NodeConfig(timing=Timing.within(3.0))
 

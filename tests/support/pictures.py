@@ -10,7 +10,7 @@ import pytest
 def matplotlib():
     """Draw a plot before a test counts descriptors: matplotlib opens its fonts then, and keeps them open."""
     pytest.importorskip("matplotlib", reason="pictures are an extra")
-    from zyre.sim.plots import require_pictures
+    from zyre.sim.reports.plots import require_pictures
 
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # ignore warnings of matplotlib

@@ -4,7 +4,7 @@ import errno
 
 import pytest
 
-from zyre.support.textfiles import LONGEST_TEXT, decode_text, not_utf8, read_text
+from zyre.support.disk.textfiles import LONGEST_TEXT, decode_text, not_utf8, read_text
 
 TEXT = "Grüße\n"
 

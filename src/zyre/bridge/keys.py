@@ -21,9 +21,9 @@ from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
 from zyre.services.own_certificate import damage_in_pem, self_signed
-from zyre.support.damage import report_damage, set_aside
+from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.installation import how_to_install
-from zyre.support.syncing import make_private, write_file
 
 __all__ = ["BridgeKeys"]
 

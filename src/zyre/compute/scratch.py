@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import IO, Final
 
-from zyre.support.filelock import lock
+from zyre.support.disk.filelock import lock
 
 __all__ = ["Scratch"]
 

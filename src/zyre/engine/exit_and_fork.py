@@ -17,7 +17,7 @@ import zmq.utils.garbage  # noqa: F401
 
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.context import destroy_context, terminate_context
-from zyre.support.file_threads import wait_for_file_threads
+from zyre.support.disk.file_threads import wait_for_file_threads
 from zyre.support.inherited import close_inherited
 from zyre.support.signals import was_told_to_end
 

@@ -19,8 +19,8 @@ from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
 from zyre.engine.security.arguments_and_environment import check_key
 from zyre.errors import InvalidConfig
+from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
-from zyre.support.textfiles import make_folder_of, user_path
 
 if TYPE_CHECKING:
     from zyre.core.host import Host

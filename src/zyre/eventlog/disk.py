@@ -1,7 +1,7 @@
 """Keeps the records of a log, and the positions of its readers, in a folder beside the node's store.
 
     NUMBER.records     "zyre event log 1", a line feed, the group, a line feed, then entries as in
-                       zyre.support.checked_entries: RECORDS messages, see zyre.eventlog.wire, and AGE entries
+                       zyre.support.disk.checked_entries: RECORDS messages, see zyre.eventlog.wire, and AGE entries
 
 The other files of the folder are described in zyre.eventlog.log_files.
 
@@ -30,7 +30,7 @@ from zyre.errors import DecodeError
 from zyre.eventlog.log_files import MOST_BYTES, LogFile, LogFiles
 from zyre.eventlog.reader_positions import file_name
 from zyre.eventlog.wire import Batch, StreamKey, decode_records
-from zyre.support.checked_entries import Damage, packed, read_entries
+from zyre.support.disk.checked_entries import Damage, packed, read_entries
 
 if TYPE_CHECKING:
     from zyre.eventlog.history import History

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from zyre.config import require_positive
 from zyre.errors import StoreError, ZyreError
 from zyre.eventlog.history import Keep
-from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import give_up
+from zyre.support.disk.checked_text import read_checked, write_checked
+from zyre.support.disk.damage import give_up
 
 __all__ = ["Limits", "store_limits"]
 

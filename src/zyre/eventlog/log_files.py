@@ -22,8 +22,8 @@ from typing import Final, NamedTuple
 from zyre.eventlog.reader_positions import Places
 from zyre.services.lived_time import SAVE_INTERVAL, LivedTime
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
-from zyre.support.damage import report_damage, set_aside
-from zyre.support.syncing import sync, sync_folder
+from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.syncing import sync, sync_folder
 
 __all__ = ["MOST_BYTES", "LogFile", "LogFiles"]
 

@@ -9,8 +9,8 @@ from typing import Final
 from urllib.parse import quote
 
 from zyre.errors import StoreError
-from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import damage_error
+from zyre.support.disk.checked_text import read_checked, write_checked
+from zyre.support.disk.damage import damage_error
 
 __all__ = ["Places", "file_name"]
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from zyre.filemq.server import File, Read
-from zyre.support.left_out import HIDDEN, NOT_UTF8, is_own_file, is_utf8, special_kind
-from zyre.support.textfiles import stat_of_open
+from zyre.support.disk.left_out import HIDDEN, NOT_UTF8, is_own_file, is_utf8, special_kind
+from zyre.support.disk.textfiles import stat_of_open
 
 __all__ = ["Scan", "read_part"]
 

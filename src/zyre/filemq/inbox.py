@@ -18,10 +18,10 @@ from typing import IO, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.files.names import forbids_characters, free_name, place
-from zyre.support.checked_text import read_records, write_records
-from zyre.support.damage import give_up
-from zyre.support.drives import DriveFolder
-from zyre.support.filelock import lock
+from zyre.support.disk.checked_text import read_records, write_records
+from zyre.support.disk.damage import give_up
+from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.filelock import lock
 from zyre.support.plain_text import safe
 
 __all__ = ["Inbox"]

@@ -17,9 +17,9 @@ from zyre.filemq.server import Read, Send, Server
 from zyre.filemq.wire import MOST_FRAME, encode
 from zyre.filemq.worker import Worker
 from zyre.support import rebind
-from zyre.support.drives import DriveFolder
-from zyre.support.left_out import LONG_WRITE, STILL_WRITTEN, LeftOut
-from zyre.support.textfiles import user_path
+from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.left_out import LONG_WRITE, STILL_WRITTEN, LeftOut
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["DEFAULT", "Publisher"]
 

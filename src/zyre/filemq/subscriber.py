@@ -20,8 +20,8 @@ from zyre.filemq.client import Client, Complete, Connect, Delete, Discard, Disco
 from zyre.filemq.inbox import Inbox
 from zyre.filemq.wire import KTHXBAI, MOST_FRAME, Message, encode
 from zyre.filemq.worker import Worker
-from zyre.support.left_out import LeftOut
-from zyre.support.textfiles import user_path
+from zyre.support.disk.left_out import LeftOut
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["Change", "Subscriber"]
 

@@ -40,8 +40,8 @@ from zyre.files.values import Ended, Offer, Tracked, summary
 from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
 from zyre.identity import PeerId
-from zyre.support.drives import DriveFolder
-from zyre.support.left_out import LeftOut
+from zyre.support.disk.drives import DriveFolder
+from zyre.support.disk.left_out import LeftOut
 from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from zyre.files.landing import hidden_name, set_time, take_name
 from zyre.files.outside_changes import Seal
 from zyre.files.pieces import PIECE, Pieces, is_zeros
 from zyre.files.wire import Entry
-from zyre.support.filelock import lock, unlock
+from zyre.support.disk.filelock import lock, unlock
 from zyre.support.forks import abandon_in_child
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]

@@ -26,7 +26,7 @@ from zyre.files.source import BLOCK, Source
 from zyre.files.values import RECEIVES_NO_FILES, Begun, Offer
 from zyre.files.wire import ENDED, Message, decode
 from zyre.identity import PeerId
-from zyre.support.drives import DriveFolder
+from zyre.support.disk.drives import DriveFolder
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:

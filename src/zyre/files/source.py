@@ -17,8 +17,8 @@ from zyre.files.names import numbered
 from zyre.files.packs import SMALL, Packs
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
-from zyre.support.left_out import LeftOut, special_kind
-from zyre.support.textfiles import stat_of_open
+from zyre.support.disk.left_out import LeftOut, special_kind
+from zyre.support.disk.textfiles import stat_of_open
 
 __all__ = ["BLOCK", "MOST_LOOKS", "Changed", "FixedSource", "Source"]
 

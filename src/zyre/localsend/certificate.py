@@ -15,11 +15,11 @@ from typing import IO, Final
 from zyre.engine.clock import EARLIEST
 from zyre.errors import IdentityInUse, InvalidConfig
 from zyre.services.own_certificate import damage_in_pem, self_signed
-from zyre.support.damage import DamagedSettings, give_up
-from zyre.support.filelock import lock
+from zyre.support.disk.damage import DamagedSettings, give_up
+from zyre.support.disk.filelock import lock
+from zyre.support.disk.syncing import write_file
+from zyre.support.disk.textfiles import make_folder_of
 from zyre.support.installation import how_to_install
-from zyre.support.syncing import write_file
-from zyre.support.textfiles import make_folder_of
 
 __all__ = ["Identity", "fingerprint_of"]
 

@@ -23,7 +23,7 @@ from zyre.files.partial import write_at
 from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
-from zyre.support.drives import DriveFolder
+from zyre.support.disk.drives import DriveFolder
 from zyre.support.plain_text import safe
 
 __all__ = ["Accept", "Inbox", "Incoming", "Offer", "PinGuard"]

@@ -14,9 +14,9 @@ from typing import IO, Any, Final
 
 from zyre.errors import UsageError
 from zyre.recording.records import FORMAT, VERSION, moment_of, unchecked_line
-from zyre.support.damage import report_damage
+from zyre.support.disk.damage import report_damage
+from zyre.support.disk.textfiles import user_path
 from zyre.support.event_json import Record
-from zyre.support.textfiles import user_path
 
 __all__ = ["LONGEST_LINE", "Reader", "damage_of", "in_order_of_begin"]
 

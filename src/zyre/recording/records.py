@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from zyre.roster import Peer
-from zyre.support.checked_text import checksum_of
+from zyre.support.disk.checked_text import checksum_of
 from zyre.support.event_json import Record, json_line
 
 __all__ = [

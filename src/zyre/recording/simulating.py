@@ -20,9 +20,9 @@ from zyre.recording.reading import Reader, damage_of
 from zyre.recording.records import SHOUTS, WHISPERS, frames_of_record, moment_of
 from zyre.sim.actions import Join, Leave, RemoveHeader, SetHeader
 from zyre.sim.faults import Kill, OneWay, Restart, Stop, apply
-from zyre.sim.history import History, Member, Step
 from zyre.sim.node_names import nodes_named, running
-from zyre.sim.scenario import Scenario
+from zyre.sim.scenarios.history import History, Member, Step
+from zyre.sim.scenarios.scenario import Scenario
 from zyre.sim.world import World
 from zyre.support.event_json import Record
 from zyre.testing import Lan

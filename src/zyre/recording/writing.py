@@ -12,8 +12,8 @@ from typing import Final
 from zyre.errors import UsageError
 from zyre.recording.reading import Reader
 from zyre.recording.records import VERSION, checked_line
+from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.event_json import Record
-from zyre.support.textfiles import make_folder_of, user_path
 
 __all__ = ["LinesFile", "RecordingFiles", "free_path"]
 

@@ -19,10 +19,10 @@ from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
-from zyre.support.checked_entries import Damage, packed, read_entries
-from zyre.support.damage import keep_copy, report_damage, resembles
-from zyre.support.syncing import create_private, sync, sync_folder
-from zyre.support.textfiles import user_path
+from zyre.support.disk.checked_entries import Damage, packed, read_entries
+from zyre.support.disk.damage import keep_copy, report_damage, resembles
+from zyre.support.disk.syncing import create_private, sync, sync_folder
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["ContentFile"]
 

@@ -15,8 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from zyre.support.checked_text import read_checked, write_checked
-from zyre.support.damage import give_up
+from zyre.support.disk.checked_text import read_checked, write_checked
+from zyre.support.disk.damage import give_up
 
 __all__ = ["LivedTime"]
 

@@ -1,7 +1,7 @@
 """Files to which a service appends its records, so that these survive a killed process.
 
     first line: the title with its version, such as "zyre state 1"; second line: the name of the content
-    then entries, see zyre.support.checked_entries
+    then entries, see zyre.support.disk.checked_entries
 
 A record is written before the program continues, and a thread syncs the file to the disk within 0.1 s. So a power
 failure can remove the last entries, and cut off one of them.
@@ -24,12 +24,12 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from zyre.errors import StoreError
-from zyre.support.checked_entries import packed, read_entries
-from zyre.support.file_threads import start_file_thread
-from zyre.support.filelock import lock
+from zyre.support.disk.checked_entries import packed, read_entries
+from zyre.support.disk.file_threads import start_file_thread
+from zyre.support.disk.filelock import lock
+from zyre.support.disk.syncing import sync
+from zyre.support.disk.textfiles import make_folder_of
 from zyre.support.forks import abandon_in_child
-from zyre.support.syncing import sync
-from zyre.support.textfiles import make_folder_of
 
 __all__ = ["APPEND", "SYNC_INTERVAL", "RecordFile", "is_later_version"]
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from zyre.share.versions import Present
-from zyre.support.left_out import LONG_WRITE
+from zyre.support.disk.left_out import LONG_WRITE
 
 __all__ = ["SETTLE", "Look", "Survey"]
 

@@ -26,8 +26,8 @@ from zyre.share.replica import Task
 from zyre.share.versions import Present, Version, folders_of
 from zyre.share.walk import Walk, is_link
 from zyre.share.wire import PIECE, digest_of, piece_digest
-from zyre.support.syncing import sync
-from zyre.support.textfiles import stat_of_open
+from zyre.support.disk.syncing import sync
+from zyre.support.disk.textfiles import stat_of_open
 
 __all__ = ["Disk", "Moved"]
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig
-from zyre.support import filelock
+from zyre.support.disk import filelock
 from zyre.support.forks import abandon_in_child
 
 __all__ = ["Claim"]

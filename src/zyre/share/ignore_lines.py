@@ -14,7 +14,7 @@ import unicodedata
 from collections.abc import Iterator
 from typing import Final
 
-from zyre.support.textfiles import decode_text
+from zyre.support.disk.textfiles import decode_text
 
 __all__ = ["decode_lines", "intended", "loosely"]
 

@@ -15,8 +15,8 @@ from zyre.errors import InvalidConfig
 from zyre.share.ignore_lines import decode_lines, intended, loosely
 from zyre.share.system_files import is_system_file
 from zyre.share.versions import folders_of
+from zyre.support.disk.textfiles import file_state, read_bytes
 from zyre.support.installation import how_to_install
-from zyre.support.textfiles import file_state, read_bytes
 
 __all__ = ["CONTROL", "IGNORE_FILE", "Rules"]
 

@@ -31,9 +31,9 @@ from zyre.errors import DecodeError
 from zyre.files.partial import write_at
 from zyre.share.versions import Present, Record
 from zyre.share.wire import decode_record, encode_record
-from zyre.support.checked_text import checksum_of
-from zyre.support.damage import keep_copy, report_damage
-from zyre.support.syncing import replace_text
+from zyre.support.disk.checked_text import checksum_of
+from zyre.support.disk.damage import keep_copy, report_damage
+from zyre.support.disk.syncing import replace_text
 
 __all__ = ["Entry", "Index"]
 

@@ -30,7 +30,7 @@ from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
 from zyre.share.wire import LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
-from zyre.support.left_out import STILL_WRITTEN
+from zyre.support.disk.left_out import STILL_WRITTEN
 
 __all__ = ["Keeper"]
 

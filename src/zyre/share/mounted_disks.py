@@ -21,8 +21,8 @@ from typing import Final
 from zlib import crc32
 
 from zyre.share.versions import folders_of
-from zyre.support.damage import give_up
-from zyre.support.syncing import replace_text
+from zyre.support.disk.damage import give_up
+from zyre.support.disk.syncing import replace_text
 
 __all__ = ["Elsewhere", "MountTable", "disk_at"]
 

@@ -19,8 +19,8 @@ from typing import Final
 from zyre.share.ignored_files import CONTROL, Rules
 from zyre.share.mounted_disks import MountTable, disk_at
 from zyre.share.system_files import is_system_file
-from zyre.support.left_out import is_own_file, special_kind
-from zyre.support.syncing import replace_text
+from zyre.support.disk.left_out import is_own_file, special_kind
+from zyre.support.disk.syncing import replace_text
 
 __all__ = ["Walk", "is_link", "label", "shared_as"]
 

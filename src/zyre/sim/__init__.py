@@ -4,7 +4,7 @@ The nodes run the same protocol code as on a real network; only the clock, the t
 ``zyre.testing`` uses this package to give a test suite a simulated network.
 """
 
-from zyre.sim.checkers import Checker, CheckFailed, all_checkers, check_agreement
+from zyre.sim.checks.checkers import Checker, CheckFailed, all_checkers, check_agreement
 from zyre.sim.computer import Box, Port, Power
 from zyre.sim.conditions import (
     LAN,

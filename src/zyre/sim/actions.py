@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from zyre.sim.checks.numbered_messages import message
 from zyre.sim.node_names import nodes_named, pairs, running
-from zyre.sim.numbered_messages import message
 from zyre.sim.world import SimNode, World
 from zyre.wire.bundle import MOST_MESSAGES
 

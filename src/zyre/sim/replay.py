@@ -27,8 +27,8 @@ from zyre.core.own_addresses import Locality
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.fates import Fate
-from zyre.support.damage import damage_text, report_damage
-from zyre.support.textfiles import user_path
+from zyre.support.disk.damage import damage_text, report_damage
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["Moment", "Replay", "ReplayDiffers"]
 

@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
-from zyre.sim.checkers import (
+from zyre.sim.checks.checkers import (
     Checker,
     CheckFailed,
     all_checkers,
@@ -28,14 +28,14 @@ from zyre.sim.checkers import (
     check_leaders,
     check_no_events,
 )
+from zyre.sim.checks.delivery_checkers import check_durable_messages, check_receipts
+from zyre.sim.checks.loss_checker import check_losses
+from zyre.sim.checks.message_accounts import MessageAccounts
 from zyre.sim.conditions import LAN
-from zyre.sim.delivery_checkers import check_durable_messages, check_receipts
-from zyre.sim.history import History, begin
-from zyre.sim.loss_checker import check_losses
-from zyre.sim.message_accounts import MessageAccounts
-from zyre.sim.random_history import random_history
-from zyre.sim.shrink import shrink
-from zyre.sim.sparse_history import sparse_history
+from zyre.sim.scenarios.history import History, begin
+from zyre.sim.scenarios.random_history import random_history
+from zyre.sim.scenarios.shrink import shrink
+from zyre.sim.scenarios.sparse_history import sparse_history
 from zyre.sim.world import World
 
 __all__ = ["Outcome", "examine", "fails_like", "run_phases", "run", "shrink_seed", "check_stays_quiet"]
@@ -156,6 +156,6 @@ def shrink_seed(seed: int, *, sparse: bool = False) -> tuple[History, Outcome]:
 if __name__ == "__main__":
     import sys
 
-    from zyre.sim.parallel_runs import main
+    from zyre.sim.scenarios.parallel_runs import main
 
     sys.exit(main())

@@ -18,13 +18,13 @@ from zyre.core.driver import Tap
 from zyre.core.profile import NodeProfile
 from zyre.events import Event
 from zyre.identity import PeerId
-from zyre.sim.chart import Chart, Mark, Note, describe_event, spell_event
 from zyre.sim.clock import Agenda, BoxClock
 from zyre.sim.computer import Box, Port, Power
 from zyre.sim.conditions import LAN, Conditions
 from zyre.sim.host import SimHost
 from zyre.sim.network import Network
 from zyre.sim.node import SimNode
+from zyre.sim.reports.chart import Chart, Mark, Note, describe_event, spell_event
 from zyre.sim.store import SimStore
 from zyre.sim.tasks import Task, TaskScheduler
 from zyre.sim.timed_faults import TimedFaults
@@ -34,7 +34,7 @@ from zyre.support.garbage_collection import without_collections
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from zyre.sim.checkers import Checker
+    from zyre.sim.checks.checkers import Checker
 
 __all__ = ["CROWD", "SimNode", "World"]
 
@@ -55,7 +55,7 @@ class World:
     Args:
         seed: start value of the random number generator.
         conditions: latency and losses of the network; see ``zyre.sim.conditions``.
-        checkers: rules of the protocol to check; see ``zyre.sim.checkers``. ``run_for`` raises CheckFailed when a node
+        checkers: rules of the protocol to check; see ``zyre.sim.checks.checkers``. ``run_for`` raises CheckFailed when a node
             breaks one.
         trace: whether to update the checksum ``World.trace``; costs a little time for each input.
         chart: whether to record the latest messages and events in ``World.chart``, or the Chart to record them in.

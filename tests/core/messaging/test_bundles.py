@@ -9,7 +9,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.outqueue import window_of
 from zyre.events import Shout, Whisper
 from zyre.sim import World
-from zyre.sim.checkers import all_checkers
+from zyre.sim.checks.checkers import all_checkers
 from zyre.statistics import Fates
 from zyre.wire import bundle
 

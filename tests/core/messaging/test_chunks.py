@@ -13,9 +13,9 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.events import DurableWhisper, Exit, ReliableWhisper, Shout, Whisper
 from zyre.fates import Fate, Fates
 from zyre.sim import World
-from zyre.sim.checkers import all_checkers
-from zyre.sim.message_accounts import MessageAccounts
-from zyre.sim.protocol_checker import OwnViolations
+from zyre.sim.checks.checkers import all_checkers
+from zyre.sim.checks.message_accounts import MessageAccounts
+from zyre.sim.checks.protocol_checker import OwnViolations
 from zyre.wire import chunk, zre
 
 #: Small limits, so that a message of a few thousand bytes counts as large.

@@ -7,7 +7,7 @@ from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig, Timing
 from zyre.core.peers.outqueue import byte_window_of
 from zyre.events import Shout, Whisper
 from zyre.sim import World
-from zyre.sim.checkers import all_checkers
+from zyre.sim.checks.checkers import all_checkers
 from zyre.statistics import Fates
 from zyre.wire import delivery_reports, zre
 

@@ -16,7 +16,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.events import DurableShout, DurableWhisper, Enter
 from zyre.fates import Fate, Fates
 from zyre.sim import World
-from zyre.sim.checkers import all_checkers
+from zyre.sim.checks.checkers import all_checkers
 from zyre.sim.node import Receipt
 from zyre.wire import batch, durable, zre
 from zyre.wire.extensions import decode_extension, encode_extension

@@ -10,7 +10,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.events import ReliableShout, ReliableWhisper
 from zyre.fates import Fate, Fates
 from zyre.sim import World
-from zyre.sim.checkers import all_checkers
+from zyre.sim.checks.checkers import all_checkers
 from zyre.sim.conditions import LOSSY_WIFI
 from zyre.wire import batch, reliable, zre
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation

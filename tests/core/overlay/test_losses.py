@@ -13,7 +13,7 @@ from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.events import Exit, Gap
 from zyre.sim import all_checkers
-from zyre.sim.loss_checker import _CALLS, check_losses
+from zyre.sim.checks.loss_checker import _CALLS, check_losses
 from zyre.sim.replay import Replay
 from zyre.testing import simulated
 

@@ -17,8 +17,8 @@ from click.core import ParameterSource
 import zyre
 from zyre.cli.common.output import make_output
 from zyre.config import DISCOVERY_PORT
+from zyre.support.disk.textfiles import user_path
 from zyre.support.sizes import read_size
-from zyre.support.textfiles import user_path
 
 __all__ = [
     "NodeSettings",

@@ -21,7 +21,7 @@ from zyre.engine.security.signing import signing_key_of
 from zyre.security.certificate import SECRET_SUFFIX, Certificate
 from zyre.security.credential import EXPIRES, ISSUED, SIGNING_KEY
 from zyre.security.keys import encode_key
-from zyre.support.syncing import write_file
+from zyre.support.disk.syncing import write_file
 
 __all__ = ["keys"]
 

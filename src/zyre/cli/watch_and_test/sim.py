@@ -13,12 +13,12 @@ import click
 from zyre.cli.common.exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import JsonOutput
-from zyre.sim.chart import Chart
-from zyre.sim.metrics import spread
 from zyre.sim.node_names import expand
-from zyre.sim.plots import require_pictures, save_pictures
-from zyre.sim.scenario import Scenario, load
-from zyre.sim.scenario_run import Result, run_scenario
+from zyre.sim.reports.chart import Chart
+from zyre.sim.reports.metrics import spread
+from zyre.sim.reports.plots import require_pictures, save_pictures
+from zyre.sim.scenarios.scenario import Scenario, load
+from zyre.sim.scenarios.scenario_run import Result, run_scenario
 from zyre.sim.world import World
 from zyre.support.plain_text import safe_lines
 

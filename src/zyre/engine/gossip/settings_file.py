@@ -6,9 +6,9 @@ import os
 from typing import Final
 
 from zyre.engine.storage.zplfile import load_zpl
-from zyre.support.damage import report_damage
-from zyre.support.edited_text import has_checksum
-from zyre.support.textfiles import decode_text, read_bytes, user_path
+from zyre.support.disk.damage import report_damage
+from zyre.support.disk.edited_text import has_checksum
+from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
 from zyre.wire.zpl import Setting
 
 __all__ = ["is_typed", "load_settings"]

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey
 from zyre.security.keys import decode_key
+from zyre.support.disk.textfiles import decode_text, file_state, not_utf8, read_bytes, user_path
 from zyre.support.environment import from_environment, misspelt_variables
-from zyre.support.textfiles import decode_text, file_state, not_utf8, read_bytes, user_path
 
 if TYPE_CHECKING:
     from zyre.core.profile import NodeProfile
@@ -94,7 +94,7 @@ class SecretFile:
 
     def damaged(self, why: str) -> InvalidConfig:
         """Return the error for damage to this file."""
-        from zyre.support.damage import DamagedSettings
+        from zyre.support.disk.damage import DamagedSettings
 
         remedy = "Copy it from another computer of the cluster, or give all a new one: 'zyre keys secret' makes one"
         return DamagedSettings(self._path, why, "its secrets are not used", remedy)

@@ -43,8 +43,8 @@ from zyre.security.credential import (
 )
 from zyre.security.keys import decode_key, encode_key
 from zyre.security.revocation import MOST_REVOKED, NONE_REVOKED, Revocations, read_revocations
-from zyre.support.damage import DamagedSettings, give_up, report_damage
-from zyre.support.filelock import lock
+from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
+from zyre.support.disk.filelock import lock
 from zyre.wire.zpl import Setting
 
 __all__ = [

@@ -18,8 +18,8 @@ from zyre.engine.transport.descriptor_budget import EXHAUSTED
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.certificate import SECRET_SUFFIX, Certificate, read_certificate, settings_of
 from zyre.security.keys import KeyPair, decode_key, encode_key
-from zyre.support.damage import DamagedSettings
-from zyre.support.textfiles import file_state, user_path
+from zyre.support.disk.damage import DamagedSettings
+from zyre.support.disk.textfiles import file_state, user_path
 
 __all__ = [
     "CertificateStore",

@@ -60,7 +60,7 @@ from zyre.security.credential import (
 )
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
-from zyre.support.textfiles import file_state
+from zyre.support.disk.textfiles import file_state
 from zyre.wire import zre
 from zyre.wire.envelope import ENVELOPE_SIZE
 from zyre.wire.extensions import CERTIFICATE_HEADER

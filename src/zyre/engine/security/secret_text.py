@@ -13,7 +13,7 @@ import os
 import re
 from typing import Final
 
-from zyre.support.checked_text import checksum_of
+from zyre.support.disk.checked_text import checksum_of
 
 __all__ = ["damage_in", "may_be_cut", "new_secret"]
 

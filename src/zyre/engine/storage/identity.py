@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
-from zyre.support.textfiles import user_path
+from zyre.support.disk.textfiles import user_path
 
 if TYPE_CHECKING:
     from zyre.engine.storage.identity_file import KeptIdentity

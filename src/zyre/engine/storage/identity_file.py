@@ -15,9 +15,9 @@ from zyre.engine.storage.identity import new_identity, new_incarnation
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import IdentityInUse, InvalidConfig, InvalidPeer, StoreError, ZyreError
 from zyre.identity import PeerId
-from zyre.support import filelock
-from zyre.support.damage import DamagedSettings, keep_copy, report_damage
-from zyre.support.textfiles import make_folder_of
+from zyre.support.disk import filelock
+from zyre.support.disk.damage import DamagedSettings, keep_copy, report_damage
+from zyre.support.disk.textfiles import make_folder_of
 from zyre.wire.zpl import Setting
 
 __all__ = ["REMEDY", "KeptIdentity"]

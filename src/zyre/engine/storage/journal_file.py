@@ -43,7 +43,7 @@ from zyre.core.profile import NodeProfile
 from zyre.engine.clock import now
 from zyre.errors import InvalidConfig
 from zyre.events import Event
-from zyre.support.damage import give_up, resembles
+from zyre.support.disk.damage import give_up, resembles
 
 __all__ = ["JOURNAL_LIMIT", "Recorder"]
 

@@ -22,8 +22,8 @@ from zyre.engine.storage.sqlite_rows import MARK_BYTES, PAGE, Damaged, is_damage
 from zyre.engine.storage.sqlite_salvage import Salvage
 from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.errors import StoreError
-from zyre.support.damage import damage_error, keep_copy, report_damage, set_aside
-from zyre.support.syncing import create_private, sync_folder
+from zyre.support.disk.damage import damage_error, keep_copy, report_damage, set_aside
+from zyre.support.disk.syncing import create_private, sync_folder
 
 __all__ = ["SqliteFile"]
 

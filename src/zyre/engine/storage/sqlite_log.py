@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from zyre.engine.storage.sqlite_rows import MARK_BYTES, PAGE, Tally
-from zyre.support.syncing import create_private
+from zyre.support.disk.syncing import create_private
 
 __all__ = ["Frame", "TallyFile", "has_lost_commits", "read_frames"]
 

@@ -1,5 +1,5 @@
 """Reads and writes settings files in ZPL, the format of CZMQ. A file is replaced in one step, so that no reader sees an
-incomplete file, and has a checksum; see zyre.support.edited_text.
+incomplete file, and has a checksum; see zyre.support.disk.edited_text.
 """
 
 from __future__ import annotations
@@ -8,10 +8,10 @@ import os
 from pathlib import Path
 
 from zyre.errors import InvalidConfig
-from zyre.support.damage import DamagedSettings
-from zyre.support.edited_text import with_checksum, without_checksum
-from zyre.support.syncing import write_file
-from zyre.support.textfiles import decode_text, read_bytes, user_path
+from zyre.support.disk.damage import DamagedSettings
+from zyre.support.disk.edited_text import with_checksum, without_checksum
+from zyre.support.disk.syncing import write_file
+from zyre.support.disk.textfiles import decode_text, read_bytes, user_path
 from zyre.wire.zpl import Setting, format_zpl, parse_zpl
 
 __all__ = ["load_zpl", "save_zpl"]

@@ -1,7 +1,7 @@
 """The files of a member of a log with agreed order, in a folder beside the node's store.
 
     NUMBER.agreed      "zyre agreed log 1", a line feed, the group, a line feed, then entries as in
-                       zyre.support.checked_entries: records, see zyre.eventlog.agreed.journal, with the label *sync*
+                       zyre.support.disk.checked_entries: records, see zyre.eventlog.agreed.journal, with the label *sync*
 
 The other files of the folder are described in zyre.eventlog.log_files.
 
@@ -30,9 +30,9 @@ from zyre.eventlog.agreed.journal import Memory, is_about_membership
 from zyre.eventlog.log_files import MOST_BYTES, LogFile, LogFiles
 from zyre.eventlog.reader_positions import file_name
 from zyre.services.record_file import SYNC_INTERVAL
-from zyre.support.checked_entries import Damage, packed, read_entries
-from zyre.support.damage import report_damage, set_aside
-from zyre.support.syncing import sync
+from zyre.support.disk.checked_entries import Damage, packed, read_entries
+from zyre.support.disk.damage import report_damage, set_aside
+from zyre.support.disk.syncing import sync
 
 __all__ = ["AgreedDisk"]
 

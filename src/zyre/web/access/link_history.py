@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import StoreError
-from zyre.support.checked_text import read_records, write_records
+from zyre.support.disk.checked_text import read_records, write_records
 
 __all__ = ["LinkHistory", "last_key", "links_in_use", "seal_of"]
 

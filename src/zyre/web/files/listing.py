@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.support.left_out import NOT_UTF8, is_own_file, is_utf8, special_kind
+from zyre.support.disk.left_out import NOT_UTF8, is_own_file, is_utf8, special_kind
 from zyre.web.files.media.places import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
 

@@ -34,8 +34,8 @@ from starlette.routing import Route
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import place
-from zyre.support.left_out import LeftOut
-from zyre.support.textfiles import user_path
+from zyre.support.disk.left_out import LeftOut
+from zyre.support.disk.textfiles import user_path
 from zyre.web.access.gate import entry_of
 from zyre.web.access.grants import Access, Grant, NotAdmitted
 from zyre.web.access.received_links import Right

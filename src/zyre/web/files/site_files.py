@@ -17,7 +17,7 @@ from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Re
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
-from zyre.support.left_out import LeftOut, is_own_file
+from zyre.support.disk.left_out import LeftOut, is_own_file
 from zyre.web.files.listing import PRIVATE, is_among
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.files.private_files import has_private_content, has_private_name

@@ -7,7 +7,7 @@ import os
 import ssl
 
 from zyre.errors import InvalidConfig
-from zyre.support.textfiles import file_state, read_bytes
+from zyre.support.disk.textfiles import file_state, read_bytes
 
 __all__ = ["CertificateWatch", "check_certificate"]
 

@@ -12,9 +12,9 @@ from typing import Final, TypeAlias
 
 from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
+from zyre.support.disk.syncing import write_file
+from zyre.support.disk.textfiles import user_path
 from zyre.support.plain_text import safe
-from zyre.support.syncing import write_file
-from zyre.support.textfiles import user_path
 from zyre.web.site.page import Page
 
 __all__ = ["Rows", "as_csv", "home_folder", "replace_file", "save_results"]

@@ -18,7 +18,7 @@ from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute, request_r
 from starlette.types import Receive, Scope, Send
 
 from zyre.node.base import BaseNode
-from zyre.support.textfiles import user_path
+from zyre.support.disk.textfiles import user_path
 from zyre.valid_names import check_collection
 from zyre.web.access.gate import Gate, Public, entry_of
 from zyre.web.access.grants import NotAdmitted

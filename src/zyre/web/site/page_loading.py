@@ -22,8 +22,8 @@ from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from zyre.errors import InvalidConfig
+from zyre.support.disk.textfiles import read_bytes
 from zyre.support.installation import how_to_install
-from zyre.support.textfiles import read_bytes
 from zyre.web.access.gate import Public, entry_of
 from zyre.web.access.grants import Grant, NotAdmitted
 from zyre.web.access.invitation import Invitation

@@ -17,8 +17,8 @@ from urllib.parse import quote
 from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
+from zyre.support.disk.textfiles import user_path
 from zyre.support.installation import how_to_install
-from zyre.support.textfiles import user_path
 from zyre.valid_names import check_collection, check_group
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
 from zyre.web.access.link_history import LinkHistory

@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from zyre.cli.command_list import READY_PAGES
 from zyre.cli.common.output import make_output, safe
 from zyre.cli.start.web.options import SiteSettings, site_options
-from zyre.support.textfiles import user_path
+from zyre.support.disk.textfiles import user_path
 
 __all__ = ["COMMANDS"]
 

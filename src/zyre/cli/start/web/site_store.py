@@ -20,9 +20,9 @@ from typing import Final, NamedTuple
 import click
 
 from zyre.errors import StoreError
-from zyre.support.checked_text import read_or_give_up, write_checked
-from zyre.support.filelock import lock
-from zyre.support.textfiles import user_path
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.filelock import lock
+from zyre.support.disk.textfiles import user_path
 from zyre.web.access.link_history import last_key
 from zyre.web.site.server import new_key
 

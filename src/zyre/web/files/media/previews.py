@@ -15,7 +15,7 @@ from typing import Final
 import pi_heif
 from PIL import Image, ImageOps
 
-from zyre.support.textfiles import file_state
+from zyre.support.disk.textfiles import file_state
 from zyre.web.files.media.ffmpeg import ffmpeg, input_of, probe
 
 __all__ = ["FILMS", "PICTURES", "UNREADABLE", "Previews", "open_picture", "taken_at"]

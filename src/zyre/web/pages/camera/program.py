@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 from starlette.responses import Response
 
 from zyre.errors import InvalidConfig
-from zyre.support.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.plain_text import safe
 from zyre.web.files.media.ffmpeg import MISSING, has_ffmpeg
 from zyre.web.pages.camera.source import Source, default_webcam, inputs_of

@@ -14,7 +14,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import IO, Any, Final
 
-from zyre.support.checked_text import read_records, write_records
+from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted, safe
 from zyre.web.connection.sessions import tidy_name
 from zyre.web.pages.results import save_results

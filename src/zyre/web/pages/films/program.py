@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from starlette.responses import Response
 
+from zyre.support.disk.textfiles import read_bytes
 from zyre.support.plain_text import counted
-from zyre.support.textfiles import read_bytes
 from zyre.web.files.media.ffmpeg import has_ffmpeg, probe
 from zyre.web.files.media.previews import FILMS
 from zyre.web.files.shared_folder import Sharing

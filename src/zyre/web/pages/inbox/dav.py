@@ -29,7 +29,7 @@ from wsgidav.request_resolver import RequestResolver
 from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
-from zyre.support.syncing import sync
+from zyre.support.disk.syncing import sync
 from zyre.web.access.grants import NotAdmitted
 
 __all__ = ["Dav"]

@@ -10,7 +10,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.support.checked_text import read_records, write_records
+from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
 from zyre.web.pages.inbox.dav import Dav
 from zyre.web.pages.results import home_folder

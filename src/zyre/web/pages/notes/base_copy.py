@@ -7,7 +7,7 @@ from base64 import b64decode, b64encode
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from zyre.support.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
 
 __all__ = ["Base", "read_base", "write_base"]
 

@@ -23,10 +23,10 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import free_name
-from zyre.support.checked_text import read_or_give_up, write_checked
-from zyre.support.damage import give_up
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.damage import give_up
+from zyre.support.disk.syncing import sync_folder, write_file
 from zyre.support.plain_text import safe
-from zyre.support.syncing import sync_folder, write_file
 from zyre.web.pages.review.edits import is_readable
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.pages.review.stars import sidecar_of

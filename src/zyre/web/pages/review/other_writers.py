@@ -11,8 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from zyre.support.syncing import write_file
-from zyre.support.textfiles import file_state
+from zyre.support.disk.syncing import write_file
+from zyre.support.disk.textfiles import file_state
 from zyre.web.site.page import Refusal
 
 __all__ = ["read_settled", "replace_unchanged"]

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from zyre.support.syncing import write_file
+from zyre.support.disk.syncing import write_file
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.site.page import Refusal
 

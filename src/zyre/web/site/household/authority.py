@@ -27,9 +27,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from zyre.engine.clock import EARLIEST
 from zyre.errors import InvalidConfig
 from zyre.services.own_certificate import damage_in_pem
-from zyre.support.damage import DamagedSettings
-from zyre.support.syncing import make_private, write_file
-from zyre.support.textfiles import read_bytes, user_path
+from zyre.support.disk.damage import DamagedSettings
+from zyre.support.disk.syncing import make_private, write_file
+from zyre.support.disk.textfiles import read_bytes, user_path
 from zyre.web.site.household.secret import household_secret
 
 __all__ = ["Authority"]

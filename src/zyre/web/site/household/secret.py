@@ -14,8 +14,8 @@ from typing import Final
 
 from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.secret_text import new_secret
-from zyre.support.checked_text import checksum_of, read_or_give_up, write_checked
-from zyre.support.syncing import write_file
+from zyre.support.disk.checked_text import checksum_of, read_or_give_up, write_checked
+from zyre.support.disk.syncing import write_file
 
 __all__ = ["household_secret"]
 

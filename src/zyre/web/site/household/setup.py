@@ -19,7 +19,7 @@ from starlette.responses import FileResponse, JSONResponse, Response
 from starlette.routing import Mount, Route
 
 from zyre.support.closing import Closing
-from zyre.support.syncing import write_file
+from zyre.support.disk.syncing import write_file
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.server_thread import ServerThread, listen
 from zyre.web.site.app import PAGES

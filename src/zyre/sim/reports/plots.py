@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from zyre.errors import UsageError
-from zyre.sim.chart import Arrow, Chart, Happening, Mark, Note, names_in
-from zyre.sim.metrics import Sample
 from zyre.sim.node_names import expand
-from zyre.sim.scenario import Scenario
-from zyre.sim.scenario_run import Result
+from zyre.sim.reports.chart import Arrow, Chart, Happening, Mark, Note, names_in
+from zyre.sim.reports.metrics import Sample
+from zyre.sim.scenarios.scenario import Scenario
+from zyre.sim.scenarios.scenario_run import Result
 from zyre.support.installation import how_to_install
 
 if TYPE_CHECKING:

@@ -33,8 +33,8 @@ from zyre.events import Event, Gap, Shout, Whisper
 from zyre.fates import Fate, Fates
 from zyre.identity import NOBODY, PeerId
 from zyre.roster import Peer
-from zyre.sim.checkers import KEPT, Checker, is_large
-from zyre.sim.numbered_messages import number_of
+from zyre.sim.checks.checkers import KEPT, Checker, is_large
+from zyre.sim.checks.numbered_messages import number_of
 from zyre.wire import bundle, gaps, zre
 from zyre.wire.bundle import Content
 from zyre.wire.direct import LINK

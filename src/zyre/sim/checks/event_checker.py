@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from zyre.events import Enter, Event, Exit, Join, Leader, Leaderless, Leave, Updated
 from zyre.identity import PeerId
 from zyre.roster import Roster
-from zyre.sim.checkers import Checker
+from zyre.sim.checks.checkers import Checker
 
 if TYPE_CHECKING:
     from zyre.sim.world import SimNode, World

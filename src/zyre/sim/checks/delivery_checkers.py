@@ -11,9 +11,9 @@ from zyre.core.effects import Restored, Taken
 from zyre.events import DurableShout, DurableWhisper, Event, ReliableShout, ReliableWhisper, Shout, Whisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
-from zyre.sim.checkers import KEPT, Checker, CheckFailed, is_large, may_be_from_backup
+from zyre.sim.checks.checkers import KEPT, Checker, CheckFailed, is_large, may_be_from_backup
+from zyre.sim.checks.numbered_messages import number_of
 from zyre.sim.node import Kept, Posted, Receipt
-from zyre.sim.numbered_messages import number_of
 from zyre.wire.bundle import Content
 
 if TYPE_CHECKING:

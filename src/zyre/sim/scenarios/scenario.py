@@ -19,10 +19,10 @@ from zyre.config import Limits, Timing
 from zyre.errors import InvalidConfig, InvalidName, UsageError
 from zyre.sim.actions import SetHeader
 from zyre.sim.faults import NODE_FIELDS, PRESETS, VERBS, ClockRate, Fault, Weather, verb_of
-from zyre.sim.history import History, Member, Step
 from zyre.sim.node_names import expand
-from zyre.sim.toml_reader import ScenarioError, Table, read_table, toml_value
-from zyre.support.textfiles import not_utf8, read_text
+from zyre.sim.scenarios.history import History, Member, Step
+from zyre.sim.scenarios.toml_reader import ScenarioError, Table, read_table, toml_value
+from zyre.support.disk.textfiles import not_utf8, read_text
 from zyre.valid_names import check_group, check_headers
 
 __all__ = ["QUESTIONS", "Expectations", "Scenario", "ScenarioError", "load", "read", "write"]

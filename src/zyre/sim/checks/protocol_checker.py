@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from zyre.core.states import PeerState, Violation
 from zyre.identity import PeerId
-from zyre.sim.checkers import Checker
+from zyre.sim.checks.checkers import Checker
 
 if TYPE_CHECKING:
     from zyre.sim.world import SimNode, World

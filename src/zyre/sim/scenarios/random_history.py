@@ -47,7 +47,7 @@ from zyre.sim.faults import (
     Suspend,
     Weather,
 )
-from zyre.sim.history import History, Member, Step, settling_time
+from zyre.sim.scenarios.history import History, Member, Step, settling_time
 
 __all__ = ["random_history"]
 

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.events import Enter, Evasive, Event, Exit, Silent
 from zyre.fates import Fates
 from zyre.identity import PeerId
-from zyre.sim.checkers import Checker
+from zyre.sim.checks.checkers import Checker
 from zyre.sim.faults import Hide, LinkDown, OneWay, Partition, Restart, Stall, Suspend, Weather, verb_of
-from zyre.sim.history import History, Step
 from zyre.sim.node_names import expand
+from zyre.sim.scenarios.history import History, Step
 
 if TYPE_CHECKING:
     from zyre.sim.world import SimNode, World

@@ -12,11 +12,11 @@ from functools import partial
 from typing import Any, Final
 
 from zyre.config import Limits, NodeConfig, Timing
-from zyre.sim.chart import Chart
-from zyre.sim.checkers import Checker
+from zyre.sim.checks.checkers import Checker
 from zyre.sim.computer import Box
 from zyre.sim.faults import Fault, Weather, apply
 from zyre.sim.node_names import expand
+from zyre.sim.reports.chart import Chart
 from zyre.sim.world import World
 
 __all__ = ["History", "Member", "Step", "begin", "settling_time"]

@@ -14,7 +14,7 @@ import re
 from functools import lru_cache
 from typing import Final
 
-from zyre.support.checked_text import checksum_of
+from zyre.support.disk.checked_text import checksum_of
 
 __all__ = ["has_checksum", "with_checksum", "without_checksum"]
 

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from zyre.sim.chart import Chart
-from zyre.sim.checkers import CheckFailed, all_checkers, check_agreement
-from zyre.sim.history import begin
-from zyre.sim.metrics import Measures
-from zyre.sim.scenario import Expectations, Scenario
+from zyre.sim.checks.checkers import CheckFailed, all_checkers, check_agreement
+from zyre.sim.reports.chart import Chart
+from zyre.sim.reports.metrics import Measures
+from zyre.sim.scenarios.history import begin
+from zyre.sim.scenarios.scenario import Expectations, Scenario
 from zyre.sim.swarm import run_phases
 from zyre.sim.world import CROWD, World
 from zyre.support.garbage_collection import without_collections

@@ -12,7 +12,7 @@ from typing import Any
 
 from zyre.config import Timing
 from zyre.sim.faults import NODE_FIELDS, Weather
-from zyre.sim.history import History, Step, settling_time
+from zyre.sim.scenarios.history import History, Step, settling_time
 
 __all__ = ["shrink"]
 

@@ -33,8 +33,8 @@ from zyre.events import (
     Whisper,
 )
 from zyre.identity import PeerId
+from zyre.sim.checks.numbered_messages import number_of
 from zyre.sim.computer import Power
-from zyre.sim.numbered_messages import number_of
 
 if TYPE_CHECKING:
     from zyre.sim.world import SimNode, World
@@ -316,11 +316,11 @@ def is_large(node: SimNode, event: Event) -> bool:
 
 def all_checkers() -> tuple[Checker, ...]:
     """New instances of all checkers, for one simulation."""
-    from zyre.sim.delivery_checkers import DurableDelivery, LargeMessages, ReliableDelivery, TrueReceipts
-    from zyre.sim.event_checker import EventState, LeaderTerms
-    from zyre.sim.loss_checker import ReportedLosses
-    from zyre.sim.message_accounts import GreetingLimit, MessageAccounts, Recipients
-    from zyre.sim.protocol_checker import DeadPeers, OwnViolations
+    from zyre.sim.checks.delivery_checkers import DurableDelivery, LargeMessages, ReliableDelivery, TrueReceipts
+    from zyre.sim.checks.event_checker import EventState, LeaderTerms
+    from zyre.sim.checks.loss_checker import ReportedLosses
+    from zyre.sim.checks.message_accounts import GreetingLimit, MessageAccounts, Recipients
+    from zyre.sim.checks.protocol_checker import DeadPeers, OwnViolations
 
     telling = Lifecycle(), Restarts(), SenderOrder(), CrashReports(), EventState(), LeaderTerms()
     reckoning = MessageAccounts(), Recipients(), ReliableDelivery(), TrueReceipts(), LargeMessages(), DurableDelivery()

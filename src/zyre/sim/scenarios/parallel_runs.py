@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
-from zyre.sim.scenario import Scenario, write
+from zyre.sim.scenarios.scenario import Scenario, write
 from zyre.sim.swarm import Outcome, run, shrink_seed
 
 __all__ = ["main", "outcomes"]

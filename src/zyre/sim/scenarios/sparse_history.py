@@ -27,7 +27,7 @@ from zyre.sim.faults import (
     Suspend,
     Weather,
 )
-from zyre.sim.history import History, Member, Step
+from zyre.sim.scenarios.history import History, Member, Step
 
 __all__ = ["is_healthy", "sparse_history"]
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from zyre.events import Enter, Event, Exit, Gap, Join, Leave, Shout, Whisper
 from zyre.identity import PeerId
-from zyre.sim.checkers import KEPT, Checker, is_large
+from zyre.sim.checks.checkers import KEPT, Checker, is_large
 from zyre.wire.bundle import Content
 from zyre.wire.gaps import EXTENSION
 from zyre.wire.services import is_service_message

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, InvalidKey, StoreError
-from zyre.support.syncing import create_private, make_private, sync, write_file
+from zyre.support.disk.syncing import create_private, make_private, sync, write_file
 
 __all__ = [
     "DamagedSettings",

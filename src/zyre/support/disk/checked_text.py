@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.support.damage import give_up, salvage
-from zyre.support.syncing import make_private, write_file
+from zyre.support.disk.damage import give_up, salvage
+from zyre.support.disk.syncing import make_private, write_file
 
 __all__ = ["checksum_of", "read_checked", "read_or_give_up", "read_records", "write_checked", "write_records"]
 
@@ -50,7 +50,7 @@ def read_checked(path: Path, title: str, *, unchecked_title: str | None = None) 
 
 def read_or_give_up(path: Path, title: str, *, loss: str, remedy: str) -> str | None:
     """Return the text of a file, or None if it is missing or damaged. A damaged file is set aside and reported; see
-    zyre.support.damage. Raises OSError."""
+    zyre.support.disk.damage. Raises OSError."""
     try:
         return read_checked(path, title)
     except FileNotFoundError:

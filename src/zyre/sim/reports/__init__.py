@@ -1,0 +1,1 @@
+"""Measurements of a simulation, as numbers, text charts and plots."""

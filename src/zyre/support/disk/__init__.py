@@ -1,0 +1,1 @@
+"""Files on disk: safe writes, checksums, damage, locks, encodings and removed drives."""
