@@ -84,7 +84,7 @@ ALONE = tests/lan/test_large_cluster.py
 test-peers: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
 	@-$(BIN)/python -m tests.web.npm_setup
-	@-$(BIN)/python -m tests.pages.nmcli_setup
+	@-$(BIN)/python -m tests.pages.hosting.nmcli_setup
 
 lab: $(VENV)/.compiled test-peers
 	$(PYTEST) -m "slow and not full"

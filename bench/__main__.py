@@ -8,9 +8,9 @@ import sys
 import time
 from pathlib import Path
 
-from .network import enter
+from bench.harness.network import enter
 
-#: Repeated here, because bench.measures must not be imported before the private network is entered.
+#: Repeated here, because bench.harness.measures must not be imported before the private network is entered.
 MEASURES = ("whisper", "two-way", "roundtrip", "shout", "discovery", "present", "memory", "churn")
 
 
@@ -21,15 +21,15 @@ def main() -> None:
 
     from rich.console import Console
 
-    from .baseline import BASELINE, keep, regressions
-    from .measures import MEASURES as measures
-    from .peers import CONTESTANTS, missing
-    from .pictures import draw
-    from .plan import DEFAULT, QUICK
-    from .progress import Bar
-    from .report import show, show_regressions, write
-    from .run import Run
-    from .stats import Results
+    from bench.harness.baseline import BASELINE, keep, regressions
+    from bench.harness.measures import MEASURES as measures
+    from bench.harness.pictures import draw
+    from bench.harness.plan import DEFAULT, QUICK
+    from bench.harness.progress import Bar
+    from bench.harness.report import show, show_regressions, write
+    from bench.harness.run import Run
+    from bench.harness.stats import Results
+    from bench.peers import CONTESTANTS, missing
 
     plan = QUICK if options.quick else DEFAULT
     if options.rounds is not None:

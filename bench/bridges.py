@@ -29,7 +29,7 @@ from tests.lan.lab import Lab
 from tests.lan.sites import PORT, SITES, Site
 from tests.support.network import enter_private_network
 
-from .children import Child
+from bench.harness.children import Child
 
 #: The computers of a site on which bridges or brokers run. For the latencies, both run at the same time.
 ROWS: dict[str, Sequence[int]] = {"zyre": (0, 1), "zyre, asyncio": (0, 1), "Mosquitto": (0, 1), "NATS": (1, 0)}

@@ -14,9 +14,8 @@ import time
 from contextlib import ExitStack
 
 import zyre
-
-from .children import python
-from .network import enter
+from bench.harness.children import python
+from bench.harness.network import enter
 
 GROUP = "WALL"
 

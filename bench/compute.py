@@ -24,7 +24,7 @@ from typing import Any
 
 import psutil
 
-from .network import enter
+from bench.harness.network import enter
 
 SECRET = "a secret for the benchmark of computing"
 PORT = 9786

@@ -14,9 +14,8 @@ from rich.console import Console
 from rich.table import Table
 
 import zyre
-
-from .children import Child, python
-from .network import enter
+from bench.harness.children import Child, python
+from bench.harness.network import enter
 
 _OF_PROCESS: Final = 10
 #: Seconds after which a size is given up.

@@ -21,7 +21,7 @@ from statistics import median
 from time import perf_counter, sleep
 from typing import Any
 
-from .contest import PATIENCE, Figures, Program, compare, free_port, pause
+from bench.harness.contest import PATIENCE, Figures, Program, compare, free_port, pause
 
 READERS = 4
 TIMED = 200

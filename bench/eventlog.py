@@ -23,9 +23,9 @@ from statistics import median, quantiles
 from time import perf_counter, sleep
 from typing import Any
 
-from .children import Child
-from .contest import PATIENCE, free_port
-from .redis_server import redis_server
+from bench.harness.children import Child
+from bench.harness.contest import PATIENCE, free_port
+from bench.harness.redis_server import redis_server
 
 READERS = 4
 PIPELINE = 500

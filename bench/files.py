@@ -37,12 +37,11 @@ from tests.lan.lab import Lab
 from tests.support.network import CLONE_NEWNET
 
 import zyre
+from bench.harness.children import running, spawn
+from bench.harness.contest import free_port
+from bench.harness.network import enter_or_exit
+from bench.harness.stats import peak_memory
 from zyre.endpoint import Endpoint
-
-from .children import running, spawn
-from .contest import free_port
-from .network import enter_or_exit
-from .stats import peak_memory
 
 _PORT = 5697
 _MIB = 1 << 20

@@ -16,10 +16,10 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from .children import python
-from .network import enter, unused_port
-from .peers import Contestant, contestant, missing
-from .process import PeerProcess
+from bench.harness.children import python
+from bench.harness.network import enter, unused_port
+from bench.harness.process import PeerProcess
+from bench.peers import Contestant, contestant, missing
 
 BROADCAST = "10.77.0.255"
 #: Nodes in one process.
@@ -29,9 +29,9 @@ _CROWD = 7
 def crowd(module: str, count: int, port: int) -> None:
     """Run ``count`` nodes in this process until standard input ends."""
     if module == "libzyre":
-        from .peers.libzyre import Libzyre as End
+        from bench.peers.libzyre import Libzyre as End
     else:
-        from .peers.zyre_threads import ZyreThreads as End  # type: ignore[assignment]
+        from bench.peers.zyre_threads import ZyreThreads as End  # type: ignore[assignment]
     ends = [End() for _ in range(count)]
     for end in ends:
         end.new(port, [])

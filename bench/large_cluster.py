@@ -27,9 +27,8 @@ from rich.table import Table
 from tests.lan.lab import MEMBER_OF
 
 import zyre
-
-from .children import Child
-from .network import enter_or_exit
+from bench.harness.children import Child
+from bench.harness.network import enter_or_exit
 
 _GROUP: Final = "all"
 #: Seconds after which a step is given up.

@@ -23,9 +23,8 @@ from typing import Any
 
 import zyre
 import zyre.logs
-
-from .children import Child
-from .network import enter, unused_port
+from bench.harness.children import Child
+from bench.harness.network import enter, unused_port
 
 NODES = 10
 RATE = 1000

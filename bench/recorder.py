@@ -13,9 +13,8 @@ import statistics
 import time
 
 import zyre
-
-from .children import python
-from .network import enter, unused_port
+from bench.harness.children import python
+from bench.harness.network import enter, unused_port
 
 #: The turns of a round. The first turn after another way of sending is slower, so the order changes with each round.
 TURNS = (("on", "off", "off", "on"), ("off", "on", "on", "off"))

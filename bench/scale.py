@@ -26,9 +26,8 @@ from rich.console import Console
 from rich.table import Table
 
 import zyre
-
-from .children import Child, python
-from .network import enter
+from bench.harness.children import Child, python
+from bench.harness.network import enter
 
 _PATIENCE: Final = 180.0
 #: Seconds until nodes are idle after they have met; at most the duration of the measurement.

@@ -17,10 +17,9 @@ import time
 from pathlib import Path
 
 import zyre
+from bench.harness.children import Child, python
+from bench.harness.network import unused_port
 from zyre.share import SharedFolder
-
-from .children import Child, python
-from .network import unused_port
 
 #: Seconds after which a measurement is given up.
 PATIENCE = 600.0

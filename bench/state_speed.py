@@ -19,8 +19,8 @@ from importlib import import_module
 from multiprocessing.connection import Connection
 from time import perf_counter
 
-from .contest import PATIENCE, Figures, Program, compare, free_port, pause
-from .redis_server import redis_server
+from bench.harness.contest import PATIENCE, Figures, Program, compare, free_port, pause
+from bench.harness.redis_server import redis_server
 
 FOLLOWERS = 4
 PIPELINE = 500

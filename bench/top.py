@@ -15,9 +15,8 @@ from pathlib import Path
 from typing import Final
 
 import zyre
-
-from .children import python
-from .network import enter, unused_port
+from bench.harness.children import python
+from bench.harness.network import enter, unused_port
 
 #: The nodes of the crowd know no others, because they do not support introductions.
 _EXTENSIONS: Final = ("bundle", "direct", "goodbye", "probe", "services", "tally")

@@ -22,9 +22,8 @@ from pathlib import Path
 import msgpack
 
 import zyre
-
-from .children import running
-from .network import enter
+from bench.harness.children import running
+from bench.harness.network import enter
 
 GROUP = "BELL"
 #: Longest time in seconds for a start and for an event.

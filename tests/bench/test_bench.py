@@ -11,25 +11,25 @@ import sys
 from pathlib import Path
 
 import pytest
-from bench.baseline import keep, regressions
-from bench.goals import GOALS, judge
-from bench.measures import MEASURES
-from bench.path import bench
+from bench.harness.baseline import keep, regressions
+from bench.harness.goals import GOALS, judge
+from bench.harness.measures import MEASURES
+from bench.harness.pictures import draw
+from bench.harness.plan import SMALLEST
+from bench.harness.process import Failed, PeerProcess
+from bench.harness.progress import Bar
+from bench.harness.report import as_json, show, show_regressions, write
+from bench.harness.run import Run
+from bench.harness.stats import Measure, Ratio, Results, median, percentile, ratio
+from bench.messages import threads
+from bench.messages.path import bench
 from bench.peers import CONTESTANTS, contestant, missing
-from bench.pictures import draw
-from bench.plan import SMALLEST
-from bench.process import Failed, PeerProcess
-from bench.progress import Bar
-from bench.report import as_json, show, show_regressions, write
-from bench.run import Run
 from bench.scale import Point, measure
 from bench.scale import draw as draw_scale
 from bench.scale import show as show_scale
-from bench.stats import Measure, Ratio, Results, median, percentile, ratio
 from rich.console import Console
 
 from bench import __main__ as command
-from bench import threads
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 from tests.support.pictures import matplotlib

@@ -1,4 +1,4 @@
-"""Durable messages survive random kills of the sender and the receiver. ``python -m bench.durable`` runs for a
+"""Durable messages survive random kills of the sender and the receiver. ``python -m bench.messages.durable`` runs for a
 minute."""
 
 from __future__ import annotations
@@ -6,8 +6,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from bench.messages import durable
 
-from bench import durable
 from tests.peers.harness import unused_port
 
 pytestmark = pytest.mark.slow

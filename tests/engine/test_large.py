@@ -1,4 +1,4 @@
-"""Large messages between real nodes. ``python -m bench.large`` tests two gibibytes."""
+"""Large messages between real nodes. ``python -m bench.messages.large`` tests two gibibytes."""
 
 import pytest
 

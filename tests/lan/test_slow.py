@@ -1,5 +1,5 @@
 """Large messages fill a slow link for longer than the timeouts, and no peer expires. For two gibibytes on one link run
-``python -m bench.large --megabits 400``."""
+``python -m bench.messages.large --megabits 400``."""
 
 import shutil
 

@@ -13,7 +13,7 @@ from tests.web.conftest import browser, home  # noqa: F401, fixtures
 def pytest_collection_modifyitems(items):
     """A situation has many steps in several browsers, and a round of the game alone takes 35 s."""
     for item in items:
-        if item.path.parent == Path(__file__).parent and item.get_closest_marker("slow"):
+        if item.path.is_relative_to(Path(__file__).parent) and item.get_closest_marker("slow"):
             item.add_marker(pytest.mark.timeout(patience(240)))
 
 

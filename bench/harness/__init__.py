@@ -1,0 +1,1 @@
+"""Parts that the benchmarks share: processes of contestants, measures, statistics and reports."""

@@ -1,0 +1,1 @@
+"""Benchmarks of messages beyond those of ``python -m bench``: faults, large contents, threads and plain sockets."""

@@ -1,0 +1,132 @@
+"""The home page, pages that people add to it, and what links open."""
+
+import re
+from pathlib import Path
+
+import httpx
+import pytest
+from click.testing import CliRunner
+from websockets.exceptions import ConnectionClosed
+
+from tests.cli.command import run
+from tests.pages.host import below, opens
+from tests.support.nodes import until
+from zyre.cli import READY_PAGES, cli
+
+MANUAL = Path(__file__).parents[3] / "docs" / "own-pages.md"
+PROGRAM = """
+def start(page):
+    @page.call
+    def add(guest, number: int, factor: float = 1.0, note: str = ""):
+        return [guest.name, guest.is_host, number * factor]
+"""
+
+
+@pytest.mark.slow
+def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
+    first = web()
+    assert [tile["name"] for tile in guest(first.url).call("tiles")] == list(READY_PAGES)
+    assert all(guest(first.url, name).welcome["page"]["name"] == name for name in READY_PAGES)
+    assert first.stop() == ""
+    assert sorted(path.name for path in (home / "Zyre").iterdir()) == ["Films", "Inbox", "Photos", "Review"]
+    second = web("--http", first.http, "--without", "door")
+    assert second.url == first.url
+    second.stop()
+    for option, value in (("--photos", home / "private"), ("--door", "echo open")):
+        assert web(option, value).url.partition("#")[2] != first.url.partition("#")[2]
+
+
+@pytest.mark.slow
+def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
+    (folder := tmp_path / "My Page").mkdir()
+    (folder / "index.html").write_bytes("<TITLE>K\u00e4se &amp; wine</TITLE>".encode("cp1252"))
+    (folder / "program.py").write_text(PROGRAM)
+    host = web("--add", folder, "--only", "chat")
+    assert guest(host.url, name="Ben").call("tiles")[0]["title"] == "K\u00e4se & wine"
+    mia = guest(host.url, "my-page")
+    assert mia.call("add", number=2, factor=3) == ["Mia", False, 6.0]
+    assert mia.http.get(mia.address("add?number=4&note=1&version=7")).json() == ["Mia", False, 4.0]
+    assert guest(host.host_url, "my-page").call("add", number=1)[1] is True
+    wrong = ("{}", "[1]", "{", '{"number":"2"}', '{"number":true}', '{"number":1,"x":1}', '{"number":1,"factor":NaN}')
+    for body in (*wrong, '{"number":1,"note":"\\ud83e"}', '{"number":1,"guest":1}', "[" * 100_000):
+        assert mia.http.post(mia.address("add"), content=body).status_code == 400, body[:40]
+    assert mia.http.post(mia.address("add").replace(mia.uuid, "0" * 32), json={"number": 1}).status_code == 403
+    assert [mia.post("missing").status_code, mia.http.get(f"{mia.base}program.py").status_code] == [404, 404]
+    assert httpx.get(mia.base.rstrip("/"), follow_redirects=True, trust_env=False).status_code == 200
+    assert host.stop() == ""
+
+
+@pytest.mark.parametrize(
+    ("arguments", "cause"),
+    [
+        (["--only", "flims"], "no page 'flims'"),
+        (["--only", "none"], "no page is left"),
+        (["films", "gone"], "not exist"),
+    ],
+)
+def test_wrong_arguments_are_refused(arguments, cause):
+    code, _, error = run("web", *arguments, "--interface", "lo", "--port", 0)
+    assert (code, cause in error) == (2, True), error
+
+
+@pytest.mark.parametrize(
+    ("arguments", "has_page", "is_ready"),
+    [([], True, False), (["--group", "A"], False, False), ([], False, True), (["films"], True, True)],
+)
+def test_a_folder_with_the_name_of_a_ready_page_is_still_served(tmp_path, monkeypatch, arguments, has_page, is_ready):
+    (tmp_path / "films").mkdir()
+    (tmp_path / "films" / ("index.html" if has_page else "a.mp4")).touch()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("zyre.cli.start.web.run.run_pages", lambda *given: print("ready"))
+    result = CliRunner().invoke(cli, ["web", "films", *arguments, "--interface", "lo", "--port", "0", "--for", "0.01"])
+    assert (result.exit_code, result.output == "ready\n") == (0, is_ready), result.output
+
+
+@pytest.mark.full
+def test_a_tied_computer_takes_over_all_but_its_private_pages(web, guest):
+    first, second = (web("--only", "photos,door", "--cluster", "family") for _ in range(2))
+    link = first.host_url.replace(f":{first.http}/", f":{second.http}/")
+    until(lambda: opens(link, "photos"))
+    guest(second.url, "photos").upload("a.jpg", b"picture")
+    assert guest(link, "photos").post("remove", name="a.jpg").status_code == 409
+    code = httpx.post(link.partition("#")[0] + "zyre.qr", content=link, trust_env=False).json()["url"]
+    assert not guest(code, "photos").welcome["page"]["isHost"]
+    for url in (link, code):
+        with pytest.raises(ConnectionClosed, match="does not open this page"):
+            guest(url, "door")
+
+
+@pytest.mark.full
+def test_the_page_in_the_manual_works_and_the_name_is_asked_once(web, browser, tmp_path):
+    (folder := tmp_path / "bell").mkdir()
+    for name, language in (("index.html", "html"), ("program.py", "python")):
+        (folder / name).write_text(
+            re.search(f"```{language}\n(.*?)```", MANUAL.read_text("utf-8"), re.DOTALL)[1], "utf-8"
+        )
+    host = web("--add", folder)
+    phone = browser.open(host.url)
+    phone.tap("Chat")
+    phone.fill("#name", "Mia")
+    phone.press()
+    phone.tap("All pages")
+    phone.tap("Dinner bell")
+    phone.until("document.querySelector('main button')?.onclick")
+    phone.tap("Ring")
+    phone.says("Mia has rung")
+    phone.tap("All pages")
+    phone.says("1 ring")
+    phone.go(below(host.url, "game"))
+    phone.until("document.querySelector('.me')?.innerText === 'Mia'")
+
+
+@pytest.mark.full
+def test_a_phone_writes_the_link_for_guests_on_a_tag(web, browser):
+    host = web("door", "--wifi", "Hotel", "--wifi-password", "seaview12")
+    phone = browser.open(host.host_url)
+    phone.says("Let me in")
+    phone.run("window.NDEFReader = class { async write(message) { window.written = message; } }, 1")  # as on Android
+    phone.tap("Invite")
+    phone.says("Hotel, password seaview12")
+    phone.tap("Write on an NFC tag")
+    phone.says("The tag has the link now")
+    assert phone.run("written") == {"records": [{"recordType": "url", "data": host.url}]}
