@@ -44,7 +44,7 @@ from zyre.security.access_rules import ANYONE, Access
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
 from zyre.support.disk.textfiles import user_path
-from zyre.wire.zgossip import MOST_KEY
+from zyre.wire.discovery.zgossip import MOST_KEY
 from zyre.wire.zpl import Setting
 
 __all__ = ["AsyncGossip", "BaseGossip", "Delivery", "Gossip"]

@@ -38,9 +38,10 @@ from zyre.core.own_addresses import Interface, Locality
 from zyre.core.profile import NodeProfile
 from zyre.core.states import TRANSITIONS, Action, Input, PeerState, Phase, Violation
 from zyre.endpoint import Endpoint
-from zyre.wire import beacon, zre
 from zyre.wire import extensions as extension
 from zyre.wire import fields as primitives
+from zyre.wire import zre
+from zyre.wire.discovery import beacon
 
 __all__ = [
     "Outcome",

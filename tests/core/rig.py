@@ -16,18 +16,11 @@ from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.events import Enter, Event, Exit, Refused
 from zyre.identity import PeerId
-from zyre.wire import (
-    delivery_reports,
-    incarnations,
-    introductions,
-    key_rotation,
-    leases,
-    revocations,
-    state_sync,
-    terms,
-    zre,
-)
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire import delivery_reports, incarnations, state_sync, zre
+from zyre.wire.discovery import introductions
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
+from zyre.wire.elections import leases, terms
+from zyre.wire.security import key_rotation, revocations
 
 OWN = PeerId("5" * 32)
 ADDRESS = "10.0.0.1"

@@ -8,7 +8,7 @@ from zyre.core.own_addresses import Interface, Locality
 from zyre.core.states import Violation
 from zyre.endpoint import Endpoint
 from zyre.security.keys import encode_key
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 
 DISCOVERY = BeaconDiscovery(OWN, BEACON_PORT)
 SOURCE = ("10.0.0.2", BEACON_PORT)

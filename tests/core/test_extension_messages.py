@@ -18,16 +18,14 @@ from zyre.wire import (
     gaps,
     incarnations,
     indirect_probe,
-    introductions,
-    key_rotation,
-    leases,
     reliable,
-    revocations,
     state_sync,
-    terms,
     zre,
 )
+from zyre.wire.discovery import introductions
+from zyre.wire.elections import leases, terms
 from zyre.wire.fields import pack_dictionary
+from zyre.wire.security import key_rotation, revocations
 
 HEADERS = {"X-ZYRE-EXT": " ".join(sorted(SUPPORTED_EXTENSIONS)), "X-ZYRE-INC": f"{7:016x}"}
 

@@ -15,7 +15,7 @@ from zyre.endpoint import Endpoint
 from zyre.events import Gap, Join, Leader, Refused, Shout, Whisper
 from zyre.fates import Fates
 from zyre.wire import zre
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 from zyre.wire.extensions import EXTENSION_HEADER
 
 # -- beacons ---------------------------------------------------------------------------------------------------------

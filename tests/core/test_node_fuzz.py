@@ -13,7 +13,7 @@ from zyre.core.own_addresses import Locality
 from zyre.endpoint import Endpoint
 from zyre.events import Leader
 from zyre.wire import zre
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 PEERS = [peer_id(number) for number in range(1, 6)] + [OWN]
 GROUPS = ["G", "H", "bad\0group", ""]

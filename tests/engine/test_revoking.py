@@ -8,8 +8,8 @@ from tests.support.clusters import look
 from tests.support.nodes import drain, expect, maker, until
 from zyre.engine.security.authority import load_member, save_revoked
 from zyre.security.revocation import Revocations
-from zyre.wire import revocations
 from zyre.wire.extensions import encode_extension
+from zyre.wire.security import revocations
 
 pytestmark = pytest.mark.lan
 

@@ -10,7 +10,7 @@ with instrumented():
     from zyre.endpoint import Endpoint
     from zyre.errors import DecodeError
     from zyre.identity import PeerId
-    from zyre.wire.beacon import MAX_SIZE, decode_beacon, encode_beacon
+    from zyre.wire.discovery.beacon import MAX_SIZE, decode_beacon, encode_beacon
 
 LOCALITY = Locality(Endpoint("tcp", "10.0.0.1", 5), (Interface("eth0", "10.0.0.1", 24, "10.0.0.255"),), None, True)
 DISCOVERY = BeaconDiscovery(PeerId("5" * 32), 5670)

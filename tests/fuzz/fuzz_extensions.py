@@ -6,14 +6,8 @@ with instrumented():
     from zyre.errors import DecodeError, InvalidKey
     from zyre.security.credential import Credential, parse_certificate
     from zyre.security.revocation import Revocations
-    from zyre.wire import (
-        bundle,
-        chunk,
-        delivery_reports,
-        guests,
-        revocations,
-        zre,
-    )
+    from zyre.wire import bundle, chunk, delivery_reports, guests, zre
+    from zyre.wire.security import revocations
 
 SEEDS = [
     zre.pack_header(delivery_reports.TALLY, 1) + delivery_reports.encode_tally(1, 2),

@@ -8,7 +8,9 @@ from tests.fuzz.seeds import FRAMES
 with instrumented():
     from zyre.core.admission.hello import decode_fields
     from zyre.errors import DecodeError
-    from zyre.wire import incarnations, introductions, leases, state_sync, zre
+    from zyre.wire import incarnations, state_sync, zre
+    from zyre.wire.discovery import introductions
+    from zyre.wire.elections import leases
     from zyre.wire.extensions import application_headers, decode_extension, offered_extensions
 
 DECODERS = (

@@ -11,7 +11,7 @@ import pytest
 from zyre.core.admission.hello import read_identity
 from zyre.identity import PeerId
 from zyre.wire import zre
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 from zyre.wire.fields import pack_string
 from zyre.wire.zre import GroupChange, Hello, Vote
 

@@ -8,7 +8,7 @@ from tests.support.gossip import until, until_all_hold
 from tests.support.patience import PATIENCE
 from tests.wire.test_zgossip import CAPTURED
 from zyre import Access, Delivery, Gossip, new_certificate
-from zyre.wire.zgossip import HELLO, INVALID, PING, PONG, encode_command, encode_publish
+from zyre.wire.discovery.zgossip import HELLO, INVALID, PING, PONG, encode_command, encode_publish
 
 pytestmark = pytest.mark.interop
 

@@ -21,7 +21,7 @@ from zyre.remote_diagnosis.messages import (
     read_json,
 )
 from zyre.remote_diagnosis.report import EndReport, HostAddress
-from zyre.wire.knock import KNOCK_SIZE
+from zyre.wire.discovery.knock import KNOCK_SIZE
 
 ANN, BOB, CID = (PeerId.parse(letter * 32) for letter in "ABC")
 NAMES = {"ann": ANN, "bob": BOB, "cid": CID}

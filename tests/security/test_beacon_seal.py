@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
-from zyre.wire.beacon import Beacon, encode_beacon
-from zyre.wire.sealed_beacon import MAX_SEALED
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.sealed_beacon import MAX_SEALED
 
 KEY, OTHER_KEY = b"k" * 32, b"o" * 32
 ALICE, BOB = b"a" * 16, b"b" * 16

@@ -4,7 +4,7 @@ from hypothesis import strategies as st
 
 from tests.wire.strategies import mutated
 from zyre.errors import DecodeError
-from zyre.wire.beacon import MAX_SIZE, Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import MAX_SIZE, Beacon, decode_beacon, encode_beacon
 
 UUIDS = st.binary(min_size=16, max_size=16)
 PORTS = st.integers(0, 65535)

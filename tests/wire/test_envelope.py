@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from zyre.wire.envelope import CLUSTER_START, ENVELOPE_SIZE, envelope_of, gossip_key, open_envelope
+from zyre.wire.discovery.envelope import CLUSTER_START, ENVELOPE_SIZE, envelope_of, gossip_key, open_envelope
 
 UUID = "0123456789ABCDEF" * 2
 

@@ -17,19 +17,11 @@ from zyre.recording import wire as recording
 from zyre.timeline import wire as timeline
 from zyre.timeline.plan import Cue, Plan
 from zyre.vitals import wire as vitals
-from zyre.wire import (
-    durable,
-    guests,
-    incarnations,
-    indirect_probe,
-    introductions,
-    key_rotation,
-    leases,
-    revocations,
-    state_sync,
-    terms,
-)
+from zyre.wire import durable, guests, incarnations, indirect_probe, state_sync
 from zyre.wire.codec import Layout
+from zyre.wire.discovery import introductions
+from zyre.wire.elections import leases, terms
+from zyre.wire.security import key_rotation, revocations
 
 CODECS = {
     "bridge": bridge.CODEC,

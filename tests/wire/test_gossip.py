@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from tests.wire.strategies import STRING, mutated, text
 from zyre.errors import DecodeError
-from zyre.wire import gossip, zgossip
-from zyre.wire.gossip import Beat, Entry, Listing, Stamp, State, Tuple
+from zyre.wire.discovery import gossip, zgossip
+from zyre.wire.discovery.gossip import Beat, Entry, Listing, Stamp, State, Tuple
 
 U64 = st.integers(0, (1 << 64) - 1)
 NODES = st.binary(min_size=16, max_size=16)

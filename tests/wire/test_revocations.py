@@ -3,7 +3,8 @@ import pytest
 from zyre.errors import DecodeError
 from zyre.security.credential import SIGNATURE_SIZE
 from zyre.security.revocation import MOST_REVOKED, Revocations
-from zyre.wire import revocations, zre
+from zyre.wire import zre
+from zyre.wire.security import revocations
 
 
 def test_the_longest_list_just_fits() -> None:

@@ -1,7 +1,7 @@
 import pytest
 
 from zyre.errors import DecodeError
-from zyre.wire.sealed_beacon import PROOF_SIZE, decode_sealed, encode_unsealed, sealed_time, sealed_uuid
+from zyre.wire.discovery.sealed_beacon import PROOF_SIZE, decode_sealed, encode_unsealed, sealed_time, sealed_uuid
 
 BODY = b"u" * 16 + b"\xc0\x00" + b"k" * 32
 PROOF = b"p" * PROOF_SIZE

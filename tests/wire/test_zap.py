@@ -3,7 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
-from zyre.wire.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
+from zyre.wire.security.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
 
 #: Sent by libzmq for a CURVE client.
 ASKED = [b"1.0", b"1", b"global", b"10.77.0.1", b"", b"CURVE", b"k" * 32]

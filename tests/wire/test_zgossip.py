@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from tests.wire.strategies import LONGSTR, STRING, mutated
 from zyre.errors import DecodeError
-from zyre.wire.zgossip import (
+from zyre.wire.discovery.zgossip import (
     COMMAND_NAMES,
     PUBLISH,
     Publish,

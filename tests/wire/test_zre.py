@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from tests.wire.strategies import HELLOS, OCTET, SEQUENCE, STRING, mutated
 from zyre.errors import DecodeError
 from zyre.wire import zre
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 
 VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "zre.json").read_text())
 IDS = {name: message_id for message_id, name in zre.MESSAGE_NAMES.items()}

@@ -13,9 +13,9 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import decode_key, encode_key
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
-from zyre.wire.envelope import envelope_of, open_envelope
-from zyre.wire.sealed_beacon import sealed_uuid
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.envelope import envelope_of, open_envelope
+from zyre.wire.discovery.sealed_beacon import sealed_uuid
 
 __all__ = [
     "BeaconDiscovery",

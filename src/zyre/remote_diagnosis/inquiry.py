@@ -45,7 +45,7 @@ from zyre.remote_diagnosis.messages import (
 )
 from zyre.remote_diagnosis.report import EndReport, HostAddress, Reply
 from zyre.services.sending import EXTENSION
-from zyre.wire.knock import QUESTION
+from zyre.wire.discovery.knock import QUESTION
 
 if TYPE_CHECKING:
     from zyre.remote_diagnosis.service import RemoteDiagnosis

@@ -21,7 +21,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError
 from zyre.remote_diagnosis.report import BROADCAST, LARGE, MULTICAST, UNICAST
-from zyre.wire.knock import KNOCK_SIZE, KNOCK_START
+from zyre.wire.discovery.knock import KNOCK_SIZE, KNOCK_START
 
 __all__ = [
     "ANYONE",

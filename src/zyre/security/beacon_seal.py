@@ -15,7 +15,7 @@ from functools import lru_cache
 from typing import Final, Protocol
 
 from zyre.refusals import RefusalCode
-from zyre.wire.sealed_beacon import PROOF_SIZE, SEALED_START, Sealed, decode_sealed, encode_unsealed
+from zyre.wire.discovery.sealed_beacon import PROOF_SIZE, SEALED_START, Sealed, decode_sealed, encode_unsealed
 
 __all__ = ["BeaconSeal", "Proof", "SecretProof"]
 

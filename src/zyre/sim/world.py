@@ -55,8 +55,8 @@ class World:
     Args:
         seed: start value of the random number generator.
         conditions: latency and losses of the network; see ``zyre.sim.conditions``.
-        checkers: rules of the protocol to check; see ``zyre.sim.checks.checkers``. ``run_for`` raises CheckFailed when a node
-            breaks one.
+        checkers: rules of the protocol to check; see ``zyre.sim.checks.checkers``. ``run_for`` raises CheckFailed when
+            a node breaks one.
         trace: whether to update the checksum ``World.trace``; costs a little time for each input.
         chart: whether to record the latest messages and events in ``World.chart``, or the Chart to record them in.
     """

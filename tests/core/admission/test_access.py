@@ -16,7 +16,7 @@ from zyre.identity import NOBODY
 from zyre.refusals import RefusalCode
 from zyre.security.keys import decode_key
 from zyre.wire import state_sync, zre
-from zyre.wire.beacon import Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 from zyre.wire.extensions import EXTENSION_HEADER, encode_extension
 
 THEIRS = "rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7"

@@ -8,9 +8,10 @@ from zyre.core.discovery.introductions import EXTENSION
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.testing import Lan
-from zyre.wire import introductions, zre
+from zyre.wire import zre
+from zyre.wire.discovery import introductions
+from zyre.wire.discovery.introductions import Introduced
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
-from zyre.wire.introductions import Introduced
 
 HEADERS = {EXTENSION_HEADER: EXTENSION}
 

@@ -3,7 +3,7 @@ from zyre.config import Timing
 from zyre.core.elections.lease_state import token_of
 from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.events import Leader
-from zyre.wire import leases
+from zyre.wire.elections import leases
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 from zyre.wire.zre import encode_group_change
 

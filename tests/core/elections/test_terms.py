@@ -2,7 +2,8 @@ from tests.core.rig import OWN, Rig, peer_id
 from zyre.config import Timing
 from zyre.core.elections.lease_state import count_of, token_of
 from zyre.events import Leader
-from zyre.wire import terms, zre
+from zyre.wire import zre
+from zyre.wire.elections import terms
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 
 FEATURES = {EXTENSION_HEADER: "terms"}

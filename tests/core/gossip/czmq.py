@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from zyre.core.effects import LinkFailed
 from zyre.core.gossip.effects import Delivery, GossipEffect, GossipReport, OpenRemote, Reply, Say
 from zyre.core.timers import NEVER
-from zyre.wire.zgossip import (
+from zyre.wire.discovery.zgossip import (
     HELLO,
     INVALID,
     PING,

@@ -5,7 +5,7 @@ import pytest
 
 from tests.core.gossip.czmq import Czmq
 from tests.core.gossip.rig import Rig
-from zyre.wire import gossip
+from zyre.wire.discovery import gossip
 
 
 def make(**services):

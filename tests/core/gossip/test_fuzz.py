@@ -8,8 +8,8 @@ from tests.wire.strategies import mutated
 from tests.wire.test_gossip import FRAMES
 from zyre.core.effects import LinkFailed
 from zyre.core.gossip.effects import ClientLost, OpenRemote, Reply
-from zyre.wire import gossip, zgossip
-from zyre.wire.gossip import Beat, Entry, Listing, Stamp, State, Tuple
+from zyre.wire.discovery import gossip, zgossip
+from zyre.wire.discovery.gossip import Beat, Entry, Listing, Stamp, State, Tuple
 
 KEYS = st.sampled_from(["a", "b", "c", "", "é" * 127])
 OWNERS = st.sampled_from([bytes(15) + b"\x01", b"x" * 16, b"y" * 16])

@@ -6,8 +6,8 @@ from tests.core.gossip.rig import Rig
 from tests.support.seeds import seeds
 from zyre.core.gossip.effects import Delivery, OpenRemote, Reply, Say
 from zyre.core.gossip.transitions import CLIENT_RULES, HUB_RULES, Phase
-from zyre.wire import gossip, zgossip
-from zyre.wire.zgossip import HELLO, INVALID, PING, PONG, PUBLISH, encode_command, encode_publish
+from zyre.wire.discovery import gossip, zgossip
+from zyre.wire.discovery.zgossip import HELLO, INVALID, PING, PONG, PUBLISH, encode_command, encode_publish
 
 HUB_AND_TWO = ("hub", "a", "b")
 

@@ -6,7 +6,7 @@ from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery
 from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER
-from zyre.wire.gossip import BUCKETS, Beat, Stamp, State, Tuple
+from zyre.wire.discovery.gossip import BUCKETS, Beat, Stamp, State, Tuple
 
 ME, YOU, HIM = (bytes([n]) * 16 for n in (1, 2, 3))
 LEASE, REMEMBER = 60.0, 120.0

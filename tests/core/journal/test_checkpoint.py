@@ -17,8 +17,8 @@ from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.wire import chunk, zre
-from zyre.wire.beacon import Beacon, encode_beacon
 from zyre.wire.delivery_reports import Tallied
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 GROUPS = ["G", "H", "I"]
 

@@ -4,7 +4,7 @@ from tests.core.rig import ADDRESS, OWN, Foreign, Rig, names
 from zyre.core.states import PeerState
 from zyre.events import Collision, Exit, Updated
 from zyre.wire import incarnations, zre
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
 

@@ -26,9 +26,10 @@ from zyre.core.effects import (
     Send,
     SwitchToDirect,
 )
-from zyre.wire import delivery_reports, key_rotation, zre
+from zyre.wire import delivery_reports, zre
 from zyre.wire.direct import LINK, LinkMessage, Step, decode_link, encode_link, is_link
 from zyre.wire.extensions import encode_extension
+from zyre.wire.security import key_rotation
 
 
 class Pair:

@@ -9,7 +9,7 @@ from zyre.core.effects import FewDescriptors, LinkFailed, LinkLost, PeerRefused
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.events import Collision, Evasive, Exit, Join, Leave, Updated
 from zyre.sim import Conditions, Fixed
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 from .cluster import Cluster, events, gone, identity, names
 

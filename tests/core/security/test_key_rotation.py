@@ -6,8 +6,8 @@ from zyre.core.effects import CloseLink, KeysChanged, OpenLink
 from zyre.core.messaging.send_queue import Outcome
 from zyre.endpoint import Endpoint
 from zyre.events import Exit
-from zyre.wire import key_rotation
 from zyre.wire.extensions import encode_extension
+from zyre.wire.security import key_rotation
 
 EXTENSION_HEADERS = {"X-ZYRE-EXT": "renewal"}
 

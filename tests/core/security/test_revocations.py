@@ -3,8 +3,8 @@ import pytest
 from tests.core.rig import Foreign, Rig
 from zyre.config import Timing
 from zyre.core.effects import ListProven, PeerJudged
-from zyre.wire import revocations
 from zyre.wire.extensions import encode_extension
+from zyre.wire.security import revocations
 
 EXTENSION_HEADERS = {"X-ZYRE-EXT": "bulletin"}
 EXTENSIONS = ("bulletin", "goodbye")

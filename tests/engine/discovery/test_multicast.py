@@ -11,7 +11,7 @@ from zyre.core.own_addresses import Interface, is_link_local
 from zyre.engine.discovery.beacon_sockets import BeaconSockets
 from zyre.engine.discovery.multicast import Multicast
 from zyre.engine.network.interfaces import list_interfaces
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 pytestmark = pytest.mark.lan
 

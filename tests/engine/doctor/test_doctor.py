@@ -20,7 +20,7 @@ from zyre.engine.doctor.doctor import Heard, NetworkFacts, Reach, listen, reach
 from zyre.engine.network.interfaces import consider_interfaces, has_carrier, list_interfaces
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.testing import Lan
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 pytestmark = pytest.mark.lan
 

@@ -11,7 +11,7 @@ from zyre.engine.gossip.access import HubSecurity
 from zyre.engine.security.certificate_files import new_certificate
 from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.security.access_rules import Access
-from zyre.wire.zap import ZapRequest
+from zyre.wire.security.zap import ZapRequest
 
 plain = partial(zyre.Node, interface="lo", port=0)
 

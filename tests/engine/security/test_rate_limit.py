@@ -8,7 +8,7 @@ from zyre.engine.security.rate_limit import MOST_ADDRESSES, WINDOW, HandshakeLim
 from zyre.roster import Roster
 from zyre.security.access_rules import Access
 from zyre.security.keys import decode_key
-from zyre.wire.zap import ZapRequest
+from zyre.wire.security.zap import ZapRequest
 
 MOST = zyre.Limits().handshakes
 HERE, THERE = "10.0.0.1", "10.0.0.2"

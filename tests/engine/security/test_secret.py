@@ -24,8 +24,8 @@ from zyre.engine.security.secret import SealedBeacons, SecretProtection
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.secret import cluster_keys
 from zyre.sim.replay import Replay
-from zyre.wire.beacon import Beacon, encode_beacon
-from zyre.wire.sealed_beacon import sealed_time
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.sealed_beacon import sealed_time
 
 pytestmark = pytest.mark.lan
 

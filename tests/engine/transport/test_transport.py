@@ -15,7 +15,7 @@ from zyre.config import Limits, NodeConfig
 from zyre.engine.storage.identity import new_identity
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.engine.transport.transport import ZmqTransport
-from zyre.wire.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 pytestmark = pytest.mark.lan
 

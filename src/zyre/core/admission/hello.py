@@ -17,7 +17,7 @@ from zyre.security.keys import KEY_TEXT
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_group
 from zyre.wire import zre
-from zyre.wire.envelope import CLUSTER_HEADER
+from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import application_headers, offered_extensions
 from zyre.wire.incarnations import read_dialled, read_incarnation
 

@@ -10,7 +10,7 @@ from zyre.core.peers.groups import Groups
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.wire import zre
-from zyre.wire.envelope import CLUSTER_HEADER
+from zyre.wire.discovery.envelope import CLUSTER_HEADER
 from zyre.wire.extensions import CERTIFICATE_HEADER, EXTENSION_HEADER, application_headers, format_extensions
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
 

@@ -22,7 +22,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidEndpoint, InvalidPeer
 from zyre.identity import PeerId
-from zyre.wire.envelope import gossip_key
+from zyre.wire.discovery.envelope import gossip_key
 
 __all__ = ["GossipDiscovery", "ReportedPeer"]
 

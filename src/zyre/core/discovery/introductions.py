@@ -20,8 +20,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.identity import PeerId
-from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.introductions import (
+from zyre.wire.discovery.introductions import (
     ASK,
     INTRODUCE,
     LONGEST_ENDPOINT,
@@ -29,6 +28,7 @@ from zyre.wire.introductions import (
     Introduce,
     Introduced,
 )
+from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["EXTENSION", "Introductions"]
 

@@ -22,7 +22,7 @@ from zyre.core.states import PeerState
 from zyre.events import Leader, Leaderless
 from zyre.identity import PeerId
 from zyre.roster import Leadership
-from zyre.wire import leases
+from zyre.wire.elections import leases
 from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["FEATURE", "LEADER", "Leases", "LockFreed", "LockTaken"]

@@ -27,7 +27,8 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.roster import Leadership
-from zyre.wire import terms, zre
+from zyre.wire import zre
+from zyre.wire.elections import terms
 from zyre.wire.extensions import decode_extension, encode_extension
 
 __all__ = ["LeaderTerm", "Terms"]

@@ -1,7 +1,7 @@
 """The state machine of a gossip service: a hub for its clients and a client of other hubs, with one table of tuples.
 
-It speaks ZGOSSIP with CZMQ nodes, and an extended protocol (zyre.wire.gossip) with services of this package. This
-module only passes messages on; the other modules of this folder make the decisions.
+It speaks ZGOSSIP with CZMQ nodes, and an extended protocol (zyre.wire.discovery.gossip) with services of this package.
+This module only passes messages on; the other modules of this folder make the decisions.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from zyre.core.gossip.transitions import CLIENT_RULES, HUB_RULES, Action, Phase
 from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER, Deadlines
 from zyre.errors import DecodeError
-from zyre.wire import gossip, zgossip
+from zyre.wire.discovery import gossip, zgossip
 
 __all__ = ["GossipCounters", "GossipMachine"]
 

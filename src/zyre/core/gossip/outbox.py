@@ -9,7 +9,7 @@ from zyre.core.gossip.neighbours import Neighbour
 from zyre.core.gossip.resync import in_frames
 from zyre.core.gossip.transitions import Phase
 from zyre.core.gossip.tuple_table import Record, TupleTable
-from zyre.wire import gossip, zgossip
+from zyre.wire.discovery import gossip, zgossip
 
 __all__ = ["Outbox"]
 

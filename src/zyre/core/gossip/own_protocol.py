@@ -13,8 +13,8 @@ from zyre.core.gossip.transitions import Phase
 from zyre.core.gossip.tuple_table import Record, TupleTable
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
-from zyre.wire import gossip
-from zyre.wire.gossip import Beat
+from zyre.wire.discovery import gossip
+from zyre.wire.discovery.gossip import Beat
 
 __all__ = ["OwnProtocol"]
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from zyre.wire.gossip import Beat
+from zyre.wire.discovery.gossip import Beat
 
 __all__ = ["Publishers"]
 

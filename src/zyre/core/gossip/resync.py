@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeVar
 
 from zyre.core.gossip.tuple_table import TupleTable, bucket_of
-from zyre.wire.gossip import Entry, Listing, Tuple
+from zyre.wire.discovery.gossip import Entry, Listing, Tuple
 
 __all__ = ["Difference", "compare", "in_frames", "listings"]
 

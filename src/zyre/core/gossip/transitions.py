@@ -8,7 +8,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import Final
 
-from zyre.wire.zgossip import HELLO, INVALID, PING, PONG, PUBLISH
+from zyre.wire.discovery.zgossip import HELLO, INVALID, PING, PONG, PUBLISH
 
 __all__ = ["CLIENT_RULES", "HUB_RULES", "Action", "Phase"]
 

@@ -20,7 +20,7 @@ from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery, DeliveryReason
 from zyre.core.gossip.publisher_heartbeats import Publishers
 from zyre.core.timers import NEVER, Deadlines
-from zyre.wire.gossip import BUCKETS, Beat, Entry, Stamp, State, Tuple
+from zyre.wire.discovery.gossip import BUCKETS, Beat, Entry, Stamp, State, Tuple
 
 __all__ = ["Record", "TupleTable", "bucket_of"]
 

@@ -79,6 +79,18 @@ core.elections.lease core.elections.lease_state
 core.membership.links core.membership.link_state
 core.messaging.delivery core.messaging.send_queue
 core.presence.verification core.presence.crash_check
+wire.beacon wire.discovery.beacon
+wire.envelope wire.discovery.envelope
+wire.gossip wire.discovery.gossip
+wire.introductions wire.discovery.introductions
+wire.key_rotation wire.security.key_rotation
+wire.knock wire.discovery.knock
+wire.leases wire.elections.leases
+wire.revocations wire.security.revocations
+wire.sealed_beacon wire.discovery.sealed_beacon
+wire.terms wire.elections.terms
+wire.zap wire.security.zap
+wire.zgossip wire.discovery.zgossip
 """
 
 _REMOVED: Final = ("core.second_choice",)

@@ -41,7 +41,7 @@ from zyre.endpoint import Endpoint
 from zyre.events import Exit, ExitReason, new_enter, new_join
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.wire.envelope import envelope_of
+from zyre.wire.discovery.envelope import envelope_of
 
 __all__ = ["LargeCluster", "Leaving", "Membership", "GroupSnapshot"]
 

@@ -36,8 +36,9 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
 from zyre.roster import Peer
-from zyre.wire import bundle, chunk, delivery_reports, durable, leases, relay, reliable, roster, state_sync, zre
+from zyre.wire import bundle, chunk, delivery_reports, durable, relay, reliable, roster, state_sync, zre
 from zyre.wire.direct import Step, decode_link, is_link
+from zyre.wire.elections import leases
 
 __all__ = ["Delivery", "LossCounter", "MessagesLost"]
 

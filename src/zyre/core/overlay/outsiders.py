@@ -20,8 +20,8 @@ from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.identity import PeerId
 from zyre.wire import roster, zre
+from zyre.wire.discovery.introductions import LONGEST_ENDPOINT, MOST, Introduce, Introduced
 from zyre.wire.extensions import decode_extension, encode_extension
-from zyre.wire.introductions import LONGEST_ENDPOINT, MOST, Introduce, Introduced
 
 __all__ = ["Outsiders"]
 

@@ -27,8 +27,9 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
-from zyre.wire import delivery_reports, key_rotation
+from zyre.wire import delivery_reports
 from zyre.wire.extensions import decode_extension, encode_extension
+from zyre.wire.security import key_rotation
 
 __all__ = ["KeyRotation"]
 

@@ -15,8 +15,8 @@ from zyre.core.effects import ListProven
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
-from zyre.wire import revocations
 from zyre.wire.extensions import decode_extension, encode_extension
+from zyre.wire.security import revocations
 
 __all__ = ["Revocations"]
 

@@ -21,9 +21,9 @@ from zyre.engine.discovery.multicast import FIRST_BEACONS, Multicast, is_multica
 from zyre.engine.discovery.udp import UdpSockets
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.errors import NetworkError
-from zyre.wire.beacon import MAX_SIZE
-from zyre.wire.envelope import ENVELOPE_SIZE
-from zyre.wire.knock import is_knock
+from zyre.wire.discovery.beacon import MAX_SIZE
+from zyre.wire.discovery.envelope import ENVELOPE_SIZE
+from zyre.wire.discovery.knock import is_knock
 
 __all__ = ["Datagram", "BeaconSockets"]
 

@@ -14,7 +14,7 @@ from typing import Final
 from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
 from zyre.engine.discovery.udp import close_udp, is_dead, open_receiver, open_udp
-from zyre.wire.beacon import MAX_SIZE
+from zyre.wire.discovery.beacon import MAX_SIZE
 
 __all__ = ["FIRST_BEACONS", "IPV4_GROUP", "IPV6_GROUP", "Multicast", "is_multicast_due"]
 

@@ -15,7 +15,7 @@ from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
 from zyre.engine.network.packet_filter import accept_beacons_only, dropped_by_kernel
 from zyre.errors import AddressInUse, NetworkError
-from zyre.wire.beacon import MAX_SIZE
+from zyre.wire.discovery.beacon import MAX_SIZE
 
 __all__ = ["UdpSockets", "is_dead", "close_udp", "open_receiver", "open_udp"]
 

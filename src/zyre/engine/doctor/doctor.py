@@ -22,9 +22,9 @@ from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
-from zyre.wire.beacon import decode_beacon
-from zyre.wire.envelope import open_envelope
-from zyre.wire.sealed_beacon import sealed_uuid
+from zyre.wire.discovery.beacon import decode_beacon
+from zyre.wire.discovery.envelope import open_envelope
+from zyre.wire.discovery.sealed_beacon import sealed_uuid
 
 __all__ = ["Echo", "NetworkFacts", "Heard", "Reach", "is_off", "listen", "reach", "used"]
 

@@ -25,7 +25,7 @@ from zyre.engine.network.interfaces import (
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.descriptor_budget import open_limit
 from zyre.errors import NodeNotStarted, NodeStopped, UsageError
-from zyre.wire.envelope import envelope_of
+from zyre.wire.discovery.envelope import envelope_of
 
 __all__ = ["examine", "survey"]
 

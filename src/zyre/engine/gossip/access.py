@@ -15,7 +15,7 @@ from zyre.engine.security.curve_protection import Protection
 from zyre.engine.security.rate_limit import HandshakeLimiter
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.security.keys import KeyPair, encode_key
-from zyre.wire.zap import ZapRequest
+from zyre.wire.security.zap import ZapRequest
 
 __all__ = ["HubSecurity", "guard_remote"]
 

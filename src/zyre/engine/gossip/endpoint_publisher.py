@@ -21,7 +21,7 @@ from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.errors import GossipClosed, NodeStopped
 from zyre.identity import PeerId
-from zyre.wire.envelope import gossip_key
+from zyre.wire.discovery.envelope import gossip_key
 
 if TYPE_CHECKING:
     from zyre.core.gossip.effects import Delivery

@@ -9,10 +9,10 @@ import sys
 from collections.abc import Collection, Sequence
 from typing import Final, TypeAlias
 
-from zyre.wire.beacon import STARTS
-from zyre.wire.envelope import CLUSTER_START
-from zyre.wire.knock import KNOCK_START
-from zyre.wire.sealed_beacon import SEALED_START
+from zyre.wire.discovery.beacon import STARTS
+from zyre.wire.discovery.envelope import CLUSTER_START
+from zyre.wire.discovery.knock import KNOCK_START
+from zyre.wire.discovery.sealed_beacon import SEALED_START
 
 __all__ = ["accept_addresses_only", "accept_beacons_only", "drop_everything", "dropped_by_kernel"]
 

@@ -38,7 +38,7 @@ from zyre.roster import Peer, Roster
 from zyre.security.access_rules import ANYONE, Access, groups_of, judge, judge_key
 from zyre.security.certificate import Certificate
 from zyre.security.keys import KeyPair, encode_key
-from zyre.wire.zap import ZapRequest
+from zyre.wire.security.zap import ZapRequest
 
 __all__ = ["LOOK_AGAIN", "CertificateProtection", "Protection", "AccessDecision"]
 

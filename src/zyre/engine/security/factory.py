@@ -15,7 +15,7 @@ from zyre.security.access_rules import Access
 from zyre.security.certificate import Certificate
 from zyre.security.secret import ClusterKeys, cluster_keys
 from zyre.support.disk.textfiles import user_path
-from zyre.wire.envelope import envelope_of
+from zyre.wire.discovery.envelope import envelope_of
 
 __all__ = ["protect", "replace_access", "replace_secret"]
 

@@ -62,10 +62,10 @@ from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
 from zyre.support.disk.textfiles import file_state
 from zyre.wire import zre
-from zyre.wire.envelope import ENVELOPE_SIZE
+from zyre.wire.discovery.envelope import ENVELOPE_SIZE
+from zyre.wire.discovery.sealed_beacon import MAX_SIGNED, SIGNED_PROOF_SIZE, Sealed
 from zyre.wire.extensions import CERTIFICATE_HEADER
-from zyre.wire.revocations import decode_bulletin
-from zyre.wire.sealed_beacon import MAX_SIGNED, SIGNED_PROOF_SIZE, Sealed
+from zyre.wire.security.revocations import decode_bulletin
 
 __all__ = ["MemberProtection", "SignedBeacons", "SignedProof", "MemberRecords"]
 

@@ -37,8 +37,8 @@ from zyre.roster import Peer
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.keys import KeyPair, encode_key, same
 from zyre.security.secret import ClusterKeys, cluster_keys
-from zyre.wire.envelope import ENVELOPE_SIZE, open_envelope
-from zyre.wire.sealed_beacon import MAX_SEALED, sealed_time
+from zyre.wire.discovery.envelope import ENVELOPE_SIZE, open_envelope
+from zyre.wire.discovery.sealed_beacon import MAX_SEALED, sealed_time
 from zyre.wire.zre import identity_frame
 
 __all__ = ["SealedBeacons", "SecretProtection"]

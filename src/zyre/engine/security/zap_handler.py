@@ -24,7 +24,7 @@ from zyre.engine.background_thread import Engine, shared_engine
 from zyre.engine.context import new_socket
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import DecodeError
-from zyre.wire.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
+from zyre.wire.security.zap import ALLOWED, DENIED, ZapRequest, decode_zap_request, encode_zap_reply
 
 __all__ = ["Judge", "ZapHandler", "shared_zap_handler"]
 

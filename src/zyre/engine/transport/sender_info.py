@@ -12,7 +12,7 @@ from zyre.core.own_addresses import is_address
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.wire import zre
 from zyre.wire.direct import LINK
-from zyre.wire.revocations import BULLETIN
+from zyre.wire.security.revocations import BULLETIN
 
 if TYPE_CHECKING:
     from zyre.engine.security.curve_protection import Protection

@@ -40,7 +40,7 @@ from zyre.errors import NoInterface
 from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
 from zyre.wire.bundle import BUNDLE
-from zyre.wire.knock import QUESTION, QUESTION_ID
+from zyre.wire.discovery.knock import QUESTION, QUESTION_ID
 from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:

@@ -1,7 +1,8 @@
 """The files of a member of a log with agreed order, in a folder beside the node's store.
 
     NUMBER.agreed      "zyre agreed log 1", a line feed, the group, a line feed, then entries as in
-                       zyre.support.disk.checked_entries: records, see zyre.eventlog.agreed.journal, with the label *sync*
+                       zyre.support.disk.checked_entries: records, see zyre.eventlog.agreed.journal, with the label
+                       *sync*
 
 The other files of the folder are described in zyre.eventlog.log_files.
 

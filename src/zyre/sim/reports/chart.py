@@ -27,17 +27,15 @@ from zyre.wire import (
     gaps,
     incarnations,
     indirect_probe,
-    introductions,
-    key_rotation,
-    leases,
     relay,
     reliable,
-    revocations,
     roster,
     state_sync,
-    terms,
     zre,
 )
+from zyre.wire.discovery import introductions
+from zyre.wire.elections import leases, terms
+from zyre.wire.security import key_rotation, revocations
 
 __all__ = [
     "Arrow",

@@ -1,7 +1,7 @@
 """A node of the demo, in a process of its own. It reads commands as lines of JSON, and writes events as lines of JSON.
 
-It is started as ``python -m zyre.cli.start.demo NAME PORT``, and ends when its input ends, so it never outlives the demo.
-Times are those of the monotonic clock, which all processes of a machine share.
+It is started as ``python -m zyre.cli.start.demo NAME PORT``, and ends when its input ends, so it never outlives the
+demo. Times are those of the monotonic clock, which all processes of a machine share.
 """
 
 from __future__ import annotations

@@ -24,8 +24,8 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
+from zyre.wire.discovery.zgossip import read_key
 from zyre.wire.fields import Cursor, pack_longstr, pack_string
-from zyre.wire.zgossip import read_key
 
 __all__ = [
     "BEATS",

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from zyre.wire.beacon import MAX_SIZE
+from zyre.wire.discovery.beacon import MAX_SIZE
 
 __all__ = ["KNOCK_SIZE", "KNOCK_START", "QUESTION", "QUESTION_ID", "is_knock"]
 

@@ -1,0 +1,1 @@
+"""Messages with which nodes find each other: beacons, introductions and gossip."""

@@ -1,0 +1,1 @@
+"""Messages about leaders and locks."""

@@ -1,0 +1,1 @@
+"""Messages about keys: authentication, new keys and revocations."""
