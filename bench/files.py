@@ -11,6 +11,7 @@ bytes on the wire. ``first`` measures how soon a huge file begins to arrive. Wit
 network namespace with a link of that speed. The servers of rsync and scp are then in the namespace of the receiver.
 
 Use a folder in memory to leave out the disk: zyre waits until the files are safely on disk, rsync and scp do not.
+The longest round trips of ``talk`` come from the kernel, which may write a whole piece before it runs another thread.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 The nodes form a full mesh in three ways: in one process, in one process without TCP (``inproc://``, by gossip), and
 in a process each. The results are the time to meet, the cost of an idle node, and the cost of each end of a
 connection between two nodes. A separate run measures the Python objects, because tracing is slow.
+
+The memory of the node itself is divided among its ends. Over TCP, 100 nodes in one process need more descriptors than
+most systems allow; the benchmark raises the limit if it may.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """A program that reads nothing while a peer sends at full speed: memory, response time, and counted drops.
 
     python -m bench.messages.asleep [--seconds 60] [--mode best_effort|reliable]
-        [--when-full block|drop_newest|drop_oldest]
-                           [--size 1000] [--plain]
+        [--when-full block|drop_newest|drop_oldest] [--size 1000] [--plain]
 
 Two processes over loopback. Compare the sleeper's memory with its limit, its slowest call with 50 ms, and the number of
 unread and dropped messages with the number sent. With ``--mode reliable`` no message may be dropped, and the sender

@@ -3,6 +3,8 @@
 It measures each step of sending and receiving a whisper and a shout, in one thread with warm caches. The result is the
 fastest of many short rounds, which is stable on a busy machine. Each step includes the layers below, so the difference
 of two lines is the cost of one layer. The peers are bare sockets, so that only the node itself is measured.
+
+Round trips and shouts to many processes find cold caches, so their steps take longer than here.
 """
 
 from __future__ import annotations

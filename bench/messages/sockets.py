@@ -1,6 +1,6 @@
 """Speed of zyre.sockets compared with pyzmq in the same run.
 
-    python bench/messages/sockets.py [--messages 200000] [--rounds 7] [--json]
+    python -m bench.messages.sockets [--messages 200000] [--rounds 7] [--json]
 
 Three tables. *Calls*: the cost of one send and one receive in one thread. *Two processes* and *two threads*: messages
 of 32 bytes over TCP on this machine, from the first received to the last. All contestants take turns in each round,
