@@ -1,7 +1,7 @@
 """Builds ``dist/zyre``: the command in one file, with its own Python and all extras. ``make program`` runs this.
 
 PyInstaller collects everything in a folder. On Linux and macOS, the file is ``unpack.sh`` with that folder behind it.
-On Windows it is ``dist/zyre.exe``, which PyInstaller makes itself.
+On Windows it is ``dist/zyre.exe``, which PyInstaller makes itself. Only Linux on x86-64 was tried.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# The recipe for PyInstaller, on Linux, macOS and Windows. build.py runs it.
+# The recipe for PyInstaller. build.py runs it. Only Linux was tried, not macOS or Windows.
 import sys
 from importlib.metadata import distributions
 from pathlib import Path
