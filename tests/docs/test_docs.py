@@ -35,6 +35,7 @@ FIRST_PAGES = [
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]+))?\)")
 #: A file or folder of the project, such as `tests/docs`. The folder of the benchmarks' results is made by them.
 PATH = re.compile(r"`((?:bench|examples|src|tests)/(?!results)[\w./-]+)`")
+MODULE_COMMAND = re.compile(r"python -m ((?:bench|tests|zyre)(?:\.\w+)*)")
 TEST_OR_BENCHMARK = re.compile(r"\btests/[\w./-]*|\bpython (?:-m )?(?:tests|bench)\b[\w./]*")
 HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
 
@@ -123,6 +124,18 @@ def test_links_have_targets(page: Path) -> None:
 @pytest.mark.parametrize("page", ALL_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_files_and_folders_exist(page: Path) -> None:
     assert [path for path in PATH.findall(page.read_text()) if not (ROOT / path).exists()] == []
+
+
+def can_be_run(module: str) -> bool:
+    path = (ROOT / "src" if module.startswith("zyre") else ROOT).joinpath(*module.split("."))
+    return path.with_suffix(".py").exists() or (path / "__main__.py").exists()
+
+
+def test_commands_name_modules_that_exist() -> None:
+    files = [*ALL_PAGES, ROOT / "Makefile", *ROOT.glob("bench/*.py"), *ROOT.glob("bench/*/*.py")]
+    named = {(file.name, module) for file in files for module in MODULE_COMMAND.findall(file.read_text())}
+    assert named
+    assert [(file, module) for file, module in named if not can_be_run(module)] == []
 
 
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))

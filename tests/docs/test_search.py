@@ -33,6 +33,25 @@ QUESTIONS = {
     "getting started": "tutorial",
     "how fast is it": "topics/performance",
 }
+#: Terms of the field. The page of each is found first, and uses the term itself.
+TERMS = {
+    "GPS": "situations",
+    "EXIF": "situations",
+    "CRDT": "state",
+    "eventual consistency": "state",
+    "Yjs": "documents",
+    "Raft": "eventlog",
+    "consensus": "eventlog",
+    "NAT": "bridges",
+    "port forwarding": "bridges",
+    "VPN": "discovery",
+    "mDNS": "discovery",
+    "pub/sub": "groups",
+    "split brain": "groups",
+    "heartbeat": "presence",
+    "load balancing": "calls",
+    "task queue": "jobs",
+}
 
 
 def results(page, question):
@@ -43,13 +62,18 @@ def results(page, question):
     return [link.removeprefix("./").removeprefix("docs/").removesuffix(".html") for link in links]
 
 
+def test_pages_use_the_terms_that_people_search_for():
+    assert [term for term, page in TERMS.items() if term not in (ROOT / "docs" / f"{page}.md").read_text()] == []
+
+
 @pytest.mark.full
 @pytest.mark.timeout(patience(600))
-def test_twenty_questions(browser):  # noqa: F811
+def test_questions_and_terms_find_their_pages(browser):  # noqa: F811
     built = subprocess.run([sys.executable, ROOT / "docs" / "site" / "build.py"], capture_output=True, text=True)
     assert (built.returncode, "WARNING" in built.stderr) == (0, False), built.stderr
     page = browser.open("about:blank")
-    assert {question: results(page, question)[0] for question in QUESTIONS} == QUESTIONS
+    expected = QUESTIONS | TERMS
+    assert {question: results(page, question)[0] for question in expected} == expected
     assert results(page, "whisper_many")[0] == "backpressure"
     results(page, "<img src=x onerror=document.title=1>")
     assert page.run("document.title").startswith("Search")
