@@ -43,6 +43,7 @@ TERMS = {
     "Raft": "eventlog",
     "consensus": "eventlog",
     "NAT": "bridges",
+    "NATS": "nats",
     "port forwarding": "bridges",
     "VPN": "discovery",
     "mDNS": "discovery",

@@ -5,6 +5,8 @@ const FILLERS = new Set(`a about an and any are at be been between but by can co
   where which who why will with would you your zyre`.split(/\s+/));
 const NEGATIONS = /\b(?:cannot|(?:ca|wo|do|does|did|is|are)n['’]?t)\b/g;
 const SHOWN = 10;
+/** Factor for a page whose own search words have all words of the question as typed. Pagefind takes NATS for a plural of NAT. */
+const EXACT_MATCH = 2;
 
 /** Browsers let a site that is opened from the disk neither import nor fetch. So Pagefind's files come in one script. */
 async function load() {
@@ -27,6 +29,11 @@ function wordsOf(question) {
   return (telling.length ? telling : words).slice(0, 12);
 }
 
+function exactness(page, words) {
+  const own = (page.meta.words ?? "").toLowerCase().split(/[^\w-]+/);
+  return words.every((word) => own.includes(word)) ? EXACT_MATCH : 1;
+}
+
 /** The pages for a question, the best first. */
 async function search(pagefind, question) {
   const words = wordsOf(question), pages = new Map();
@@ -40,7 +47,7 @@ async function search(pagefind, question) {
     }
   }
   const found = await Promise.all([...pages.values()].map(async (page) => ({ ...page, ...(await page.result.data()) })));
-  const worth = (page) => page.score * Math.sqrt(page.words) * Number(page.meta.rank);
+  const worth = (page) => page.score * Math.sqrt(page.words) * Number(page.meta.rank) * exactness(page, words);
   return found.sort((one, other) => worth(other) - worth(one)).slice(0, SHOWN);
 }
 
