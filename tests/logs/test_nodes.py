@@ -25,20 +25,6 @@ def read(view, count):
     return found
 
 
-def read_to_end(viewer, *names, **wish):
-    """The entries of a view without later lines. It may end before a node on a busy machine has answered: then look
-    again."""
-    found = []
-
-    def look():
-        with zyre.logs.watch(viewer, *names, follow=False, **wish) as view:
-            found.extend(view)
-        return found
-
-    until(look, "an answer")
-    return found
-
-
 @pytest.fixture
 def pair():
     """A node whose root logger has a handler, and a viewer."""
@@ -87,13 +73,25 @@ def test_a_view_without_later_lines_ends(pair):
     _, viewer = pair
     for number in range(20):
         logging.warning("line %d", number)
-    assert [entry.text for entry in read_to_end(viewer, last=3)] == ["line 17", "line 18", "line 19"]
+    with zyre.logs.watch(viewer, follow=False, last=3) as view:
+        assert [entry.text for entry in view] == ["line 17", "line 18", "line 19"]
 
     async def read_all():
         with zyre.logs.watch(viewer, "CAM?", "none", follow=False, text="line 1") as view:
             return [entry.text async for entry in view]
 
-    until(lambda: len(asyncio.run(read_all())) == 10, "the last ten lines")
+    assert len(asyncio.run(read_all())) == 10
+
+
+def test_a_view_without_later_lines_waits_for_a_slow_node(lan):
+    node, viewer = lan.node("cam2"), lan.node("viewer")
+    viewer.clock.now()
+    lan.run_for(10)
+    with zyre.logs.watch(viewer, follow=False) as view:
+        lan.run_for(1.6)
+        assert not view.is_gathered
+        zyre.logs.Handler(node).handle(logging.makeLogRecord({"msg": "no lens", "levelno": 20, "name": "lens"}))
+        assert [entry.text for entry in view] == ["no lens"]
 
 
 def test_only_members_of_a_secured_cluster_see_lines():
@@ -111,7 +109,7 @@ def test_only_members_of_a_secured_cluster_see_lines():
         views = [zyre.logs.watch(viewer, follow=False) for viewer in (member, outsider, other)]
         seen, *others = [list(view) for view in views]
         assert others == [[], []]
-        assert [entry.text for entry in seen or read_to_end(member)] == ["the code is 4711"]
+        assert [entry.text for entry in seen] == ["the code is 4711"]
         log.removeHandler(handler)
 
 

@@ -16,7 +16,8 @@ __all__ = ["LogView", "Wish"]
 
 #: At the beginning, lines are collected for this number of seconds, so that all nodes can be found and asked.
 _GATHERING: Final = 1.5
-#: After this number of seconds, lines are shown even if the clocks could not be compared yet.
+#: After this number of seconds, lines are shown even if the clocks could not be compared yet, or a node has not
+#: answered. Nodes without a handler never answer.
 _MOST_GATHERING: Final = 4.0
 #: Seconds between two requests to a node that answers. They confirm the last few lines, and a node ends a view that is
 #: not requested again. If a node does not answer, its program may add a handler later: the pause between requests grows
@@ -268,8 +269,9 @@ class LogView:
         if not self.is_gathered:
             nodes = [node for node in self._nodes.values() if node.has_answered and node.gone_at == NEVER]
             is_ready = self._read_clock().error < NEVER and not any(node.unplaced for node in nodes)
-            if not self.wish.follows:
-                is_ready = is_ready and all(node.is_complete for node in nodes)
+            if not self.wish.follows:  # a busy node that answers after the end would be left out
+                asked = [node for node in self._nodes.values() if node.next_request < NEVER]
+                is_ready = is_ready and all(node.is_complete for node in asked)
             self.is_gathered = is_ready or now - self._began >= _MOST_GATHERING
             self._next_delivery = now if self.is_gathered else now + _COLLECT
         return self.is_gathered
