@@ -34,6 +34,15 @@ SEPARATE = {3, 5, 6, 7}
 LOAD_SERVICES = ("", "node.services")
 #: Packages that import from fewer layers than their own allows: plain sockets have nothing to do with nodes.
 HIGHEST_IMPORT = {"sockets": 0}
+#: The layers inside a package, from the lowest. Parts of one layer do not import each other. "" is its __init__.py.
+INNER_LAYERS = {
+    "web": [{"limits", "frames", "http"}, {"access"}, {"files"}, {"stores"}, {"connection"}, {"site"}, {"pages", ""}],
+    "cli": [
+        {"command_list", "common"},
+        {"messages", "files", "data_and_work", "watch_and_test", "security_and_network"},
+        {"start", ""},  # the doctor examines what other commands have set up
+    ],
+}
 
 #: Layers without I/O, clock and randomness: these come in through parameters.
 PURE_LAYERS = {1, 2}
@@ -65,6 +74,7 @@ BANNED_MODULES = {
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 LONGEST_FUNCTION = 70
+MOST_MODULES = 25
 
 
 def modules():
@@ -81,9 +91,8 @@ def package(module):
     return module.split(".")[0]
 
 
-@cache
 def statements(source):
-    """All statements of a module, also of its classes and functions. Several checks look at each file."""
+    """All statements of a module, also of its classes and functions."""
     found = [ast.parse(source)]
     for node in found:
         for part in ("body", "orelse", "handlers", "finalbody", "cases"):
@@ -92,19 +101,22 @@ def statements(source):
     return found
 
 
+@cache
 def imports(source):
     """The absolute names of all imports, in functions and for type checkers, too."""
+    found = []
     for node in statements(source):
         if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
+            found += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            yield from _imported_from(node)
+            found += _imported_from(node)
+    return found
 
 
 def _imported_from(node):
     if node.level:
         yield "relative import"
-    elif node.module in ("zyre", "zyre.wire"):  # their modules are imported as names
+    elif node.module in ("zyre", "zyre.wire", "zyre.web", "zyre.cli"):  # their modules are imported as names
         yield from (f"{node.module}.{alias.name}" for alias in node.names)
     elif node.module:
         yield node.module
@@ -140,15 +152,31 @@ def _judge(own, layer, name):
     return None
 
 
+def inner_layering(module, source):
+    """Complaints about imports against the layers inside a package."""
+    outer, own, *_ = *module.split("."), ""
+    layers = {part: layer for layer, parts in enumerate(INNER_LAYERS[outer]) for part in parts}
+    if own not in layers:
+        return [f"{outer}.{own} has no layer: give it one in INNER_LAYERS, and in ARCHITECTURE.md"]
+    parts = {f"{name}.".split(".")[2] for name in imports(source) if f"{name}.".startswith(f"zyre.{outer}.")}
+    return [
+        f"{outer}.{own} imports {outer}.{part}, which is not below it"
+        for part in sorted(parts - {own})
+        if layers.get(part, layers[""]) >= layers[own]
+    ]
+
+
 def impurities(module, source):
     """Complaints about I/O, clocks and randomness in a pure layer, and about third-party imports in layers 0 to 2."""
     layer = 2 if module in PURE_MODULES else LAYERS.get(package(module), 99)
+    if layer > 2:
+        return []
     found = []
     for name in imports(source):
         top = name.split(".")[0]
         if layer in PURE_LAYERS and top in BANNED_MODULES:
             found.append(f"layer {layer} imports {top}")
-        elif layer <= 2 and top != "zyre" and top not in sys.stdlib_module_names:
+        elif top != "zyre" and top not in sys.stdlib_module_names:
             found.append(f"layer {layer} imports the third-party package {top}")
     if layer in PURE_LAYERS:
         found += [f"layer {layer} calls {name}() in line {line}" for name, line in _plain_calls(source)]

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.house.checks import BANNED_MODULES, impurities, layering, modules
+from tests.house.checks import BANNED_MODULES, INNER_LAYERS, impurities, inner_layering, layering, modules, package
+from zyre.cli.command_list import HEADINGS
 
 SOURCES = {module: path.read_text() for module, path in modules().items()}
 
@@ -10,6 +11,18 @@ SOURCES = {module: path.read_text() for module, path in modules().items()}
 @pytest.mark.slow
 def test_packages_import_from_lower_layers_only():
     assert {module: found for module, source in SOURCES.items() if (found := layering(module, source))} == {}
+
+
+@pytest.mark.parametrize("outer", INNER_LAYERS)
+def test_the_parts_of_a_package_import_in_one_direction(outer):
+    inside = {module: source for module, source in SOURCES.items() if package(module) == outer}
+    assert {module: found for module, source in inside.items() if (found := inner_layering(module, source))} == {}
+
+
+@pytest.mark.parametrize("heading", HEADINGS)
+def test_commands_lie_in_the_folder_of_their_heading(heading):
+    (folder,) = {command.module.split(".")[2] for command in HEADINGS[heading].values()}
+    assert folder.replace("_", " ") in heading.lower()
 
 
 def test_the_lower_layers_are_pure():
@@ -53,11 +66,28 @@ def test_an_import_against_the_layers_is_reported(module, source):
         ("node.async_node", "from zyre.streams import Stream"),
         ("", "from zyre.node import Node"),
         ("sockets.socket", "from zyre.errors import UsageError"),
-        ("cli.peers", "import zyre\nfrom zyre import Node\nfrom zyre.sockets import Socket"),
+        ("cli.start.peers", "import zyre\nfrom zyre import Node\nfrom zyre.sockets import Socket"),
     ],
 )
 def test_an_import_from_a_lower_layer_is_allowed(module, source):
     assert layering(module, source) == []
+
+
+@pytest.mark.parametrize(
+    ("module", "source"),
+    [
+        ("web.access.gate", "from zyre.web.files.listing import x"),
+        ("web.files.media.previews", "def late():\n    from zyre.web.site import page"),
+        ("web.stores.store", "from zyre.web import Page"),
+        ("web.stores.store", "from zyre.web import connection"),
+        ("web.http.cross_site", "import zyre.web"),
+        ("web.loose_module", ""),
+        ("cli.common.output", "from zyre.cli.files.send import x"),
+        ("cli.files.send", "from zyre.cli.messages.shout import x"),
+    ],
+)
+def test_an_import_against_the_inner_layers_is_reported(module, source):
+    assert len(inner_layering(module, source)) == 1
 
 
 def test_services_do_not_import_each_other():

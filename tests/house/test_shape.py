@@ -1,14 +1,16 @@
-"""Functions are short, and words mean one thing."""
+"""Functions are short, folders are small, and words mean one thing."""
 
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
-from tests.house.checks import LONGEST_FUNCTION, ROOT, SRC, banned_words, long_functions, modules
+from tests.house.checks import LONGEST_FUNCTION, MOST_MODULES, ROOT, SRC, banned_words, long_functions, modules
 
 WRITTEN = ("src/**/*.py", "tests/**/*.py", "docs/**/*.md", "examples/**/*.py", "bench/**/*.py", "*.md")
 
 
+@pytest.mark.slow
 def test_functions_are_short():
     found = {module: long_functions(path.read_text()) for module, path in modules().items()}
     assert {module: complaints for module, complaints in found.items() if complaints} == {}
@@ -19,6 +21,11 @@ def test_banned_words_are_not_used():
     paths = {path for pattern in WRITTEN for path in ROOT.glob(pattern)} - {Path(__file__)}
     texts = {str(path.relative_to(ROOT)): path.read_text() for path in paths if path.name != "checks.py"}
     assert {name: complaints for name, text in texts.items() if (complaints := banned_words(text))} == {}
+
+
+def test_a_folder_can_be_read_at_a_glance():
+    counts = Counter(path.parent for pattern in WRITTEN if pattern.endswith(".py") for path in ROOT.glob(pattern))
+    assert {folder: count for folder, count in counts.items() if count > MOST_MODULES} == {}, "divide it by topic"
 
 
 def test_the_package_is_marked_as_typed():
