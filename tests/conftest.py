@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 from zmq.utils.garbage import gc as frame_collector
 
 from tests.support.network import enter_private_network
@@ -37,6 +38,12 @@ ALWAYS = settings(deadline=None, derandomize=True, suppress_health_check=[Health
 settings.register_profile("quick", ALWAYS, max_examples=20)
 settings.register_profile("thorough", ALWAYS, max_examples=100)
 settings.load_profile("quick")
+# It would also try the constants of all loaded modules of zyre, and has no setting against that. Its examples would
+# then depend on the tests that ran before, and change with any edit of the source.
+providers.is_local_module_file = lambda path: False
+
+# With the default of 700 new objects, the garbage collector takes much of the time of collection and simulations.
+gc.set_threshold(50_000)
 
 # For pytest-timeout: a hanging test is a failure, but one test may contain several long waits.
 os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
@@ -94,7 +101,6 @@ def _skip(items, marks, reason):
 
 def pytest_collection_finish():
     """Thousands of test objects live until the end of the run: exclude them from garbage collection."""
-    gc.collect()
     gc.freeze()
 
 
