@@ -28,7 +28,7 @@ def presence(event):
 with node:
     threading.Thread(target=node.run, daemon=True).start()  # calls the function above; requests need no reader
     for _ in sys.stdin:
-        with node.ask("CREW", "status", timeout=3) as answers:
+        with node.ask("CREW", "status", timeout=10) as answers:
             for reply in answers:
                 print(f"{reply.name}: {reply.json()}", flush=True)
         for peer in answers.silent:

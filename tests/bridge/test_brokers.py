@@ -11,11 +11,11 @@ import zyre
 from tests.bridge.mqtt.broker import Broker
 from tests.bridge.nats.server import NatsServer
 from tests.bridge.support import new_node, shouts, wait_for_one_active
-from tests.cli.command import Command, run_until
+from tests.cli.command import Command, run
 from tests.peers.harness import unused_port
 from tests.support.certificates import make_certificate
 from tests.support.nodes import drain, expect, until
-from tests.support.patience import PATIENCE, patience
+from tests.support.patience import PATIENCE, patience, tolerance
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 
@@ -225,8 +225,8 @@ def test_waiting_messages_reach_bridges_that_connect_again_later(start, bridge, 
 @pytest.mark.full
 @pytest.mark.parametrize(("scheme", "kind"), [("mqtt", "broker"), ("nats", "NATS server")])
 def test_the_command_says_when_there_is_no_broker(scheme, kind, place):
-    arguments = "bridge", f"{scheme}://127.0.0.1:{unused_port()}", "--group", "lab-*", "--for", 1.5, *place
-    code, _, message = run_until(lambda _, error: "trying again" in error, *arguments)
+    arguments = "bridge", f"{scheme}://127.0.0.1:{unused_port()}", "--group", "lab-*", "--for", tolerance(1.5), *place
+    code, _, message = run(*arguments)
     assert code == 3
     assert f"no {kind} answers at 127.0.0.1" in message.partition("trying again")[0], "at once, not only at the end"
 
@@ -259,8 +259,8 @@ def test_the_command_says_when_the_password_is_wrong(place, tmp_path, stack):
     server.start()
     stack.callback(server.stop)
     url = f"nats://bridge:wrong@127.0.0.1:{server.port}"
-    options = "--group", "lab-*", "--for", 1, *place
-    code, _, message = run_until(lambda _, error: "refuses the user" in error, "bridge", url, *options)
+    options = "--group", "lab-*", "--for", tolerance(1.5), *place
+    code, _, message = run("bridge", url, *options)
     assert code == 3
     assert "refuses the user or the password" in message
 

@@ -109,18 +109,23 @@ class Command:
                 stream.close()
 
 
-def run(*arguments, stdin=None):
+def run(*arguments, stdin=None, first=""):
     """Run ``zyre ARGUMENTS`` to the end. Return the exit code, the lines of output, and standard error."""
-    with Command(*arguments, stdin=stdin) as command:
+    with Command(*arguments, stdin=stdin, first=first) as command:
         code, error = command.end()
         return code, command.lines, error
 
 
-def run_until(is_complete, *arguments):
-    """Run a command that looks for nodes for a short time. On a busy machine it may end before all have answered, so
-    repeat it until ``is_complete(lines, error)`` is true."""
-    deadline = time.monotonic() + PATIENCE
-    while True:
-        code, lines, error = run(*arguments)
-        if is_complete(lines, error) or time.monotonic() > deadline:
-            return code, lines, error
+def run_among(peers, *arguments):
+    """Like `run`, for a command that looks at its peers for a fixed time. That time begins when its node has met this
+    number of peers, which takes longer on a busy machine."""
+    first = f"""if True:
+        import time, zyre
+        def meet(node, start=zyre.Node.__enter__):
+            start(node)
+            while len(node.peers) < {peers}:
+                time.sleep(0.01)
+            return node
+        zyre.Node.__enter__ = meet
+"""
+    return run(*arguments, first=first)

@@ -3,30 +3,24 @@
 import json
 import subprocess
 import sys
-import time
 
 import pytest
 
 import zyre
 from tests.support.nodes import expect
-from tests.support.patience import PATIENCE
+from tests.support.patience import PATIENCE, tolerance
 from zyre.cli.common.exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import split_pairs
 from zyre.cli.common.output import safe
 
-from .command import Command, run, run_until
-
-
-def found(lines, error):
-    """Whether a command has found a node."""
-    return bool(lines)
+from .command import Command, run, run_among
 
 
 @pytest.mark.slow
 def test_peers_lists_all_nodes(make_node, place):
     ada = make_node("ada", "CHAT", headers={"role": "printer"})
-    code, lines, _ = run_until(found, "peers", "--wait", "0.7", *place)
+    code, lines, _ = run("peers", "--wait", tolerance(1.5), *place)
     assert code == 0
     assert lines[0].split() == ["name", "uuid", "address", "groups", "headers", "found", "by", "link"]
     assert lines[2].split()[:5] == ["ada", ada.uuid.short, ada.endpoint, "CHAT", "role=printer"]
@@ -36,7 +30,7 @@ def test_peers_lists_all_nodes(make_node, place):
 def test_peers_as_json_by_group(make_node, place):
     ada = make_node("ada", "CHAT", headers={"role": "printer"})
     make_node("ben")
-    code, (line,), _ = run_until(found, "peers", "--wait", "0.7", "--group", "CHAT", "--json", *place)
+    code, (line,), _ = run_among(2, "peers", "--wait", "0.7", "--group", "CHAT", "--json", *place)
     peer = json.loads(line)
     assert code == 0
     assert peer.pop("found_by") in ("beacon", "hello")
@@ -76,7 +70,7 @@ def test_a_shout_reaches_the_group_with_all_its_frames(make_node, place):
 def test_shout_to_an_empty_group_lists_existing_groups(make_node, place):
     make_node("ada", "CHAT")
     arguments = "shout", "CHAP", "hello", "--timeout", "0.7", *place
-    code, lines, error = run_until(lambda _, error: "existing groups" in error, *arguments)
+    code, lines, error = run_among(1, *arguments)
     assert (code, lines) == (1, [])
     assert error == "zyre: 'CHAP' had no members within 0.7 s; existing groups: CHAT\n"
 
@@ -85,7 +79,7 @@ def test_shout_to_an_empty_group_lists_existing_groups(make_node, place):
 def test_shout_to_a_group_with_too_few_members(make_node, place):
     make_node("ada", "CHAT")
     arguments = "shout", "CHAT", "hello", "--members", 2, "--timeout", "0.7", *place
-    code, _, error = run_until(lambda _, error: "only" in error, *arguments)
+    code, _, error = run_among(1, *arguments)
     assert code == 1
     assert "only 1 of 2" in error
 
@@ -121,7 +115,7 @@ def test_every_input_line_is_sent_as_a_message(make_node, place):
 def test_whisper_to_an_absent_node_lists_available_nodes(make_node, place):
     make_node("ada")
     arguments = "whisper", "eve", "hello", "--timeout", "0.7", *place
-    code, _, error = run_until(lambda _, error: "available" in error, *arguments)
+    code, _, error = run_among(1, *arguments)
     assert code == 1
     assert error == "zyre: no node 'eve' was found within 0.7 s; available: ada\n"
 
@@ -214,7 +208,7 @@ def test_a_name_that_the_output_cannot_encode_is_escaped(make_node, place, monke
     """On Windows every pipe is cp1252."""
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     make_node("Robot \N{ROBOT FACE}")
-    code, lines, _ = run_until(found, "peers", *place)
+    code, lines, _ = run_among(1, "peers", *place)
     assert code == 0
     assert any("Robot \\U0001f916" in line for line in lines), lines
 
@@ -224,9 +218,8 @@ def test_a_name_that_the_output_cannot_encode_is_escaped(make_node, place, monke
 def test_the_table_of_nodes_fits_the_terminal_and_keeps_addresses_whole(columns, make_node, place, monkeypatch):
     ada = make_node("printer-in-the-hall", "OFFICE", headers={"role": "printer"})
     monkeypatch.setenv("COLUMNS", str(columns))
-    command, deadline = [sys.executable, "-m", "zyre", "peers", *place], time.monotonic() + PATIENCE
-    while not (output := subprocess.run(command, capture_output=True, text=True).stdout):
-        assert time.monotonic() < deadline, "the node was not found"
+    command = [sys.executable, "-m", "zyre", "peers", "--wait", str(tolerance(1.5)), *place]
+    output = subprocess.run(command, capture_output=True, text=True).stdout
     assert ada.endpoint in output
     assert max(map(len, output.splitlines())) <= columns
     assert ("role=printer" in output) == (columns == 120)

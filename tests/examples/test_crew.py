@@ -25,12 +25,9 @@ def test_all_members_report_their_status() -> None:
         assert ann.stdout
         assert ben.stdin
         assert ann.stdout.readline() == "* ben is here\n"
-        answer = "no answer from ben\n"
-        while answer == "no answer from ben\n":  # within its three seconds, on a busy machine
-            ann.stdin.write("\n")
-            ann.stdin.flush()
-            answer = ann.stdout.readline()
-        assert answer.startswith("ben: {'pid': ")
+        ann.stdin.write("\n")
+        ann.stdin.flush()
+        assert ann.stdout.readline().startswith("ben: {'pid': ")
         ann.stdin.close()
         ben.stdin.close()
         assert ann.wait(PATIENCE) == ben.wait(PATIENCE) == 0

@@ -16,7 +16,7 @@ import pytest
 import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import expect, until
-from tests.support.patience import PATIENCE, patience
+from tests.support.patience import PATIENCE, tolerance
 from zyre import Exit, Whisper
 
 pytestmark = [
@@ -92,17 +92,11 @@ def test_it_answers_and_goes_on_counting(loop: str) -> None:
 
 @pytest.mark.full
 def test_it_ends_after_its_time(loop: str) -> None:
-    seconds, has_met = patience(0.25), False
-    while not has_met:  # on a busy machine, the nodes need longer to meet
-        seconds *= 2
-        assert seconds < PATIENCE
-        with chat(loop, "--for", str(seconds)) as (process, node):
-            has_met = bool(node.peers_in("CHAT"))
-            output, errors = process.communicate(timeout=PATIENCE + seconds)
-            assert (errors, process.returncode) == ("", 0)
-            assert re.fullmatch(r"counted to [1-9]\d*\n", output)
-            if has_met:
-                assert expect(node, Exit).reason == "left"
+    with chat(loop, "--for", str(tolerance(2))) as (process, node):
+        output, errors = process.communicate(timeout=PATIENCE)
+        assert (errors, process.returncode) == ("", 0)
+        assert re.fullmatch(r"counted to [1-9]\d*\n", output)
+        assert expect(node, Exit).reason == "left"
 
 
 @pytest.mark.full

@@ -166,19 +166,11 @@ class Life:
             assert {event["name"] for event in peer.events} == {node.node.name}
 
     def test_an_idle_pair_stays_together(self):
-        """Both nodes ping early and often, and answer, for longer than their timeouts. On a busy machine, a process may
-        stand still for longer than that, but not three times in a row."""
-        for attempts_left in (2, 1, 0):
-            with meeting(self.kind, ours={"timing": HASTY}, theirs=QUICK_TO_EXPIRE) as (node, peer):
-                try:
-                    node.never(zyre.Exit, within=1.2 * max(HASTY.expired, QUICK_TO_EXPIRE["expired"] / 1000))
-                    for event in self.kind.gone:
-                        peer.never(event, within=0)
-                except AssertionError:
-                    if not attempts_left:
-                        raise
-                else:
-                    return
+        """Both nodes ping early and often, and answer, for longer than their timeouts."""
+        with meeting(self.kind, ours={"timing": HASTY}, theirs=QUICK_TO_EXPIRE) as (node, peer):
+            node.never(zyre.Exit, within=1.2 * max(HASTY.expired, QUICK_TO_EXPIRE["expired"] / 1000))
+            for event in self.kind.gone:
+                peer.never(event, within=0)
 
     # -- stopping ------------------------------------------------------------------------------------------------
 

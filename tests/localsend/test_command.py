@@ -1,16 +1,23 @@
 """``zyre localsend``: the sender, the receiver and the list as processes."""
 
 import json
+import socket
 import urllib.request
 
 import pytest
 
-from tests.cli.command import Command, run, run_until
-from tests.support.patience import PATIENCE, patience
+from tests.cli.command import Command, run
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE, patience, tolerance
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 
 HERE = ["--interface", "lo", "--plain"]
+
+
+def is_listening():
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", 53317)) == 0
 
 
 def test_list_send_and_receive(tmp_path):
@@ -29,8 +36,8 @@ def test_a_question_is_answered_with_no(tmp_path):
     (tmp_path / "film.mkv").write_text("film")
     options = ["--name", "hall", "--into", tmp_path / "in", "--for", patience(10)]
     with Command("localsend", "receive", *options, *HERE, stdin=b"n\n") as receiver:
-        arguments = "localsend", "list", "--json", "--timeout", "0.5", *HERE
-        code, lines, _ = run_until(lambda lines, _: lines, *arguments)
+        until(is_listening, "the receiver")
+        code, lines, _ = run("localsend", "list", "--json", "--timeout", tolerance(1.5), *HERE)
         assert (code, [json.loads(line)["alias"] for line in lines]) == (0, ["hall"])
         code, _, error = run("localsend", "send", tmp_path / "film.mkv", "hall", "--timeout", PATIENCE, *HERE)
         assert (code, error) == (1, "zyre: not sent: refused, hall refused (refused by the receiver)\n")

@@ -11,7 +11,7 @@ from datetime import datetime
 import pytest
 
 import zyre.logs
-from tests.cli.command import Command, run, run_until
+from tests.cli.command import Command, run, run_among
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 
@@ -65,7 +65,7 @@ def test_lines_as_json(place, log):
     except ValueError:
         log.exception("failed")
     arguments = "logs", "--json", "--no-follow", "--level", "error", "--text", "LIGHT", *place
-    code, lines, error = run_until(lambda lines, _: len(lines) == 3, *arguments)
+    code, lines, error = run_among(3, *arguments)
     assert (code, error) == (0, "")
     records = [json.loads(line) for line in lines]
     assert [record["type"] for record in records] == ["private", "log", "log"]
@@ -81,11 +81,11 @@ def test_lines_as_json(place, log):
 @pytest.mark.full
 def test_it_says_why_there_is_nothing(place, log):
     arguments = "logs", "--no-follow", "--from", "cam1", "--text", "no such text", *place
-    code, lines, error = run_until(lambda _, error: "filters" in error, *arguments)
+    code, lines, error = run_among(3, *arguments)
     assert (code, lines, error) == (1, [], "zyre: no line of the nodes passes these filters\n")
     code, _, error = run("logs", "--no-follow", "--port", unused_port(), "--interface", "lo")
     assert (code, error) == (1, "zyre: no nodes found; `zyre doctor` finds out why\n")
-    code, _, error = run_until(lambda _, error: error.count(", ") == 2, "logs", "cam9", "--no-follow", *place)
+    code, _, error = run_among(3, "logs", "cam9", "--no-follow", *place)
     assert (code, error) == (1, "zyre: no node has this name; here: cam1, cam2, vault\\x1b[31m\n")
     code, _, error = run("logs", "--level", "loud", *place)
     assert code == 2

@@ -10,10 +10,10 @@ import signal
 
 import pytest
 
-from tests.cli.command import Command, run, run_until
+from tests.cli.command import Command, run, run_among
 from tests.cli.conftest import make_node, place, port  # noqa: F401  # fixtures
 from tests.overview.session import COMMAND, Session
-from tests.support.patience import PATIENCE
+from tests.support.patience import PATIENCE, tolerance
 
 pytestmark = pytest.mark.slow
 
@@ -112,15 +112,10 @@ def test_only_changed_lines_are_written(make_node, place):  # noqa: F811
         assert not written & set(range(4, 24)), "the empty lines have not changed"
 
 
-def is_complete(lines):
-    """Whether both nodes were found, and one has measured its rates."""
-    return len(lines) == 2 and any(json.loads(line)["received_rate"] is not None for line in lines)
-
-
 def test_scripts_get_one_object_per_node(make_node, place):  # noqa: F811
     make_node("cam1", "CAMERAS", private=True)
     make_node("old", extensions=())
-    code, lines, error = run_until(lambda lines, _: is_complete(lines), "top", *place, "--json", "--once")
+    code, lines, error = run_among(2, "top", *place, "--json", "--once")
     cam, old = sorted(map(json.loads, lines), key=lambda record: record["name"])
     assert (code, error) == (0, "")
     assert cam["received_rate"] is not None
@@ -155,6 +150,6 @@ def test_a_refused_node_is_explained_while_others_are_awaited(make_node, place):
 
 def test_a_refused_node_is_explained(make_node, place):  # noqa: F811
     make_node("secured", secret="a long secret of this cluster")
-    code, _, error = run_until(lambda _, error: "refused" in error, "top", *place, "--once")
+    code, _, error = run("top", *place, "--count", round(tolerance(1.5)))
     assert code == 1
     assert "was refused: It requires encryption" in error

@@ -5,7 +5,7 @@ import json
 import pytest
 
 import zyre
-from tests.cli.command import Command, run, run_until
+from tests.cli.command import Command, run, run_among
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre.recording.reading import Reader
@@ -78,15 +78,8 @@ def test_the_last_minute_of_all_nodes_is_collected(path, place, port):
         expect(cam, zyre.Join)
         hall.shout("SENSORS", "71")
         expect(cam, zyre.Shout)
-
-        def is_complete(lines, error):
-            if sum('"type": "node"' in line for line in lines) == 3:
-                return True
-            path.unlink(missing_ok=True)  # the command does not overwrite it
-            return False
-
         arguments = ("collect", path, "--next", 0, "--timeout", PATIENCE, "--json", *place)
-        code, lines, error = run_until(is_complete, *arguments)
+        code, lines, error = run_among(3, *arguments)
         assert (code, error) == (0, "")
         found = {line["name"]: line["problem"] for line in map(json.loads, lines) if line["type"] == "node"}
         assert found == {
