@@ -32,6 +32,7 @@ from zyre.engine.context import is_served
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.handshakes import Parties
 from zyre.engine.direct.links import DirectLinks, OtherEnd
+from zyre.engine.direct.states import CLOSED, NOTHING
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.join_addresses import Seed, Seeds
@@ -678,14 +679,13 @@ class NodeHost(Host):
 
     def _take_in_from(self, direct: DirectLinks, connection: Connection) -> int:
         """Read a direct connection once, and pass its messages to the protocol code. Returns the number of messages."""
-        connection.may_wait = self.event_reader.may_wait
-        messages = connection.read()
+        messages = connection.reader.read(self.event_reader.may_wait)
         count = len(messages)
         senders = None
         if self.protection is not None and need_screening(messages):
             senders = screen(messages, self.protection, direct.host_of(connection.link))
         with self._lock:
-            if not connection.is_open:  # the peer sends these messages again, over ZeroMQ
+            if connection.life is CLOSED:  # the peer sends these messages again, over ZeroMQ
                 return 0
             connection.received += count
             if senders:
@@ -693,7 +693,7 @@ class NodeHost(Host):
                     self._driver.on_hello_from(sender)
             if messages:
                 self._pass_on(messages)
-            if connection.has_news:
+            if connection.reader.duty is not NOTHING:
                 direct.settle(connection)
         if self.event_queue.pressed or self.event_queue.full:
             self._backpressure.look(messages)

@@ -9,9 +9,9 @@ import zyre
 from tests.support.nodes import expect, meeting, until
 from zyre.engine.direct import streams
 from zyre.engine.direct.ciphers import AES_GCM
-from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
+from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST
 from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.wire.direct_stream import ASK, HEADER, TWO_SIZES, encode
 
@@ -24,15 +24,14 @@ def connect(request, monkeypatch):
     """Makes the two ends of a connection."""
     if "not Linux" in request.param:
         monkeypatch.setattr(streams, "IS_LINUX", False)
-    kind = EncryptedConnection if "encrypted" in request.param else Connection
+    keys = [None, None]
+    if "encrypted" in request.param:
+        keys = [Keys(AES_GCM, b"1" * 32, b"2" * 32), Keys(AES_GCM, b"2" * 32, b"1" * 32)]
 
     def make(messages=1000, octets=1 << 24):
-        ends = socket.socketpair()
-        one, other = (kind(1, IDENTITY, end, messages, octets, 1 << 24, lambda connection: None) for end in ends)
-        if kind is EncryptedConnection:
-            one.use(Keys(AES_GCM, b"1" * 32, b"2" * 32))
-            other.use(Keys(AES_GCM, b"2" * 32, b"1" * 32))
-        return one, other
+        options = {"limits": (messages, octets), "longest": 1 << 24, "on_unsent": lambda connection: None}
+        ends = zip(socket.socketpair(), keys, strict=True)
+        return [new_connection(1, IDENTITY, end, key, **options) for end, key in ends]
 
     return make
 
@@ -45,13 +44,13 @@ def pair(connect):
         end.socket.close()
 
 
-def carry(one, other, messages):
+def carry(one, other, messages, may_wait=False):
     """Write and read until that many messages have arrived."""
     arrived = []
 
     def move():
-        one.flush()
-        arrived.extend(other.read())
+        one.writer.flush()
+        arrived.extend(other.reader.read(may_wait))
         return len(arrived) >= messages
 
     until(move)
@@ -75,7 +74,7 @@ def test_messages_that_arrive_alone_are_unchanged(pair, frames):
     one, other = pair
     for _ in range(3):
         one.send(frames)
-        assert other.read() == [[IDENTITY, *frames]]
+        assert other.reader.read() == [[IDENTITY, *frames]]
 
 
 def test_many_messages_are_cut_at_every_place(pair):
@@ -93,9 +92,9 @@ def test_a_full_connection_accepts_messages_again_after_an_acknowledgement(conne
         sent += 1
     assert sent == 8
     other.received = len(carry(one, other, sent))
-    assert other.asked
+    assert other.reader.duty is ACKNOWLEDGE
     other.acknowledge()
-    one.read()
+    one.reader.read()
     assert one.settle()
     assert one.send((b"h", b"more"))
 
@@ -126,19 +125,19 @@ def test_messages_without_confirmation_are_returned(pair):
 )
 def test_impossible_sizes_end_the_connection(pair, octets):
     one, other = pair
-    one._writer.send(octets, 0)
-    assert other.read() == []
-    assert other.is_lost
+    one.writer.write(octets)
+    assert other.reader.read() == []
+    assert other.reader.state is LOST
 
 
 def test_the_end_comes_after_the_last_message(pair):
     one, other = pair
     one.send((b"h", b"last"))
     one.socket.shutdown(socket.SHUT_RDWR)
-    assert other.read() == [[IDENTITY, b"h", b"last"]]
-    assert not other.is_lost
-    other.read()
-    assert other.is_lost
+    assert other.reader.read() == [[IDENTITY, b"h", b"last"]]
+    assert other.reader.state is INTACT
+    other.reader.read()
+    assert other.reader.state is LOST
 
 
 def test_a_full_connection_finds_confirmations_that_nobody_reads_yet(connect):
@@ -148,11 +147,11 @@ def test_a_full_connection_finds_confirmations_that_nobody_reads_yet(connect):
     for number in range(5):
         assert one.send((b"h", b"%d" % number))
     assert not one.send((b"h", b"more"))
-    other.received = len(other.read())
+    other.received = len(other.reader.read())
     other.acknowledge()
     assert other.send((b"first message of", b"the peer"))
     assert one.send((b"h", b"more"))
-    assert one.read() == [[IDENTITY, b"first message of", b"the peer"]]
+    assert one.reader.read() == [[IDENTITY, b"first message of", b"the peer"]]
 
 
 @pytest.mark.skipif(not InboxReader.POSSIBLE, reason="only the engine's thread reads on this system")
@@ -171,7 +170,6 @@ def test_a_thread_that_waits_looks_whether_connections_are_watched_again():
 def test_large_and_small_messages_keep_their_order(connect, may_wait):
     """After a large message, the node reads only the expected beginning of the next one."""
     one, other = connect()
-    other.may_wait = may_wait
     chance = random.Random(21)
     kinds = [(0,), (1,), (50,), (3, 5, 70_000), (5000,), (65_530,), (65_536,), (200_000,), (1_500_000,)]
     sent = []
@@ -182,21 +180,21 @@ def test_large_and_small_messages_keep_their_order(connect, may_wait):
     arrived = []
 
     def move_until_asked():
-        one.flush()
-        arrived.extend(other.read())
-        return other.asked
+        one.writer.flush()
+        arrived.extend(other.reader.read(may_wait))
+        return other.reader.take_duty() is ACKNOWLEDGE
 
     for frames in sent:
         while not one.send(frames):
             until(move_until_asked, "the question of a full connection")
             other.received = len(arrived)
             other.acknowledge()
-            one.read()
+            one.reader.read()
             one.settle()
         if chance.random() < 0.7:
-            one.flush()
-            arrived += other.read()
-    arrived += carry(one, other, len(sent) - len(arrived))
+            one.writer.flush()
+            arrived += other.reader.read(may_wait)
+    arrived += carry(one, other, len(sent) - len(arrived), may_wait)
     assert arrived == [[IDENTITY, *frames] for frames in sent]
     for end in (one, other):
         end.socket.close()
@@ -214,7 +212,7 @@ def test_the_stream_may_be_cut_anywhere(pair, seed):
     while stream:
         piece = stream[: chance.choice((1, 7, 16, 5000, 20_000, 65_536, 100_000))]
         stream = stream[len(piece) :]
-        one._write(piece)
-        until(lambda: arrived.extend(other.read()) or one.flush())
+        one.writer.write(piece)
+        until(lambda: arrived.extend(other.reader.read()) or one.writer.flush())
     arrived += carry(one, other, len(sent) - len(arrived))
     assert arrived == [[IDENTITY, *frames] for frames in sent]

@@ -13,6 +13,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre.engine.direct import opening
 from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.states import WATCHED
 from zyre.wire import zre
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
@@ -56,7 +57,7 @@ def beside(program, **options):
                 peer = we.peers[uuid]
                 we.whisper(peer.uuid, b"hello")
                 expect(we, zyre.Whisper)
-                until(lambda: (found := connection_of(we, peer)) and found.is_watched, "the direct connection")
+                until(lambda: (found := connection_of(we, peer)) and found.life is WATCHED, "the direct connection")
                 connection = connection_of(we, peer)
                 assert isinstance(connection, EncryptedConnection)
                 yield we, other, connection
@@ -111,7 +112,7 @@ class Slow:
 
 is_interrupted = False
 (connection,) = node._host._direct.connections.values()
-connection._records._stream = Slow(connection._stream)
+connection._sent_records._stream = Slow(connection._sent_records._stream)
 try:
     send(0)
     hear()

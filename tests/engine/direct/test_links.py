@@ -20,6 +20,7 @@ from zyre.core.membership.direct_links import Phase
 from zyre.engine.direct import links
 from zyre.engine.direct import opening as meetings
 from zyre.engine.direct.handshakes import Accepting, Offering
+from zyre.engine.direct.states import ACCEPTING, WATCHED
 from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.sending import sending
 from zyre.engine.transport.transport import ZmqTransport
@@ -151,7 +152,7 @@ def test_senders_of_large_messages_wait_for_an_acknowledgement_before_they_use_t
     config, body = zyre.NodeConfig(limits=zyre.Limits(link_bytes=1 << 20)), bytes(1 << 16)
     with meeting("alice", "bob", config=config) as (alice, bob), ThreadPoolExecutor(1) as pool:
         connection = connected(alice, bob)
-        until(lambda: connection.is_watched)
+        until(lambda: connection.life is WATCHED)
         with bob._host.event_reader.reading:  # bob reads nothing in the meantime
             for number in range(8):
                 alice.whisper(bob, b"%d" % number, body)
@@ -160,7 +161,7 @@ def test_senders_of_large_messages_wait_for_an_acknowledgement_before_they_use_t
             until(lambda: connection.is_awaited)
         assert receive(bob, 9) == list(range(9))
         assert last.result(PATIENCE)
-        assert not connection.is_full
+        assert connection.window is ACCEPTING
         assert not alice._host.ask(lambda machine: machine.directory.by_id[bob.uuid].queue)
 
 

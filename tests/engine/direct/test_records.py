@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from zyre.engine.direct.ciphers import AES_GCM, CHACHA20_POLY1305
-from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
 from zyre.engine.direct.records import LONGEST, ForgedRecord, RecordReader, RecordWriter
 from zyre.engine.direct.streams import NOW
@@ -115,12 +115,12 @@ def test_a_trickle_of_records_counts_as_withheld_but_a_slow_network_does_not(byt
     ours, theirs = socket.socketpair()
     stream = b"".join(records_of([HEADER.pack(1, 1, 1) + b"x"] * 100 + [HEADER.pack(LONGEST, 0, 2), bytes(LONGEST)]))
     with ours, theirs:
-        connection = EncryptedConnection(1, b"peer", ours, 10, 1000, 1 << 20, print)
-        connection.use(Keys(AES_GCM, bytes(32), KEY))
+        keys = Keys(AES_GCM, bytes(32), KEY)
+        connection = new_connection(1, b"peer", ours, keys, limits=(10, 1000), longest=1 << 20, on_unsent=print)
         connection.expected, found = 102, []
         for check in range(8):
             theirs.sendall(stream[check * bytes_for_each_check :][:bytes_for_each_check])
-            connection.read()
+            connection.reader.read()
             found.append(connection.is_stalled(is_reading=True))
         assert found == [False] * 3 + [is_stalled] * 5
         assert not connection.is_stalled(is_reading=False)

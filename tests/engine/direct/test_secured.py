@@ -19,6 +19,7 @@ from zyre.core.membership import direct_links
 from zyre.engine.direct import handshakes, links, opening
 from zyre.engine.direct.ciphers import AES_GCM, CHACHA20_POLY1305, NO_CIPHER
 from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.states import FULL
 from zyre.engine.security.authority import save_revoked
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.sim.replay import Replay
@@ -177,7 +178,7 @@ def test_a_full_connection_repeats_a_lost_count_of_its_records(relay, cluster, m
         relay.choose = lambda: None if relay.faults else "withheld"
         for number in range(1500):
             assert alice.whisper(bob, b"%d" % number, bytes(5000))
-        until(lambda: connection.is_full and connection.written in lost, "the last count")
+        until(lambda: connection.window is FULL and connection.written in lost, "the last count")
     assert receive(bob, 1500) == list(range(1500))
 
 

@@ -34,8 +34,10 @@ from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.direct.ciphers import fastest_cipher
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
 from zyre.engine.direct.opening import Meeting
+from zyre.engine.direct.states import ACKNOWLEDGE, ALTERED, INTACT, REFUSED, WATCHED
 from zyre.engine.direct.streams import IS_LINUX
 from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.transport.dealers import Dealers
@@ -203,7 +205,7 @@ class DirectLinks:
 
     def has_unsent(self) -> bool:
         """Whether some connection still has bytes to write."""
-        return any(connection.is_open and connection.unsent for connection in self.connections.values())
+        return any(connection.is_open and connection.writer.unsent for connection in self.connections.values())
 
     # -- methods of core.io_layer.DirectLinks, with the lock held ----------------------------------------------------
 
@@ -265,27 +267,21 @@ class DirectLinks:
         If the peer has closed the connection, its last messages may still be in the socket. The thread that reads them
         also reports the end of the connection. So this method reports the end only if no thread reads the connection
         yet and the socket has no messages."""
-        if connection.is_refused:
-            if connection.fileno() not in self._by_descriptor and not connection.has_unread:
+        if connection.writer.state is REFUSED:
+            if connection.fileno() not in self._by_descriptor and not connection.reader.has_unread:
                 self._engine.call_soon(partial(self._tell_locked, DirectLost(connection.link)))
-        elif self.sender_pushes and not connection.is_slow and connection.is_open:
-            self._let_push(connection)
+        elif self.sender_pushes and connection.is_open and connection.writer.reserve_push():
+            self.to_push.append(connection)
         elif self._watcher is not None and connection.is_open:
             self._watcher.await_room(connection)
-
-    def _let_push(self, connection: Connection) -> None:
-        connection.is_pushed = True
-        self.to_push.append(connection)
 
     def take_over(self, link: int) -> None:
         """Let the calling thread, which has sent a large message, also write the bytes that were left to the engine's
         thread. Otherwise the caller would send faster than the engine's thread writes. The caller's messages would then
         wait in a queue, from which the engine's thread would send them in small pieces."""
         connection = self.connections.get(link)
-        if connection is None or not connection.unsent or connection.is_pushed or connection.is_slow:
-            return
-        if connection.is_open and not connection.is_refused:
-            self._let_push(connection)
+        if connection is not None and connection.is_open and connection.writer.reserve_push():
+            self.to_push.append(connection)
 
     def read(self, link: int) -> None:
         connection = self.connections.get(link)
@@ -293,7 +289,7 @@ class DirectLinks:
             return
         # The connection is watched only from now on. Before, its messages had to stay in the socket, even if the peer
         # had closed the connection.
-        connection.is_watched = True
+        connection.watch()
         self._by_descriptor[connection.fileno()] = connection
         self._watcher.set_reading(connection, wanted=not self.is_muted)
 
@@ -312,7 +308,6 @@ class DirectLinks:
     def _end(self, connection: Connection) -> None:
         if not connection.is_open:
             return
-        connection.is_open = False
         if self._partner is connection:
             self._partner = None
         self._dealers.direct.pop(connection.link, None)
@@ -320,10 +315,7 @@ class DirectLinks:
         if self._watcher is not None:
             self._watcher.forget(connection)
         self._give_descriptor()
-        try:
-            connection.socket.shutdown(socket.SHUT_RDWR)
-        except OSError:  # the peer has already closed the connection
-            pass
+        connection.close()
 
     def reclaim(self, link: int, received: int) -> DirectReturned:
         connection = self.connections.pop(link, None)
@@ -363,16 +355,15 @@ class DirectLinks:
     def _on_ready(self, link: int, identity: bytes, connected: socket.socket, keys: Keys | None) -> None:
         """Use a new connection. Its messages keep the ``identity`` that the peer had when the handshake began, because
         the connection proves no later key of the peer."""
-        kind = Connection if keys is None else EncryptedConnection
         try:
-            made = kind(link, identity, connected, *self._share, self._longest, self._on_unsent)
+            made = new_connection(
+                link, identity, connected, keys, limits=self._share, longest=self._longest, on_unsent=self._on_unsent
+            )
         except OSError:
             self._on_failed(link)
             return
-        if keys is not None and isinstance(made, EncryptedConnection):
-            made.use(keys)
-            if self._check_alarm.deadline == NEVER:
-                self._check_alarm.set(clock.now() + _CHECK)
+        if keys is not None and self._check_alarm.deadline == NEVER:
+            self._check_alarm.set(clock.now() + _CHECK)
         with self._lock:
             # A closed connection on which this node never sent is still there, because nothing had to be taken back.
             earlier = self.connections.get(link)
@@ -388,8 +379,8 @@ class DirectLinks:
             for connection in tuple(self.connections.values()):
                 if not connection.is_open or connection.fileno() not in descriptors or self._watcher is None:
                     continue
-                is_done = connection.flush()
-                if is_done or connection.is_refused:
+                is_done = connection.writer.flush()
+                if is_done or connection.writer.state is REFUSED:
                     self._watcher.has_room(connection)
                 if not is_done:
                     self._on_unsent(connection)
@@ -402,7 +393,7 @@ class DirectLinks:
                 if not isinstance(connection, EncryptedConnection) or not connection.is_open:
                     continue
                 self._check_alarm.set(clock.now() + _CHECK)
-                if connection.is_stalled(is_reading=is_reading and connection.is_watched):
+                if connection.is_stalled(is_reading=is_reading and connection.life is WATCHED):
                     self._report(DirectLost(link, is_attacked=True))
                 elif connection.must_tell and link in self._dealers.direct:
                     connection.told = connection.written
@@ -489,15 +480,15 @@ class DirectLinks:
     def settle(self, connection: Connection) -> None:
         """Send an acknowledgement if the peer has asked for one, and process the peer's latest acknowledgement. Called
         with the lock held, after the messages of the connection were passed to the protocol code."""
-        connection.has_news = False
-        if connection.asked:
+        reader = connection.reader
+        if reader.take_duty() is ACKNOWLEDGE:
             connection.acknowledge()
-        if connection.confirmed_now > connection.confirmed and connection.settle():
+        if reader.confirmed > connection.confirmed and connection.settle():
             self._report(LinkWritable(connection.link))
         if connection.is_awaited and not connection.is_crowded:
             connection.is_awaited = False
             self._on_room()
-        if connection.is_attacked and (peer := self._other_end(connection.link)) is not None:
+        if reader.state is ALTERED and (peer := self._other_end(connection.link)) is not None:
             _log.warning("data from %r were altered on their way; its messages take ZeroMQ for a while", peer.name)
-        if connection.is_lost:
-            self._report(DirectLost(connection.link, connection.is_attacked))
+        if reader.state is not INTACT:
+            self._report(DirectLost(connection.link, is_attacked=reader.state is ALTERED))

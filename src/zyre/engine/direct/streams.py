@@ -1,4 +1,4 @@
-"""The sockets of direct connections, on every system.
+"""The sockets of direct connections.
 
 The code that reads and writes them uses the sockets of Linux: they block for a limited time, and a flag makes a single
 call return at once. Windows lacks this flag and ``sendmsg``, and macOS ignores the flag when it sends. There, a class

@@ -194,7 +194,7 @@ class Sending:
         direct_links.sender_pushes = True
         outcome = self._driver.whisper(peer, content)
         direct_links.sender_pushes = False
-        if connection is not None and connection.unsent:
+        if connection is not None and connection.writer.unsent:
             direct_links.take_over(connection.link)
         return outcome
 

@@ -1,0 +1,120 @@
+"""Writes the bytes of a direct connection in order.
+
+The thread that sends a message also writes it. If the socket's buffer is full, the remaining bytes are kept, and the
+sender or the engine's thread writes them later."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from typing import Final
+
+from zyre.engine.direct.states import FREE, PUSHED, REFUSED, SLOW, Writing
+from zyre.engine.direct.streams import NOW, Writer
+
+__all__ = ["ByteWriter"]
+
+#: Largest number of buffers that one ``sendmsg`` call writes. Linux allows 1024.
+_PIECES: Final = 64
+
+
+class ByteWriter:
+    """All methods except ``push`` are called with the node's lock held. Those that write return False if the caller
+    must arrange that the unsent bytes are written later."""
+
+    __slots__ = ("_send", "_stream", "state", "unsent")
+
+    def __init__(self, stream: Writer) -> None:
+        self._stream, self._send = stream, stream.send
+        self.state: Writing = FREE
+        self.unsent: deque[memoryview | bytes] = deque()
+        """Bytes that must still be written to the socket."""
+
+    def write(self, octets: bytes) -> bool:
+        if self.unsent:
+            self.unsent.append(octets)
+            return True
+        try:
+            sent = self._send(octets, NOW)
+            if sent == len(octets):
+                return True
+        except (BlockingIOError, InterruptedError):
+            sent = 0
+        except OSError:
+            self.state, sent = self.state.to(REFUSED), 0
+        self.unsent.append(memoryview(octets)[sent:])
+        return False
+
+    def write_large(self, pieces: list[bytes], size: int) -> bool:
+        """Write a large message without copying its frames, as far as the socket's buffer has room."""
+        sent = 0
+        if not self.unsent:
+            try:
+                sent = self._stream.sendmsg(pieces[:_PIECES], (), NOW)
+                if sent == size:
+                    return True
+            except (BlockingIOError, InterruptedError):
+                pass
+            except OSError:
+                self.state = self.state.to(REFUSED)
+        self.unsent.extend(pieces)
+        self._drop_sent(sent)
+        return self.state is PUSHED
+
+    def flush(self) -> bool:
+        """Write unsent bytes until the socket's buffer is full."""
+        if self.state is PUSHED:
+            return True
+        while self.unsent:
+            try:
+                self._drop_sent(self._stream.sendmsg(self._pieces(), (), NOW))
+            except (BlockingIOError, InterruptedError):
+                return False
+            except OSError:
+                self.state = self.state.to(REFUSED)
+                return False
+        if self.state is SLOW:
+            self.state = self.state.to(FREE)
+        return True
+
+    def _pieces(self) -> list[memoryview | bytes]:
+        return [self.unsent[at] for at in range(min(len(self.unsent), _PIECES))]
+
+    def _drop_sent(self, count: int) -> None:
+        unsent = self.unsent
+        while unsent and count >= len(unsent[0]):
+            count -= len(unsent.popleft())
+        if count:
+            unsent[0] = memoryview(unsent[0])[count:]
+
+    def reserve_push(self) -> bool:
+        """Keep the unsent bytes for a thread that will call ``push``, if that is possible. Returns whether it is."""
+        if self.state is not FREE or not self.unsent:
+            return False
+        self.state = self.state.to(PUSHED)
+        return True
+
+    def push(self, lock: threading.Lock, deadline: float, is_wanted: Callable[[], bool]) -> bool:
+        """Write the rest of a large message, in the thread that sends it. This thread does not hold the node's ``lock``
+        while it writes, so other threads can use the node. The socket is blocking, so writing continues whenever the
+        peer has read a part. Returns False if the peer reads too slowly or ``deadline`` has passed, so that the
+        engine's thread must write the rest. ``is_wanted`` tells whether the connection is still open."""
+        sent = 0
+        while True:
+            with lock:
+                self._drop_sent(sent)
+                if not self.unsent or not is_wanted():
+                    self.state = self.state.to(FREE)
+                    return True
+                if time.monotonic() > deadline:
+                    self.state = self.state.to(SLOW)
+                    return False
+                pieces = self._pieces()
+            try:
+                sent = self._stream.sendmsg(pieces, (), 0)
+            except OSError:  # timeout, or the peer has closed the connection: the engine's next attempt shows which
+                with lock:
+                    self.state = self.state.to(SLOW)
+                return False

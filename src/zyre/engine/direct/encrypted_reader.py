@@ -1,0 +1,121 @@
+"""Takes the messages of a direct connection from encrypted records."""
+
+from __future__ import annotations
+
+from io import BytesIO
+from typing import Final
+
+from zyre.engine.direct.message_reader import PLAIN, TURN, MessageReader
+from zyre.engine.direct.records import ForgedRecord, RecordReader
+from zyre.engine.direct.states import ALTERED, INTACT, LOST
+from zyre.engine.direct.streams import NOW, Stream
+from zyre.errors import DecodeError
+from zyre.wire.direct_stream import ACKNOWLEDGEMENT, HEADER
+
+__all__ = ["EncryptedReader"]
+
+_HEADER_SIZE: Final = HEADER.size
+_unpack: Final = HEADER.unpack_from
+
+
+class EncryptedReader(MessageReader):
+    """``records`` decrypts the bytes of ``stream``. This reader never waits."""
+
+    __slots__ = ("_missing_bytes", "records")
+
+    def __init__(self, stream: Stream, identity: bytes, longest: int, records: RecordReader) -> None:
+        super().__init__(stream, identity, longest)
+        self.records = records
+        self._missing_bytes = 0
+        """Number of bytes that the large message ``_begun`` still lacks."""
+
+    def take_confirmation(self) -> bool:
+        header = self.records.peek(_HEADER_SIZE)
+        if not header or _unpack(header)[2] != ACKNOWLEDGEMENT:
+            return False
+        self.records.skip(_HEADER_SIZE)
+        self.confirmed = _unpack(header)[0]
+        return True
+
+    def read(self, may_wait: bool = False) -> list[list[bytes]]:
+        messages: list[list[bytes]] = []
+        # Another thread may read before the connection is closed; no record counts after a forged one.
+        if self.state is not INTACT:
+            return messages
+        reader, left = self.records, TURN
+        try:
+            while True:
+                has_more = reader.receive(NOW)
+                while True:
+                    if self._begun is not None:
+                        if not (size := self._continue_large(messages)):
+                            break
+                        left -= size
+                    elif octets := reader.take():
+                        left -= len(octets)
+                        self._divide(octets, messages)
+                    else:
+                        break
+                if not has_more or left <= 0:
+                    break
+        except (BlockingIOError, InterruptedError):
+            pass
+        except (OSError, DecodeError, MemoryError) as error:
+            self._end(ALTERED if isinstance(error, ForgedRecord) else LOST)
+        return messages
+
+    def _divide(self, octets: bytes, messages: list[list[bytes]]) -> None:
+        """Take the messages of a record. Most records have one message, or only the beginning of a large one."""
+        if self._rest:
+            octets = self._rest + octets
+        elif (have := len(octets) - _HEADER_SIZE) > 0:
+            size, first, frames = _unpack(octets)
+            if frames == PLAIN and first <= size == have:
+                middle = _HEADER_SIZE + first
+                messages.append([self._identity, octets[_HEADER_SIZE:middle], octets[middle:]])
+                return
+            if frames == PLAIN and first == have < size <= TURN:
+                self._begun, self._missing_bytes = (octets[_HEADER_SIZE:], first, frames), size - first
+                return
+        self._cut(octets, messages)
+
+    def _receive_body(self, arrived: bytes, size: int, messages: list[list[bytes]]) -> None:
+        self._missing_bytes = size
+        if arrived:
+            self._add(arrived)
+
+    def _continue_large(self, messages: list[list[bytes]]) -> int:
+        """Decrypt the next record, which continues a large message. Returns its size; 0 if it has not arrived. The peer
+        cuts its records so that they need no copy, but any other cut works, too."""
+        size, after = self.records.next_size(), b""
+        if not size:
+            return 0
+        if self._incoming is None and size == self._missing_bytes:
+            self._finish_large(self.records.take(), messages)
+            return size
+        if size <= self._missing_bytes:
+            with self._next_part(size) as target:
+                self.records.take_into(target)
+        else:
+            octets = self.records.take()
+            after = octets[self._missing_bytes :]
+            self._add(octets[: self._missing_bytes])
+        if not self._missing_bytes:
+            assert self._incoming is not None
+            body, self._incoming = self._incoming.getvalue(), None  # does not copy
+            self._finish_large(body, messages)
+            self._cut(after, messages)
+        return size
+
+    def _add(self, octets: bytes) -> None:
+        with self._next_part(len(octets)) as target:
+            target[:] = octets
+
+    def _next_part(self, size: int) -> memoryview:
+        """The memory for the next ``size`` bytes of the large message. The caller releases the view."""
+        if self._incoming is None:
+            self._incoming = BytesIO(bytes(self._missing_bytes))
+        with self._incoming.getbuffer() as whole:
+            begin = len(whole) - self._missing_bytes
+            self._missing_bytes -= size
+            return whole[begin : begin + size]

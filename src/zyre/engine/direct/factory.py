@@ -1,0 +1,58 @@
+"""Builds a direct connection on a connected socket: chooses its writer and its reader."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from typing import Final
+
+from zyre.engine.direct.byte_writer import ByteWriter
+from zyre.engine.direct.connection import PUSH_TIMEOUT, Connection
+from zyre.engine.direct.encrypted_connection import EncryptedConnection
+from zyre.engine.direct.encrypted_reader import EncryptedReader
+from zyre.engine.direct.handshakes import Keys
+from zyre.engine.direct.message_reader import MessageReader
+from zyre.engine.direct.records import RecordReader, RecordWriter
+from zyre.engine.direct.streams import Stream, is_unix, keep_alive, stream_of
+
+__all__ = ["new_connection"]
+
+#: Seconds for which ``read`` waits for the rest of a large message. It waits once for each message. The system may
+#: round this up to 8 ms.
+_READ_TIMEOUT: Final = 0.001
+#: Size in bytes of the send buffer of a Unix domain socket. The default size has room for only three messages of 64
+#: KiB, so the two processes would have to work in turn. Linux reduces the number to ``net.core.wmem_max``, and then
+#: doubles it.
+_UNIX_BUFFER: Final = 1 << 20
+
+
+def new_connection(
+    link: int,
+    identity: bytes,
+    connected: socket.socket,
+    keys: Keys | None,
+    *,
+    limits: tuple[int, int],
+    longest: int,
+    on_unsent: Callable[[Connection], object],
+) -> Connection:
+    """With ``keys``, the connection is encrypted. Closes the socket and raises OSError if it has ended already."""
+    try:
+        stream = _prepare(connected)
+    except OSError:
+        connected.close()
+        raise
+    if keys is None:
+        reader = MessageReader(stream, identity, longest)
+        return Connection(link, connected, ByteWriter(stream), reader, limits, on_unsent)
+    records = RecordWriter(stream, keys.cipher, keys.sending)
+    reader = EncryptedReader(stream, identity, longest, RecordReader(stream, keys.cipher, keys.receiving))
+    return EncryptedConnection(link, connected, records, reader, limits, on_unsent)
+
+
+def _prepare(connected: socket.socket) -> Stream:
+    if is_unix(connected):
+        connected.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _UNIX_BUFFER)
+    else:
+        keep_alive(connected)
+    return stream_of(connected, PUSH_TIMEOUT, _READ_TIMEOUT)

@@ -1,0 +1,276 @@
+"""Divides the received bytes of a direct connection into messages and acknowledgements."""
+
+from __future__ import annotations
+
+import socket
+from io import BytesIO
+from typing import Any, Final
+
+from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST, NOTHING, SETTLE, Duty, Reading
+from zyre.engine.direct.streams import NOW, WHOLE, Stream
+from zyre.errors import DecodeError
+from zyre.wire.direct_stream import ACKNOWLEDGEMENT, ASK, HEADER, TWO_SIZES, split_frames
+
+__all__ = ["LARGE", "PLAIN", "TURN", "MessageReader"]
+
+#: Largest number of bytes that one system call reads. Larger reads are slower, because the data no longer fit into the
+#: processor's cache.
+_READ: Final = 65536
+#: Messages of at least this size in bytes are received directly into their final memory, without further copies.
+LARGE: Final = 65536
+#: When one call of ``read`` has received this number of bytes of large messages, it returns, so that other connections
+#: get their turn.
+TURN: Final = 1 << 20
+_HEADER_SIZE: Final = HEADER.size
+#: Value of the header field ``frames`` in most messages: two frames, and no request for an acknowledgement (flag ASK).
+PLAIN: Final = 2
+_unpack: Final = HEADER.unpack_from
+
+
+class MessageReader:
+    """``read`` is called by the thread that reads the node's inbox, without the node's lock. ``identity`` is the frame
+    that ZeroMQ puts before the peer's messages. A message may have at most ``longest`` bytes."""
+
+    __slots__ = (
+        "_amount", "_begun", "_body_flags", "_identity", "_incoming", "_longest", "_receive", "_rest", "_stream",
+        "_view", "confirmed", "duty", "state",
+    )  # fmt: skip
+
+    def __init__(self, stream: Stream, identity: bytes, longest: int) -> None:
+        self._stream, self._receive = stream, stream.recv
+        self._identity = identity
+        self.state: Reading = INTACT
+        self.duty: Duty = NOTHING
+        self.confirmed = 0
+        """Number of sent messages that the peer has received, according to its latest acknowledgement."""
+        self._longest = longest
+        self._rest = b""
+        """Received bytes that are not a complete message yet."""
+        self._amount = _READ
+        """Size in bytes of the first ``recv`` in ``read``. After a large message, this is the length of its header and
+        first frame. The next message is probably large, too, and its second frame can then be received without a copy.
+        """
+        self._body_flags = NOW
+        """Flags of the ``recv`` for the rest of a large message, during this call of ``read``."""
+        self._incoming: BytesIO | None = None
+        """Memory for the large message that is being received. If the message has two frames, this holds only the
+        second one."""
+        self._view: memoryview | None = None
+        """The part of ``_incoming`` that is still empty."""
+        self._begun: Any = None
+        """Header and first frame of the large message that is being received."""
+
+    def take_duty(self) -> Duty:
+        """Return the work that ``read`` has left. The caller does it."""
+        duty, self.duty = self.duty, self.duty.to(NOTHING)
+        return duty
+
+    def _ask_to_settle(self) -> None:
+        if self.duty is NOTHING:
+            self.duty = self.duty.to(SETTLE)
+
+    def _end(self, state: Reading) -> None:
+        self.state = self.state.to(state)
+        self._ask_to_settle()
+
+    @property
+    def has_unread(self) -> bool:
+        """Whether the socket has received bytes that were not read."""
+        try:
+            return bool(self._receive(1, socket.MSG_PEEK | NOW))
+        except OSError:
+            return False
+
+    def discard_unread(self) -> None:
+        try:
+            while self._receive(_READ, NOW):
+                pass
+        except OSError:  # all received bytes were discarded
+            pass
+
+    def take_confirmation(self) -> bool:
+        """Read an acknowledgement if one comes next, and return whether there was one. Raises OSError."""
+        header = self._receive(_HEADER_SIZE, socket.MSG_PEEK | NOW)
+        if len(header) < _HEADER_SIZE or _unpack(header)[2] != ACKNOWLEDGEMENT:
+            return False
+        self._receive(_HEADER_SIZE, NOW)
+        self.confirmed = _unpack(header)[0]
+        return True
+
+    def read(self, may_wait: bool = False) -> list[list[bytes]]:
+        """Read from the socket, and return the messages that are complete. They have the same frames as messages from
+        the ZeroMQ inbox. If the peer has closed the connection, ``state`` becomes LOST. ``may_wait`` allows a
+        short wait for the rest of a large message. It is for threads that wait for an event anyway.
+
+        After a large message, this method reads again, because the next large message has often arrived by then."""
+        messages: list[list[bytes]] = []
+        try:
+            if self._view is not None:
+                self._receive_large(messages)
+                return messages
+            octets = self._receive(self._amount, NOW)
+            if len(octets) > _HEADER_SIZE and not self._rest:
+                size, first, frames = _unpack(octets)
+                if first <= size == len(octets) - _HEADER_SIZE:  # the usual case: one message
+                    middle = _HEADER_SIZE + first
+                    if frames == PLAIN:
+                        return [[self._identity, octets[_HEADER_SIZE:middle], octets[middle:]]]
+                    if frames == 3 and size - first >= TWO_SIZES.size:  # a message of a service
+                        second, third = TWO_SIZES.unpack_from(octets, middle)
+                        begin = middle + TWO_SIZES.size
+                        if begin + second + third == len(octets):
+                            end = begin + second
+                            return [[self._identity, octets[_HEADER_SIZE:middle], octets[begin:end], octets[end:]]]
+            self._body_flags = WHOLE if may_wait else NOW
+            if self._amount < _READ and not self._rest:
+                next_octets = self._read_alike(octets, messages)
+                if next_octets is None:
+                    return messages
+                octets = next_octets
+            beginning, left = self._amount, TURN
+            while octets:
+                is_short, self._amount = len(octets) == self._amount < _READ, _READ
+                self._cut(self._rest + octets if self._rest else octets, messages)
+                if self._amount < _READ:  # a large message was completed
+                    beginning = self._amount
+                    left -= sum(map(len, messages[-1]))
+                    if left <= 0:
+                        return messages
+                elif not is_short:
+                    return messages
+                elif beginning < _READ:  # probably a small message between two large ones
+                    self._amount = min(self._missing() + beginning, _READ)
+                    beginning = _READ
+                octets = self._receive(self._amount, NOW)
+            self._end(LOST)
+        except (BlockingIOError, InterruptedError):
+            pass
+        except (OSError, DecodeError, MemoryError):
+            self._end(LOST)
+        return messages
+
+    def _read_alike(self, octets: bytes, messages: list[list[bytes]]) -> bytes | None:
+        """Receive large messages as long as they have the form of the previous one: two frames, and a first frame of
+        equal length. ``octets`` are the first bytes of the next message. Returns the first bytes of a message with
+        another form, or None after ``TURN`` bytes.
+
+        ``read`` can receive such messages, too, but takes more steps for each."""
+        receive, identity, amount, left = self._receive, self._identity, self._amount, TURN
+        how = self._body_flags
+        while len(octets) == amount:
+            size, first, frames = _unpack(octets)
+            size -= first
+            if frames & ~ASK != PLAIN or first != amount - _HEADER_SIZE or not LARGE <= size <= TURN:
+                break
+            if frames & ASK:
+                self.duty = self.duty.to(ACKNOWLEDGE)
+            head = octets[_HEADER_SIZE:]
+            try:
+                body = receive(size, how)
+            except (BlockingIOError, InterruptedError):
+                body = b""
+            if len(body) == size:
+                messages.append([identity, head, body])
+            else:
+                self._begun = head, first, PLAIN
+                self._receive_rest(body, size, messages)
+            left -= size
+            if left <= 0 or self.state is not INTACT:
+                return None
+            octets = receive(amount, NOW)
+        return octets
+
+    def _missing(self) -> int:
+        """Number of bytes that are missing from the incomplete message or, if its length is not known yet, from its
+        header."""
+        if len(self._rest) < _HEADER_SIZE:
+            return _HEADER_SIZE - len(self._rest) if self._rest else 0
+        size, _, _ = _unpack(self._rest)
+        return int(size) + _HEADER_SIZE - len(self._rest)
+
+    def _cut(self, octets: bytes, messages: list[list[bytes]]) -> None:
+        at, end, identity = 0, len(octets), self._identity
+        while end - at >= _HEADER_SIZE:
+            size, first, frames = _unpack(octets, at)
+            begin = at + _HEADER_SIZE
+            if frames == ACKNOWLEDGEMENT:
+                self.confirmed = size
+                self._ask_to_settle()
+                at = begin
+                continue
+            if frames & ASK:
+                self.duty = self.duty.to(ACKNOWLEDGE)
+                frames ^= ASK
+            stop = begin + size
+            if stop > end:
+                if size >= LARGE and end - begin >= first:
+                    self._rest = b""
+                    self._begin_large(octets[begin:], size, first, frames, messages)
+                    return
+                break
+            if frames == 2 and first <= size:
+                middle = begin + first
+                messages.append([identity, octets[begin:middle], octets[middle:stop]])
+            else:
+                messages.append([identity, *split_frames(octets[begin:stop], first, frames)])
+            at = stop
+        self._rest = octets[at:]
+
+    def _begin_large(self, arrived: bytes, size: int, first: int, frames: int, messages: list[list[bytes]]) -> None:
+        """Receive a large message of which only the beginning has arrived. If the message has two frames, the second
+        frame gets memory of its own, so that it need not be copied again."""
+        if size > self._longest:
+            raise DecodeError("a message on a direct connection is too long")
+        head = arrived[:first] if frames == 2 else b""
+        self._begun = head, first, frames
+        self._receive_body(arrived[len(head) :], size - len(head), messages)
+
+    def _receive_body(self, arrived: bytes, size: int, messages: list[list[bytes]]) -> None:
+        """Begin to receive the ``size`` bytes that follow ``_begun``. ``arrived`` contains the first of them."""
+        if not arrived and size <= TURN:
+            # ``recv`` is faster here than ``recv_into``, which needs a buffer full of zeros: filling it takes as long
+            # as a copy
+            try:
+                arrived = self._receive(size, self._body_flags)
+            except (BlockingIOError, InterruptedError):
+                pass
+            if len(arrived) == size:
+                self._finish_large(arrived, messages)
+                return
+        self._receive_rest(arrived, size, messages)
+
+    def _receive_rest(self, arrived: bytes, size: int, messages: list[list[bytes]]) -> None:
+        """Receive the rest of a large message, as far as it has arrived. ``_begun`` already has the first part of the
+        message. ``size`` bytes follow that part; ``arrived`` contains the first of them."""
+        self._incoming = BytesIO(bytes(size))
+        view = self._incoming.getbuffer()
+        view[: len(arrived)] = arrived
+        self._view = view[len(arrived) :]
+        view.release()
+        self._receive_large(messages)
+
+    def _receive_large(self, messages: list[list[bytes]]) -> None:
+        assert self._view is not None
+        assert self._incoming is not None
+        left = TURN
+        while self._view and left > 0:
+            count = self._stream.recv_into(self._view, 0, NOW)
+            if not count:
+                self._end(LOST)
+                return
+            left -= count
+            rest = self._view[count:]
+            self._view.release()
+            self._view = rest
+        if not self._view:
+            self._view.release()
+            body = self._incoming.getvalue()  # does not copy
+            self._incoming = self._view = None
+            self._finish_large(body, messages)
+
+    def _finish_large(self, body: bytes, messages: list[list[bytes]]) -> None:
+        head, first, frames = self._begun
+        self._begun = None
+        self._amount = _HEADER_SIZE + len(head)
+        found = [head, body] if frames == 2 else split_frames(body, first, frames)
+        messages.append([self._identity, *found])
