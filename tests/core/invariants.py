@@ -45,9 +45,9 @@ def check_groups(machine: NodeMachine) -> None:
     """Each group's members and each peer's groups agree."""
     groups, limit = machine._groups, machine._profile.config.limits.groups
     by_record = {(group, record.peer) for record in machine.directory for group in record.groups}
-    by_group = {(group, peer) for group in groups.all_known() for peer in groups.members(group)}
+    by_group = {(group, peer) for group in groups.all_known() for peer in groups.connected(group)}
     assert by_record == by_group
-    assert all(groups.members(group) for group in groups.all_known()), "an empty group is forgotten"
+    assert all(groups.connected(group) for group in groups.all_known()), "an empty group is forgotten"
     for record in machine.directory:
         assert len(record.groups) <= limit
         assert record.state is PeerState.READY or not record.groups

@@ -91,7 +91,7 @@ def test_of_two_nodes_with_one_identity_the_later_one_stays(seed):
     for other in (third, plain):
         assert other.peers[late.uuid].name == "late"
     assert [event.reason for event in told(third, Exit)] == ["replaced"]
-    assert third.machine._groups.members("G").keys() == {late.uuid}
+    assert third.machine._groups.connected("G").keys() == {late.uuid}
     early.stop()
     world.run_for(40.0)
     assert third.peers[late.uuid].name == plain.peers[late.uuid].name == "late"

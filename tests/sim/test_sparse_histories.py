@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from zyre.core.messaging.gaps import Gaps
-from zyre.core.overlay.relay import Relay
+from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.stream import Stream
 from zyre.events import Gap
 from zyre.sim import CheckFailed, all_checkers
@@ -81,7 +81,7 @@ def begin_anywhere(stream):
     [
         (Gaps, "_compare", lambda *arguments: None, "lacks the"),
         (Stream, "can_begin", begin_anywhere, "lacks the shout"),
-        (Relay, "_index_in", lambda *arguments: None, "twice"),
+        (Copies, "index_in", lambda *arguments: None, "twice"),
     ],
     ids=["no totals", "streams begin too late", "copies of direct shouts"],
 )

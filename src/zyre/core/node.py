@@ -37,12 +37,15 @@ from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import Outgoing
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import Delivery
+from zyre.core.overlay.copies import Copies
+from zyre.core.overlay.members import Members, new_members
 from zyre.core.overlay.overlay import Overlay
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.counters import Counters
 from zyre.core.peers.directory import Directory
 from zyre.core.peers.groups import Groups
+from zyre.core.peers.reach import Reach
 from zyre.core.peers.sequence import missed_before
 from zyre.core.profile import NodeProfile
 from zyre.core.security.key_rotation import KeyRotation
@@ -123,10 +126,8 @@ class NodeMachine:
         self._access_control = AccessControl(shared)
         self._membership = Membership(shared, access_control=self._access_control)
         self._handlers: dict[int, Handler] = {}
-        self._make_messaging(shared)
-        self._make_groups(shared)
         self._parts = self._make_parts(shared)
-        self._membership.set_parts(self._parts)
+        self._membership.set_parts(self._parts, large=self.overlay)
         self._report_handlers: dict[type, ReportHandler] = {}
         self._timer_handlers: dict[type, ReportHandler] = {}
         for part in self._parts:
@@ -138,42 +139,24 @@ class NodeMachine:
         """The handler for each kind of message. The key combines signature, message id and version, so one lookup
         checks all three."""
 
-    def _make_messaging(self, shared: Shared) -> None:
-        """Create the components that send and receive messages of the application."""
-        await_entries = self._membership.await_entries
-        self.dispatch = Dispatch(shared, self._membership, self._access_control)
-        self.guests = new_guest_relay(
-            shared, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
-        )
-        self.outgoing = Outgoing(shared, self.guests.messages)
-        self.bundles = Bundles(shared, self._access_control, self.guests.messages)
-        self._announcer = Announcer(shared)
-        self._delivery_reports = DeliveryReports(shared, self._announcer)
-        self.reliable = Reliable(shared, on_pressure=self._delivery_reports.on_pressure, await_entries=await_entries)
-        self.durable = DurableSender(shared, self.reliable, await_entries)
-        self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
-        self.gaps = Gaps(shared, await_entries)
-        self._delivery_reports.companions += (self.transfers.look, self.gaps.look)
-
-    def _make_groups(self, shared: Shared) -> None:
-        """Create the components for groups, headers, leaders and locks."""
-        self.state_sync = StateSync(
-            shared, everyone=self._membership.everyone, peer_updates=self._membership.peer_updates
-        )
-        self._elections = Elections(shared)
-        self.leases = Leases(shared, self._elections.terms, asides=self.asides)
-
     def _make_parts(self, shared: Shared) -> tuple[Part, ...]:
-        """Create the remaining components. Returns all components, in the order in which they are notified of
-        changes."""
+        """Create the components, each after those that it uses. Returns them in the order in which they are notified
+        of changes."""
         membership = self._membership
+        collisions = Collisions(shared, retire=self._retire, await_entries=membership.await_entries)
+        copies = Copies(shared)
+        self.gaps = Gaps(shared, membership.await_entries, copies.recover)
+        members = new_members(shared, membership, copies, self.gaps, on_twin=collisions.suspect)
+        self._make_messaging(shared, members.opening)
         links = Links(shared, membership, self.reliable, self.durable, self.transfers)
+        self._make_overlay(shared, members, links)
+        self._make_groups(shared, members.opening)
         self.direct_links = DirectLinks(shared, heard=membership.failure_detector.heard, go_on=links.continue_sending)
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
-        collisions = Collisions(shared, retire=self._retire, await_entries=membership.await_entries)
         revocations = Revocations(shared, await_entries=membership.await_entries)
         self.handshake = Handshake(
             shared,
+            members.opening,
             membership=membership,
             access_control=self._access_control,
             collisions=collisions,
@@ -182,7 +165,6 @@ class NodeMachine:
         )
         self.introductions = Introductions(shared, membership)
         self._gossip = GossipDiscovery(shared, membership)
-        self._make_overlay(shared, links, collisions)
         return (
             self.dispatch,
             self._announcer,
@@ -207,16 +189,45 @@ class NodeMachine:
             self.gaps,
         )
 
-    def _make_overlay(self, shared: Shared, links: Links, collisions: Collisions) -> None:
-        """Create the component for large clusters."""
+    def _make_messaging(self, shared: Shared, reach: Reach) -> None:
+        """Create the components that receive messages of the application, or store them until they are confirmed."""
+        await_entries = self._membership.await_entries
+        self.dispatch = Dispatch(shared, self._membership, self._access_control)
+        self.guests = new_guest_relay(
+            shared, reach, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
+        )
+        self._announcer = Announcer(shared)
+        self.reliable = Reliable(shared, reach, await_entries=await_entries)
+        self.durable = DurableSender(shared, reach, self.reliable, await_entries)
+        self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
+        self._delivery_reports = DeliveryReports(
+            shared, self._announcer, self.reliable, checks=(self.transfers.look, self.gaps.look)
+        )
+
+    def _make_overlay(self, shared: Shared, members: Members, links: Links) -> None:
+        """Create the component for large clusters, and the components that shout through it."""
         self.overlay = Overlay(
-            *(shared, self._membership, links, self._announcer, self.gaps),
-            on_twin=collisions.suspect,
+            shared,
+            self._membership,
+            members,
+            links=links,
+            announcer=self._announcer,
+            gaps=self.gaps,
             needed=(self.reliable.waiting, self.durable.waiting, self.transfers.waiting),
             has_guests=self.guests.has_own,
         )
-        self.outgoing.relay = self.bundles.relay = self.overlay.relay.shout
-        self.state_sync.companions.append(self.overlay.on_change)
+        relay = self.overlay.relay.shout
+        self.outgoing = Outgoing(shared, members.opening, relay, self.guests.messages)
+        self.bundles = Bundles(shared, members.opening, relay, self._access_control, self.guests.messages)
+
+    def _make_groups(self, shared: Shared, reach: Reach) -> None:
+        """Create the components for groups, headers, leaders and locks."""
+        membership, overlay = self._membership, self.overlay
+        self.state_sync = StateSync(
+            shared, everyone=membership.everyone, peer_updates=membership.peer_updates, publish=overlay.on_change
+        )
+        self._elections = Elections(shared, reach, overlay.is_too_large)
+        self.leases = Leases(shared, reach, overlay.is_too_large, self._elections.terms, asides=self.asides)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from zyre.core.effects import LinkBlocked, LinkWritable, Send
 from zyre.core.journal import checkpoint
 from zyre.core.journal.checkpoint import ADDED, RENAMED, RENAMED_MEMBERS, freeze, thaw
 from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
+from zyre.core.journal.checkpoint_names import MOVED
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.wire import chunk, zre
@@ -341,3 +342,18 @@ def test_every_entry_of_the_tables_names_an_existing_target():
         assert not exists(earlier), f"{earlier} exists, so it cannot be the earlier name of something else"
     for name in (*RENAMED_MEMBERS, *ADDED):
         assert exists(name.rpartition(".")[0]), name
+
+
+@pytest.mark.parametrize("former", MOVED)
+def test_a_moved_attribute_reaches_its_new_class(former, rig):
+    (former_owner, _, former_name), (owner, name) = former.rpartition("."), MOVED[former]
+    earlier = freeze(rig.machine)
+    del states(earlier, owner)[0][name]
+    states(earlier, former_owner)[0][former_name] = 77
+    assert states(freeze(thaw(earlier)), owner)[0][name] == 77
+
+
+def test_a_removed_attribute_may_refer_to_a_removed_method(rig):
+    earlier = freeze(rig.machine)
+    states(earlier, "zyre.core.overlay.table.Table")[0]["gone"] = ["method", ["at", 0], "gone"]
+    assert freeze(thaw(earlier)) == freeze(rig.machine)

@@ -122,8 +122,9 @@ def test_a_paused_node_that_was_taken_for_gone_gets_a_gap(make, way):
 @pytest.mark.slow
 @pytest.mark.parametrize("shouts_again", [False, True])
 def test_shouts_that_all_have_forgotten_are_a_gap_for_a_sleeper_but_not_for_a_newcomer(shouts_again, monkeypatch):
-    monkeypatch.setattr("zyre.core.overlay.relay._STORED", 10.0)
-    monkeypatch.setattr("zyre.core.overlay.relay._REMEMBERED", 15.0)
+    monkeypatch.setattr("zyre.core.overlay.relay.STORED", 10.0)
+    monkeypatch.setattr("zyre.core.overlay.copies.STORED", 10.0)
+    monkeypatch.setattr("zyre.core.overlay.copies._REMEMBERED", 15.0)
     cluster = sparse()
     sender = cluster.nodes[0]
     sleeper = cluster.strangers(sender)[0]

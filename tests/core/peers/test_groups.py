@@ -37,7 +37,7 @@ def test_groups_by_peer_and_peers_by_group_agree(steps):
     for verb, number, group in steps:
         (groups.enter if verb == "e" else groups.exit)(records[number], group)
     for number, one in records.items():
-        assert one.groups == {group for group in "ABC" if peer_id(number) in groups.members(group)}
+        assert one.groups == {group for group in "ABC" if peer_id(number) in groups.connected(group)}
     assert groups.all_known() == {group for one in records.values() for group in one.groups}
 
 
@@ -50,7 +50,7 @@ def test_a_removed_peer_leaves_its_groups_in_sorted_order():
     groups.remove(one)
     assert groups.changes == [Departure(name, one.peer) for name in sorted(names)]
     assert groups.all_known() == frozenset()
-    assert groups.members("group1") == {}
+    assert groups.connected("group1") == {}
 
 
 def test_a_wrong_status_of_a_peer_is_reported_and_taken_over():

@@ -10,7 +10,7 @@ members after a crash (RecentlyDeparted).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from zyre.core.elections.election import Ballot, Election
@@ -19,6 +19,7 @@ from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.groups import Arrival, Departure
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
@@ -73,20 +74,24 @@ class Elections(Part):
     """The elections of all groups in which this node is a candidate or has received election messages."""
 
     __slots__ = (
-        "_recently_departed",
         "_by_group",
+        "_is_too_large",
         "_own",
         "_postponed",
-        "_timeout",
+        "_reach",
+        "_recently_departed",
         "_started",
+        "_timeout",
         "_votes_to_all",
         "terms",
     )
 
-    def __init__(self, shared: Shared) -> None:
+    def __init__(self, shared: Shared, reach: Reach, is_too_large: Callable[[str], bool]) -> None:
         super().__init__(shared)
+        self._reach = reach
+        self._is_too_large = is_too_large
         profile = shared.profile
-        self.terms = Terms(shared)
+        self.terms = Terms(shared, reach, is_too_large)
         self._own = profile.identity
         self._timeout = profile.config.timing.alone
         # A node without extensions sends election messages to all members, as libzyre does. If such nodes waited for
@@ -144,14 +149,14 @@ class Elections(Part):
 
     def _electorate(self, group: str, election: Election) -> Collection[PeerId]:
         """The members that get election messages and must answer them."""
-        members = self._groups.members(group)
+        members = self._reach.members(group)
         if self._votes_to_all:
             return members
         return [peer for peer, record in members.items() if record.is_own_kind or peer in election.voters]
 
     def _is_postponed(self, group: str, now: float) -> bool:
         """Whether a group is too large for an election. If so, look again later."""
-        if not self._groups.is_too_large(group):
+        if not self._is_too_large(group):
             return False
         if group in self._by_group and group not in self._postponed:
             self._postponed.add(group)
@@ -194,10 +199,10 @@ class Elections(Part):
         except InvalidPeer:
             raise DecodeError("candidate is not a UUID") from None
         election = self._of(vote.group)
-        if not record.is_own_kind and not election.accepts_foreign_vote(len(self._groups.members(vote.group)), now):
+        if not record.is_own_kind and not election.accepts_foreign_vote(len(self._reach.members(vote.group)), now):
             self._counters.violations[Violation.VOTES_ENDLESS] += 1
             return
-        if election.is_outdated(candidate, self._groups.members(vote.group)):
+        if election.is_outdated(candidate, self._reach.members(vote.group)):
             return
         election.note_spelling(candidate, vote.candidate)
         is_new_voter = not (record.is_own_kind or self._votes_to_all or record.peer in election.voters)
@@ -226,7 +231,7 @@ class Elections(Part):
             if isinstance(change, Departure):
                 self.terms.remove_leader(group, change.peer)
             return
-        everyone, members = self._groups.members(group), self._electorate(group, election)
+        everyone, members = self._reach.members(group), self._electorate(group, election)
         plain = election.candidate and any(not everyone[peer].is_own_kind for peer in members)
         if isinstance(change, Arrival):
             self._recently_departed.welcome(group, change.peer, now)
@@ -268,7 +273,7 @@ class Elections(Part):
         """Before this node agrees to a candidate that uses another implementation, wait until all members with other
         implementations have sent their first election message. Otherwise the candidate could win although a better one
         has just appeared."""
-        everyone = self._groups.members(group)
+        everyone = self._reach.members(group)
         if self._votes_to_all or (candidate in everyone and everyone[candidate].is_own_kind):
             return
         known = election.voters | election.abstainers
@@ -334,7 +339,7 @@ class Elections(Part):
                         copies += 0 if peer in election.rivals else self._recently_departed.count(group, peer, now)
                     for _ in range(copies):
                         self._delivery.send(record, message_id, fields)
-        if ballot.elected is not None and (leader := self._directory.receiver(ballot.elected)) is not None:
+        if ballot.elected is not None and (leader := self._reach.receiver(ballot.elected)) is not None:
             self.terms.elected(group, leader, now)
 
 

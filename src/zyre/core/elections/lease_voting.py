@@ -10,7 +10,7 @@ for the duration of the requested lease, because a lease that it granted before 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
@@ -18,6 +18,7 @@ from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import PeerState
 from zyre.events import Leader, Leaderless
 from zyre.identity import PeerId
@@ -76,8 +77,12 @@ class Leases(Part):
     """Requests leases (locks with a time limit) for this node, and votes on the requests of other nodes. The list
     ``asides`` gets events that only subscribers receive, not readers of the node's event queue."""
 
-    def __init__(self, shared: Shared, terms: Terms, *, asides: list[object]) -> None:
+    def __init__(
+        self, shared: Shared, reach: Reach, is_too_large: Callable[[str], bool], terms: Terms, *, asides: list[object]
+    ) -> None:
         super().__init__(shared)
+        self._reach = reach
+        self._is_too_large = is_too_large
         profile = shared.profile
         self._wanted = FEATURE in profile.extensions
         self._own = profile.identity
@@ -151,7 +156,7 @@ class Leases(Part):
         """Tell the group's voters, including this node, that they may vote for other claimants."""
         self._voter_state(claim.group, claim.name).release(self._own, claim.term)
         fields = encode_extension(leases.Release(claim.group, claim.name, claim.term))
-        for record in () if self._groups.is_too_large(claim.group) else self._voting_peers(claim.group):
+        for record in () if self._is_too_large(claim.group) else self._voting_peers(claim.group):
             self._delivery.send(record, leases.RELEASE, fields)
 
     def withdraw(self, group: str) -> None:
@@ -170,7 +175,7 @@ class Leases(Part):
                 self._delivery.send(record, leases.RELEASE, encode_extension(release))
 
     def _voting_peers(self, group: str) -> Iterator[PeerRecord]:
-        return (record for record in self._groups.members(group).values() if FEATURE in record.extensions)
+        return (record for record in self._reach.members(group).values() if FEATURE in record.extensions)
 
     def _voter_state(self, group: str, name: str) -> VoterState:
         """Return the record of a lease, and mark it as the most recently used. The least recently used records are
@@ -185,7 +190,7 @@ class Leases(Part):
         """Request votes for a new lease or for a renewal. If this node has voted for another claimant, first wait until
         that claimant's lease has ended. In a group that is too large, wait until it is smaller."""
         voter_state = self._voter_state(claim.group, claim.name)
-        if self._groups.is_too_large(claim.group):
+        if self._is_too_large(claim.group):
             if not claim.held:
                 claim.give_up()
             again_at = now + _VOTE_TIMEOUT / _PER_LEASE
@@ -284,7 +289,7 @@ class Leases(Part):
     def _on_vote(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         vote = decode_extension(leases.Vote, frames[1])
         claim = self._claims.get((vote.group, vote.name))
-        if claim is None or vote.highest >= MOST_TERM or self._groups.is_too_large(vote.group):
+        if claim is None or vote.highest >= MOST_TERM or self._is_too_large(vote.group):
             return
         if vote.granted and (vote.term, vote.attempt) == (claim.term, claim.attempt):
             if vote.group in record.groups:

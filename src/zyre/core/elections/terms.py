@@ -16,7 +16,7 @@ known.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -24,6 +24,7 @@ from zyre.core.elections.lease_state import count_of, token_of
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.roster import Leadership
@@ -67,8 +68,10 @@ class Terms(Part):
     """Chooses a term (a number that increases with each new leader) when this node is elected. Reports another node's
     election when that node has sent its term."""
 
-    def __init__(self, shared: Shared) -> None:
+    def __init__(self, shared: Shared, reach: Reach, is_too_large: Callable[[str], bool]) -> None:
         super().__init__(shared)
+        self._reach = reach
+        self._is_too_large = is_too_large
         profile = shared.profile
         self._enabled = _FEATURE in profile.extensions
         self._own = profile.identity
@@ -193,7 +196,7 @@ class Terms(Part):
             self._send(record, terms.TERM, group, leader_term.term)
             return
         self.lead(group, now)
-        for member in self._groups.members(group).values():
+        for member in self._reach.members(group).values():
             if _FEATURE in member.extensions:
                 self._send(member, terms.TERM, group, leader_term.term)
 
@@ -201,7 +204,7 @@ class Terms(Part):
         """Whether to handle a peer's message about a term: this node and the peer must be members of the group, and the
         term must be valid. A group that is too large has no elections."""
         is_shared = group in self._groups.own and group in record.groups
-        return is_shared and term < _MOST and not self._groups.is_too_large(group)
+        return is_shared and term < _MOST and not self._is_too_large(group)
 
     def _on_ask(self, timer: _Ask, now: float) -> None:
         group, leader_term = timer
@@ -213,7 +216,7 @@ class Terms(Part):
 
     def _ask_leader(self, group: str, leader_term: LeaderTerm, now: float) -> None:
         """Ask a leader for its term, and repeat the question until the leader sends a term that is high enough."""
-        record = None if leader_term.leader is None else self._directory.receiver(leader_term.leader)
+        record = None if leader_term.leader is None else self._reach.receiver(leader_term.leader)
         if record is None:
             return
         self._send(record, terms.SEEN, group, leader_term.highest if record.peer in leader_term.announced else 0)

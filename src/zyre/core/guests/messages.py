@@ -18,6 +18,7 @@ from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.events import Event, Shout, Whisper, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.wire import zre
@@ -36,12 +37,14 @@ class GuestMessages(Component):
     def __init__(
         self,
         shared: Shared,
+        reach: Reach,
         *,
         table: GuestTable,
         dispatch: Dispatch,
         edition_of: Callable[[PeerId], int],
     ) -> None:
         super().__init__(shared)
+        self._reach = reach
         profile = shared.profile
         self._identity = profile.identity
         self._name = profile.name
@@ -153,7 +156,7 @@ class GuestMessages(Component):
     def gateways(self, group: str) -> list[PeerId]:
         """The nodes that are not members of a group themselves, but represent guests in it. This node is included even
         if it is a member, because it does not receive its own shouts."""
-        members = self._groups.members(group)
+        members = self._reach.members(group)
         return [gateway for gateway in self._table.gateways(group) if gateway not in members]
 
     def gateway_of(self, guest: PeerId) -> PeerRecord | None:
@@ -204,7 +207,7 @@ class GuestMessages(Component):
         sender, number = self._own(guest), self._take_number()
         if sender is None:
             return 0
-        members, gateways = self._groups.members(group), self._table.gateways(group)
+        members, gateways = self._reach.members(group), self._table.gateways(group)
         message = RelayedShout(sender.peer.octets, group, number)
         reached = {self._identity}
         for record in members.values():
@@ -285,7 +288,7 @@ class GuestMessages(Component):
         events.append(event)
 
     def _ready(self, peer: PeerId) -> PeerRecord | None:
-        return self._directory.receiver(peer)
+        return self._reach.receiver(peer)
 
     def _relay(self, record: PeerRecord, message: RelayedWhisper | RelayedShout, content: Iterable[bytes]) -> Outcome:
         if message.number and isinstance(message, RelayedShout):

@@ -15,6 +15,7 @@ from zyre.core.guests.messages import FEATURE, GuestMessages
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
 from zyre.events import Away, Back, Collision, Enter, Event
 from zyre.identity import PeerId
@@ -270,14 +271,19 @@ def _site_event(bridge: PeerId, name: str, site: str, peers: int) -> Event:
 
 
 def new_guest_relay(
-    shared: Shared, *, dispatch: Dispatch, access_control: AccessControl, await_entries: Callable[[Part], None]
+    shared: Shared,
+    reach: Reach,
+    *,
+    dispatch: Dispatch,
+    access_control: AccessControl,
+    await_entries: Callable[[Part], None],
 ) -> GuestRelay:
     table = GuestTable(shared)
     gateways = Gateways(shared, table=table, access_control=access_control)
     return GuestRelay(
         shared,
         table=table,
-        messages=GuestMessages(shared, table=table, dispatch=dispatch, edition_of=gateways.edition_of),
+        messages=GuestMessages(shared, reach, table=table, dispatch=dispatch, edition_of=gateways.edition_of),
         announcements=Announcements(shared, table),
         gateways=gateways,
         await_entries=await_entries,

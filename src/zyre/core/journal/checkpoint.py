@@ -11,6 +11,7 @@ a forged checkpoint can cause wrong state, but cannot run code.
 module moved, class renamed         a line in ``checkpoint_names``
 module or class removed             a line in ``RENAMED``, with "" for the new name
 attribute or enum member renamed    a line in ``checkpoint_names``
+attribute moved to another class    a line in ``checkpoint_names``
 attribute removed                   nothing: the stored value is ignored
 attribute added                     nothing, if the object is there when a machine is built, or the attribute is a field
                                     with a default; otherwise a line in ``ADDED``
@@ -32,7 +33,7 @@ from types import BuiltinMethodType, MappingProxyType, MethodType
 from typing import Any, Final, TypeAlias
 
 from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
-from zyre.core.journal.checkpoint_names import RENAMED, RENAMED_MEMBERS
+from zyre.core.journal.checkpoint_names import MOVED, RENAMED, RENAMED_MEMBERS
 from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
@@ -369,18 +370,28 @@ class _Thawer:
     def _fill_object(self, made: object, number: int) -> None:
         state = _state(self._nodes[number])
         today = self._today.nodes[self._places[number]][2] if number in self._places else {}
+        owner = _name_of(type(made))
         for name, frozen in state.items():
-            if _can_hold(made, name) and not self._is_wired(today.get(name)):
+            if (moved := MOVED.get(f"{owner}.{name}")) is not None:
+                self._move(frozen, *moved)
+            elif today and name not in today and _tag(frozen) in _WIRES:
+                continue  # a removed attribute; its method may be gone, too
+            elif _can_hold(made, name) and not self._is_wired(today.get(name)):
                 value = self.value(frozen)
                 if value is not None or frozen is None:  # None for a stored value means that its class was removed
                     setattr(made, name, value)
         for full_name, make in ADDED.items():
             kind, _, name = full_name.rpartition(".")
-            if kind == _name_of(type(made)) and name not in state:
+            if kind == owner and name not in state:
                 setattr(made, name, make(made))
         for name in getattr(made, "__dataclass_fields__", ()):
             if not hasattr(made, name):  # the class got this field after the checkpoint was stored
                 setattr(made, name, _default(type(made), name))
+
+    def _move(self, frozen: Frozen, owner: str, name: str) -> None:
+        """Give a stored value to the only object of the class ``owner``."""
+        place = _singles(self._today.nodes)[_load(owner)]
+        setattr(self._today.items[place], name, self.value(frozen))
 
     # -- creating immutable objects
 

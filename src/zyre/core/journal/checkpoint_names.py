@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["RENAMED", "RENAMED_MEMBERS"]
+__all__ = ["MOVED", "RENAMED", "RENAMED_MEMBERS"]
 
 _MODULES: Final = """
 core.absentees core.elections.election_messages
@@ -187,6 +187,7 @@ core.membership.membership.Membership vigil=failure_detector hearsay=peer_update
 core.membership.received_groups_and_headers.PeerUpdates _gate=_access_control
 core.membership.group_and_header_sync.StateSync _portrait=_own_hello _hearsay=_peer_updates
 core.messaging.bundles.Bundles _gate=_access_control
+core.messaging.delivery_reports.DeliveryReports companions=_checks
 core.messaging.chunks.ChunkedTransfers _arriving=_incoming _carriages=_queues
 core.messaging.chunks.ChunkedTransfers on_through=on_transfer_end on_unwelcome=on_never_accepted
 core.messaging.send_queue.Delivery carry=send_chunked
@@ -218,6 +219,14 @@ core.security.revocations.Revocations _noted=_confirmed _timed=_is_scheduled _pa
 core.subscriptions.Subscriptions watchers=subscribers
 """
 
+#: Attributes that went to another class. A node must have exactly one object of that class.
+_MOVED: Final = """
+core.overlay.connections.Connections core.overlay.upkeep.Upkeep _tokens=_tokens
+core.overlay.relay.Relay core.overlay.copies.Copies _streams=streams _behind=behind _serial=serial
+core.overlay.relay.Relay core.overlay.copies.Copies _stored=_stored _bytes=_bytes _swept_at=_swept_at
+core.overlay.watch.Watch core.overlay.isolation.Isolation _restarted_at=_restarted_at
+"""
+
 
 def _rows(table: str) -> list[list[str]]:
     return [line.split() for line in table.splitlines() if line]
@@ -239,3 +248,10 @@ RENAMED_MEMBERS: Final = {
 }
 """Maps the former name of an attribute or enum member to its current name. The former name follows the current full
 name of its class, separated by a dot."""
+
+MOVED: Final = {
+    f"zyre.{former}.{pair.partition('=')[0]}": (f"zyre.{owner}", pair.partition("=")[2])
+    for former, owner, *pairs in _rows(_MOVED)
+    for pair in pairs
+}
+"""Maps the former full name of an attribute to the class that has it now, and to its name there."""

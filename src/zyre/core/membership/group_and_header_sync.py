@@ -43,7 +43,12 @@ class StateSync(Part):
     """Sends changes of this node's groups and headers to its peers, and applies the changes of peers."""
 
     def __init__(
-        self, shared: Shared, *, everyone: Callable[[], Iterator[PeerRecord]], peer_updates: PeerUpdates
+        self,
+        shared: Shared,
+        *,
+        everyone: Callable[[], Iterator[PeerRecord]],
+        peer_updates: PeerUpdates,
+        publish: Callable[[float], None],
     ) -> None:
         super().__init__(shared)
         profile = shared.profile
@@ -55,8 +60,8 @@ class StateSync(Part):
         """Headers that must still be sent to peers, with their new values; None for removed headers."""
         self._tell_timed = False
         self._confirm_timed = False
-        self.companions: list[Callable[[float], None]] = []
-        """Functions to call after each change of this node's groups or headers."""
+        self._publish = publish
+        """Tells the members of a large cluster about a change of this node's groups or headers."""
 
     def handlers(self) -> Mapping[int, Handler]:
         if not self._wanted:
@@ -115,8 +120,7 @@ class StateSync(Part):
         """Ask all peers to confirm a change of this node's groups or headers."""
         for record in self._directory:
             record.unconfirmed = 0
-        for tell in self.companions:
-            tell(now)
+        self._publish(now)
         if self._wanted and not self._confirm_timed:
             self._confirm_timed = True
             self._timers.add(now + self._timing.confirm, _Timer.CONFIRM)

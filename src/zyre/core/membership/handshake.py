@@ -19,6 +19,7 @@ from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.membership import Membership
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import PENDING, READY, Violation
@@ -36,13 +37,14 @@ class Handshake(Part):
     """Checks each HELLO and beacon, and passes the accepted ones to Membership."""
 
     __slots__ = (
-        "_cluster",
         "_access_control",
+        "_cluster",
+        "_collisions",
         "_key_rotation",
         "_limits",
         "_membership",
         "_own",
-        "_collisions",
+        "_reach",
         "_revocations",
         "senders",
     )
@@ -50,6 +52,7 @@ class Handshake(Part):
     def __init__(
         self,
         shared: Shared,
+        reach: Reach,
         *,
         membership: Membership,
         access_control: AccessControl,
@@ -58,6 +61,7 @@ class Handshake(Part):
         revocations: Revocations,
     ) -> None:
         super().__init__(shared)
+        self._reach = reach
         profile = shared.profile
         self._own = profile.identity
         self._cluster = profile.cluster.name
@@ -222,7 +226,8 @@ class Handshake(Part):
         if message_id != zre.GOODBYE:
             self._counters.violations[Violation.STRANGER] += 1
             peer = read_identity(identity) if record is None else None
-            if peer is not None:
+            # A listed peer has not noticed the end of its connection, and gets a new one.
+            if peer is not None and self._reach.receiver(peer) is None:
                 self._membership.on_stranger(peer, now)
         elif record is not None:
             self._membership.on_goodbye(record)

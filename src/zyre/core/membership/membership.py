@@ -131,9 +131,13 @@ class Membership(Part):
         self.watch: tuple[Part, ...] = (self.failure_detector, verification, indirect_probe)
         """The components that find out whether peers are alive."""
 
-    def set_parts(self, parts: Iterable[Part]) -> None:
+    def set_parts(self, parts: Iterable[Part], large: LargeCluster) -> None:
         """Set the node's components. They are notified when a peer leaves, and those that have called ``await_entries``
-        also when a peer connects."""
+        also when a peer connects. ``large`` is the one among them that is asked before such a change.
+
+        They cannot be arguments of the constructor, because they also cause such changes through this object.
+        """
+        self.large = large
         self._parts = tuple(parts)
         self._exit_listeners = tuple(part.left for part in self._parts if type(part).left is not Part.left)
         self._unlisting_listeners = tuple(
@@ -314,8 +318,6 @@ class Membership(Part):
     def on_stranger(self, peer: PeerId, now: float) -> None:
         """Handle a message from an unknown peer. If the peer was removed because it slept or was unreachable, it still
         knows this node. So send HELLO to its last address."""
-        if self._directory.receiver(peer) is not None:  # a listed peer that has not noticed the end of its connection
-            return
         missed = self._directory.take_vanished(peer)
         if missed is not None:
             self.on_found(FoundPeer(peer, missed[0]), missed[1], now)

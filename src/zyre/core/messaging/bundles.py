@@ -17,6 +17,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.core.messaging.outgoing import RelayShouts
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import READY
 from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
@@ -31,12 +32,14 @@ EXTENSION: Final = "bundle"
 class Bundles(Part):
     """Sends and receives bundles: many messages in one frame."""
 
-    __slots__ = ("_bursting", "_access_control", "_guests", "_happenings", "_window", "relay")
+    __slots__ = ("_access_control", "_bursting", "_guests", "_happenings", "_reach", "_relay", "_window")
 
-    relay: RelayShouts
-
-    def __init__(self, shared: Shared, access_control: AccessControl, guests: GuestMessages) -> None:
+    def __init__(
+        self, shared: Shared, reach: Reach, relay: RelayShouts, access_control: AccessControl, guests: GuestMessages
+    ) -> None:
         super().__init__(shared)
+        self._reach = reach
+        self._relay = relay
         self._guests = guests
         self._happenings: list[Any] = self._events
         """The node's list of new events. Each received bundle is one ReceivedBundle in it."""
@@ -68,7 +71,7 @@ class Bundles(Part):
         """Send messages to a peer: whispers (messages to one peer) or, with a ``group``, shouts to that group. They are
         sent as one frame if the peer supports that. The caller must have checked with ``takes`` that the peer can get
         them. All messages must have equal numbers of frames."""
-        record = self._directory.receiver(peer)
+        record = self._reach.receiver(peer)
         if record is None or (group and group not in record.groups):
             self._counters.dropped["absent"] += len(contents)
             self._counters.ledger.refuse(len(contents))
@@ -93,7 +96,7 @@ class Bundles(Part):
     def shout_bundle(self, group: str, contents: Sequence[Content]) -> tuple[int, tuple[PeerId, ...]]:
         """Send shouts as one frame to each member that supports bundles. Returns the number of members that get them,
         and the members with full queues."""
-        sent, blocked = self.relay(group, contents, self._shout_to_connected)
+        sent, blocked = self._relay(group, contents, self._shout_to_connected)
         return sent, tuple(blocked)
 
     def _shout_to_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:

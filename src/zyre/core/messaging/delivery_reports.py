@@ -17,6 +17,7 @@ from typing import Final
 
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import Pressure
+from zyre.core.messaging.reliable import Reliable
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -39,7 +40,9 @@ class _Question(Enum):
 class DeliveryReports(Part):
     """Asks peers which messages have arrived, and answers such questions."""
 
-    def __init__(self, shared: Shared, announcer: Announcer) -> None:
+    def __init__(
+        self, shared: Shared, announcer: Announcer, reliable: Reliable, checks: tuple[Callable[[float], bool], ...]
+    ) -> None:
         super().__init__(shared)
         self._interval = shared.profile.config.timing.tally
         self._waits = shared.profile.config.when_full == "block"
@@ -48,7 +51,8 @@ class DeliveryReports(Part):
         self._withheld: dict[PeerId, delivery_reports.Tallied] = {}
         """Delivery reports that are delayed while the application reads too slowly. For each peer only the latest
         report is needed."""
-        self.companions: list[Callable[[float], bool]] = []
+        self._reliable = reliable
+        self._checks = checks
         """Other periodic checks for messages that are not confirmed. Each returns whether there are such messages."""
         self._announcer = announcer
         self._rests = False
@@ -58,6 +62,9 @@ class DeliveryReports(Part):
 
     def handlers(self) -> Mapping[int, Handler]:
         return {delivery_reports.TALLY: self._on_tally, delivery_reports.TALLIED: self._on_tallied}
+
+    def report_handlers(self) -> Mapping[type, ReportHandler]:
+        return {Pressure: self._on_pressure}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Question: self._on_due}
@@ -87,7 +94,7 @@ class DeliveryReports(Part):
         """Ask each peer that has not confirmed all messages how many have arrived. Returns whether to check again
         soon."""
         busy = False
-        for look in self.companions:
+        for look in self._checks:
             busy |= look(now)
         sent = self._counters.sent - self._delivery.not_data
         if self._sent == sent:  # nothing was sent since the last check, so skip the loop over all peers
@@ -114,7 +121,7 @@ class DeliveryReports(Part):
     def _answer(self, record: PeerRecord, answer: delivery_reports.Tallied) -> None:
         self._delivery.send(record, delivery_reports.TALLIED, delivery_reports.encode_tallied(answer))
 
-    def on_pressure(self, report: Pressure) -> None:
+    def _on_pressure(self, report: Pressure, now: float) -> None:
         """Delay the delivery reports while the application reads too slowly, so that peers send less. If it does not
         read at all (``asleep``), do not delay them."""
         self._pressed = self._waits and report.high and not report.asleep
@@ -122,6 +129,7 @@ class DeliveryReports(Part):
             withheld, self._withheld = self._withheld, {}
             for peer, answer in withheld.items():
                 self._answer(self._directory.by_id[peer], answer)
+        self._reliable.on_pressure(report, now)
 
     def left(self, record: PeerRecord) -> None:
         self._withheld.pop(record.peer, None)

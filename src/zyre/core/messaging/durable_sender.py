@@ -22,6 +22,7 @@ from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.reliable_stream import longer_wait
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import PeerState, Violation
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
@@ -54,8 +55,9 @@ class DurableSender(Part):
     """Sends the durable messages of one node. ``parts`` are all components for durable messages. Outcomes are added to
     ``reliable.settled``; None in place of an outcome means that the message is now on disk."""
 
-    def __init__(self, shared: Shared, reliable: Reliable, await_entries: Callable[[Part], None]) -> None:
+    def __init__(self, shared: Shared, reach: Reach, reliable: Reliable, await_entries: Callable[[Part], None]) -> None:
         super().__init__(shared)
+        self._reach = reach
         profile = shared.profile
         self.delivered = 0
         """Number of messages that peers have confirmed, including messages from before a restart."""
@@ -146,7 +148,7 @@ class DurableSender(Part):
         """Store a message and send it later. The result SENT means that it is being written to disk."""
         if not self._able:
             return Outcome.UNABLE
-        record = self._directory.receiver(peer)
+        record = self._reach.receiver(peer)
         if record is not None and EXTENSION not in record.extensions:
             self._counters.dropped["plain_peer"] += 1
             self._ledger.refuse()

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import TypeAlias
 
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.send_queue import LossCounter
@@ -25,6 +26,9 @@ from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.gaps import EXTENSION, TOTAL, TOTAL_OK, Total, TotalOk
 
 __all__ = ["Gaps"]
+
+#: Finds lost shouts of a process among the relayed copies; see ``overlay.copies``.
+RecoverShouts: TypeAlias = Callable[[PeerId, int, range], Iterable[tuple[int, list[Event]]]]
 
 
 @dataclass(slots=True)
@@ -50,13 +54,11 @@ class Pair:
 class Gaps(Part, LossCounter):
     """Tells peers this node's totals, and compares their totals with the messages that have arrived."""
 
-    recover: Callable[[PeerId, int, range], Iterable[tuple[int, list[Event]]]]
-    """Finds lost shouts of a process among the relayed copies; see ``overlay.relay``."""
-
-    def __init__(self, shared: Shared, await_entries: Callable[[Part], None]) -> None:
+    def __init__(self, shared: Shared, await_entries: Callable[[Part], None], recover: RecoverShouts) -> None:
         super().__init__(shared)
         self._process = shared.profile.identity, shared.profile.incarnation
         self._await_entries = await_entries
+        self._recover = recover
         self.absences = Absences(shared.profile.config.limits.peers)
         self._pairs: dict[PeerId, Pair] = {}
         self._serial = 0
@@ -243,7 +245,7 @@ class Gaps(Part, LossCounter):
         settled = pair.settled + _heard(self._directory.by_id.get(peer))
         pair.settled += total.sent - settled
         if settled < total.sent and pair.broken_at in (None, settled):  # so it is the last messages that are missing
-            for place, events in self.recover(peer, pair.incarnation, range(settled + 1, total.sent + 1)):
+            for place, events in self._recover(peer, pair.incarnation, range(settled + 1, total.sent + 1)):
                 self._report(peer, name, place - 1 - settled)
                 self._events += events
                 settled = place - 1 + len(events)

@@ -9,6 +9,7 @@ from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.outqueue import SMALL
+from zyre.core.peers.reach import Reach
 from zyre.core.peers.sequence import LOWEST_MODULUS
 from zyre.core.states import READY
 from zyre.identity import PeerId
@@ -30,19 +31,19 @@ _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
 class Outgoing(Component):
     """Sends best-effort messages to a peer or a group."""
 
-    __slots__ = ("_guest_groups", "_guests", "relay")
+    __slots__ = ("_guest_groups", "_guests", "_reach", "_relay")
 
-    relay: RelayShouts
-
-    def __init__(self, shared: Shared, guests: GuestMessages) -> None:
+    def __init__(self, shared: Shared, reach: Reach, relay: RelayShouts, guests: GuestMessages) -> None:
         super().__init__(shared)
+        self._reach = reach
+        self._relay = relay
         self._guests = guests
         self._guest_groups = guests.by_group
 
     def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY:
-            record = self._directory.receiver(peer)
+            record = self._reach.receiver(peer)
             if record is None:
                 self._delivery.losses.skip_listed(peer, 1)
                 return self._guests.whisper(peer, content)
@@ -51,7 +52,7 @@ class Outgoing(Component):
     def tell(self, peers: Sequence[PeerId], content: tuple[bytes, ...]) -> tuple[int, list[PeerId]]:
         """Send one message of a service to several peers. Returns how many of them are connected, and those with full
         queues."""
-        receiver = self._directory.receiver
+        receiver = self._reach.receiver
         records = [record for peer in peers if (record := receiver(peer)) is not None]
         for peer in peers if len(records) < len(peers) else ():
             self._delivery.losses.skip_listed(peer, 1)
@@ -81,7 +82,7 @@ class Outgoing(Component):
         """Send a message to all members of a group. Returns the number of receivers, and the peers with full queues.
         Some members are guests, which have no node of their own. The nodes that represent them get the message for
         them."""
-        sent, blocked = self.relay(group, (content,), self._shout_to_connected)
+        sent, blocked = self._relay(group, (content,), self._shout_to_connected)
         if group in self._guest_groups:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
@@ -93,7 +94,7 @@ class Outgoing(Component):
 
     def shout_to(self, peer: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout to one member of the group, after ``shout`` has reported that the member's queue is full."""
-        record = self._directory.receiver(peer)
+        record = self._reach.receiver(peer)
         if record is None or group not in record.groups:
             self._delivery.losses.skip_listed(peer, 1)
             return self._guests.shout_to(peer, group, content)

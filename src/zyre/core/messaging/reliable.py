@@ -23,6 +23,7 @@ from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.counters import Ledger
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
 from zyre.core.states import PeerState, Violation
 from zyre.events import ReliableShout, ReliableWhisper
 from zyre.fates import Fate, Fates
@@ -66,10 +67,9 @@ class _Due(Enum):
 class Reliable(Part):
     """Sends and receives the reliable messages of one node. The outcomes of sent messages are added to ``settled``."""
 
-    def __init__(
-        self, shared: Shared, *, on_pressure: Callable[[Pressure], None], await_entries: Callable[[Part], None]
-    ) -> None:
+    def __init__(self, shared: Shared, reach: Reach, *, await_entries: Callable[[Part], None]) -> None:
         super().__init__(shared)
+        self._reach = reach
         profile = shared.profile
         self.settled = self._delivery.settled
         self._limits = profile.config.limits
@@ -88,7 +88,6 @@ class Reliable(Part):
         self._packing: list[PeerId] = []
         self._looking = False
         self._pressed = False
-        self._answer_pressure = on_pressure
         self._await_entries = await_entries
         self._delivery.on_refused[batch.BATCH] = self._on_refused
 
@@ -100,9 +99,6 @@ class Reliable(Part):
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due}
-
-    def report_handlers(self) -> Mapping[type, ReportHandler]:
-        return {Pressure: self._on_pressure}
 
     def refuse(self, messages: int) -> None:
         """Count messages that were not sent, because their receivers do not support reliable messages."""
@@ -134,7 +130,7 @@ class Reliable(Part):
 
     def post(self, peer: PeerId, ticket: int, group: str, content: tuple[bytes, ...], now: float) -> Outcome:
         """Send a reliable message. The result SENT means that it is stored; the outcome is reported later."""
-        record = self._directory.receiver(peer)
+        record = self._reach.receiver(peer)
         if record is None:
             return self._refuse("absent", Outcome.ABSENT)
         if EXTENSION not in record.extensions:
@@ -343,9 +339,8 @@ class Reliable(Part):
         ack = Ack(flags, flow.stream, self._life, flow.expected, flow.allowed, flow.credit)
         self._delivery.send(record, reliable.ACK, reliable.encode_ack(ack))
 
-    def _on_pressure(self, report: Pressure, now: float) -> None:
+    def on_pressure(self, report: Pressure, now: float) -> None:
         self._pressed = report.high
-        self._answer_pressure(report)
         if not report.high:
             for record in self._directory.ready():
                 flow = self._incoming.get(record.peer)

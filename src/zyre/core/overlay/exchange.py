@@ -22,6 +22,7 @@ from typing import Final
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.entry import Entry, entries_of, entry_of, notice
+from zyre.core.overlay.isolation import Isolation
 from zyre.core.overlay.link import Link
 from zyre.core.overlay.table import Table
 from zyre.core.own_addresses import is_link_local, is_loopback
@@ -59,17 +60,21 @@ class Round(Enum):
 class Exchange(Component):
     """Sends and handles STATUS, and publishes this node's own entry.
 
-    The owner sets two functions. ``on_twin`` is told the endpoint of another node with this node's identity.
-    ``is_reliable`` tells whether this node's table is good enough to be sent whole.
+    ``on_twin`` is told the endpoint of another node with this node's identity.
     """
 
-    on_twin: Callable[[Endpoint, float], None]
-    is_reliable: Callable[[float], bool]
-
-    def __init__(self, shared: Shared, table: Table, connections: Connections) -> None:
+    def __init__(
+        self,
+        shared: Shared,
+        table: Table,
+        connections: Connections,
+        isolation: Isolation,
+        on_twin: Callable[[Endpoint, float], None],
+    ) -> None:
         super().__init__(shared)
         self._profile, self._timing = shared.profile, shared.profile.config.timing
         self._table, self._connections = table, connections
+        self._isolation, self._on_twin = isolation, on_twin
         self.flags = 0
         """Flags of every STATUS."""
         self.is_growing = False
@@ -138,7 +143,7 @@ class Exchange(Component):
             self._table.about_self, self._version = None, rival.version
             self._table.be_patient()
             if rival.endpoint is not None and rival.incarnation != self._profile.incarnation:
-                self.on_twin(rival.endpoint, now)
+                self._on_twin(rival.endpoint, now)
         self.publish(now)
 
     # -- sending -------------------------------------------------------------------------------------------------
@@ -269,7 +274,7 @@ class Exchange(Component):
             self._connections.set_active(link)
             self.schedule(now)
         link.flags = flags
-        if flags & WANTS_WHOLE and self.is_reliable(now):
+        if flags & WANTS_WHOLE and self._isolation.is_reliable(now):
             self.send(link, now, WHOLE)
         if encoded:
             was_behind = flags & WHOLE and table.alive + 1 < _BEHIND * members
@@ -304,4 +309,4 @@ class Exchange(Component):
             is_due = rested >= self._timing.ask
         else:  # a cluster that always changes is never quiet
             is_due = min(rested, now - link.differs_since) >= self._timing.expired
-        return is_due and self.is_reliable(now)
+        return is_due and self._isolation.is_reliable(now)

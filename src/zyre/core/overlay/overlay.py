@@ -1,14 +1,19 @@
 """Large clusters (protocol extension ``roster``): a node knows all peers, but keeps connections to eight.
 
 In a small cluster this part does nothing. It begins when ``density`` finds the cluster large, or when a peer has
-begun, and then runs until the node stops.
+begun, and then runs until the node stops. Each component gets its collaborators when it is made, and uses only those
+above it in this list:
 
-    table        the entries of all members, and the events that they cause
+    copies       the stored copies of relayed shouts
     rings        which members are neighbours
+    table        the entries of all members, and the events that they cause
+    connections  the connected members
+    isolation    whether this node is cut off
     exchange     spreads entries, and builds the tree
-    watch        reports silent and departed members
-    connections  opens and closes connections
+    opening      opens connections
+    upkeep       closes idle connections
     relay        passes shouts on
+    watch        reports silent and departed members
     outsiders    peers that take no part
     greetings    keeps a new node from connecting to hundreds of others before it knows better
 """
@@ -27,21 +32,20 @@ from zyre.core.effects import FewDescriptors
 from zyre.core.membership.link_state import Links
 from zyre.core.membership.membership import LargeCluster, Membership
 from zyre.core.messaging.gaps import Gaps
-from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.density import Density
 from zyre.core.overlay.entry import RINGS
-from zyre.core.overlay.exchange import Exchange, Round
+from zyre.core.overlay.exchange import Round
 from zyre.core.overlay.greetings import Greetings, Turn
 from zyre.core.overlay.link import Link
+from zyre.core.overlay.members import Members
 from zyre.core.overlay.outsiders import Outsiders
 from zyre.core.overlay.relay import Relay
-from zyre.core.overlay.table import Table
+from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.overlay.watch import Watch
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
-from zyre.endpoint import Endpoint
 from zyre.events import ExitReason
 from zyre.identity import PeerId
 from zyre.wire import roster
@@ -91,11 +95,11 @@ class Overlay(Part, LargeCluster):
         self,
         shared: Shared,
         membership: Membership,
+        members: Members,
+        *,
         links: Links,
         announcer: Announcer,
         gaps: Gaps,
-        *,
-        on_twin: Callable[[Endpoint, float], None],
         needed: tuple[Callable[[], Iterable[PeerId]], ...],
         has_guests: Callable[[], bool],
     ) -> None:
@@ -112,19 +116,13 @@ class Overlay(Part, LargeCluster):
         self.needs_few_beacons = False
         """Whether this node has found its place in a large cluster."""
         self.density = Density(profile.config)
-        self.relay = relay = Relay(shared, gaps)
-        self.table = table = relay.table = Table(shared, membership, gaps, relay.is_awaited)
-        self.connections = connections = relay.connections = Connections(shared, membership, table, links)
-        self.exchange = exchange = relay.exchange = Exchange(shared, table, connections)
-        self._watch = Watch(shared, table, connections, exchange, announcer.announce_now)
-        self._outsiders = Outsiders(shared, membership, connections)
+        self.table, self.connections, self.exchange = members.table, members.connections, members.exchange
+        self._isolation, self._opening = members.isolation, members.opening
+        self._upkeep = Upkeep(shared, membership, members, links)
+        self.relay = Relay(shared, members, self._upkeep, gaps)
+        self._watch = Watch(shared, members, self._upkeep, announcer.announce_now)
+        self._outsiders = Outsiders(shared, membership, members.connections)
         self._greetings = Greetings(shared, membership)
-        connections.own_entry, connections.spread = exchange.own_entry, exchange.spread
-        connections.on_answered = self._on_answered
-        exchange.on_twin, exchange.is_reliable = on_twin, self._watch.is_reliable
-        self._directory.reach, self._groups.reach = connections.reach, connections.reach_group
-        self._groups.is_too_large = self._is_too_large
-        membership.large = self
         self._started_at = self._grown_at = self._checked_at = self._replaced_at = -NEVER
         self._added = self._examined = self._greeted = self._turn = 0
         self._is_lonely = True
@@ -137,7 +135,7 @@ class Overlay(Part, LargeCluster):
         if not self._is_able:
             return {}
         own = {roster.STATUS: self._on_status, roster.OTHERS: self._outsiders.on_others}
-        return {**own, **self.connections.handlers(), **self.relay.handlers()}
+        return {**own, **self._upkeep.handlers(), **self.relay.handlers()}
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
         return {FewDescriptors: self._on_few_descriptors}
@@ -167,7 +165,7 @@ class Overlay(Part, LargeCluster):
         self.exchange.flags = roster.SPARSE * is_sparse | roster.SHORT * (is_sparse and self.density.is_short(members))
         # Beacons alone can make a node sparse, even those of nodes that do not exist. Members have answered.
         is_large = is_sparse and members > _CROWD_SHARE * self._mesh
-        is_rare = self.needs_few_beacons = is_large and not self._is_lonely and not self._watch.is_searching(now)
+        is_rare = self.needs_few_beacons = is_large and not self._is_lonely and not self._isolation.is_searching(now)
         if is_sparse:
             self._greetings.waiting.clear()
         self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
@@ -227,7 +225,8 @@ class Overlay(Part, LargeCluster):
             if flags & roster.WHOLE:  # a new node then stops its beacons at once
                 self._follow_density(now)
 
-    def _is_too_large(self, group: str) -> bool:
+    def is_too_large(self, group: str) -> bool:
+        """Whether a group has too many members for a protocol in which each talks to all others."""
         if not self.is_running:
             return False
         members = len(self._directory.listed_in(group)) + len(self._groups.connected(group))
@@ -288,7 +287,7 @@ class Overlay(Part, LargeCluster):
             self.on_stranger(now, is_new=found_by == "beacon")
         if not self.density.is_sparse:
             return found_by != "beacon" or self._greetings.admits(found, now)
-        is_searching = self._is_lonely or self._watch.is_searching(now)
+        is_searching = self._is_lonely or self._isolation.is_searching(now)
         if self._greeted >= _GREETED or not (is_searching or self.table.rings.would_adjoin(found.peer)):
             return False
         self._greeted += 1
@@ -307,13 +306,17 @@ class Overlay(Part, LargeCluster):
 
     def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
         self._greetings.on_answer(record, now)
-        return self.connections.on_hello(record, hello_fields, now)
+        if not self._opening.on_hello(record, hello_fields, now):
+            return False
+        assert record.overlay is not None
+        self._on_answered(record.overlay, now)
+        return True
 
     def on_former_link(self, identity: bytes) -> None:
         """Connect to a listed peer that asks about a direct connection. It has missed the end of its link, and would
         send nothing else until it gets an answer."""
         if (peer := read_identity(identity)) is not None:
-            self.connections.open(peer, self.connections.now)
+            self._opening.open(peer, self.connections.now)
 
     def hold(self, record: PeerRecord) -> None:
         if record.overlay is not None:
@@ -321,7 +324,8 @@ class Overlay(Part, LargeCluster):
 
     def on_resumed(self, record: PeerRecord, now: float) -> None:
         if record.overlay is not None:
-            self.connections.on_resumed(record.overlay, now)
+            self._opening.on_resumed(record.overlay)
+            self._on_answered(record.overlay, now)
 
     def keeps(self, record: PeerRecord, reason: ExitReason) -> bool:
         return self.is_running and self._watch.on_departure(record, reason, self.connections.now)
@@ -366,7 +370,7 @@ class Overlay(Part, LargeCluster):
             self._turn += _GREETED
             self._open_some(former[(int(self._own[:8], 16) + self._turn) % len(former) :], _GREETED, now)
         needed = chain.from_iterable([peers() for peers in self._needed])
-        connections.review(list(needed), wants_all, now)
+        self._upkeep.review(list(needed), wants_all, now)
         is_calm = all_answer and self.needs_few_beacons and not wants_all and not self.relay.is_busy
         is_calm = is_calm and (is_growing or self.exchange.is_quiet(now)) and not table.has_doubts
         interval = 2 * self._interval if is_calm else self._interval
@@ -378,7 +382,7 @@ class Overlay(Part, LargeCluster):
 
     def _open_some(self, peers: Iterable[PeerId], most: int, now: float) -> None:
         for peer in list(islice(peers, most)):
-            self.connections.open(peer, now)
+            self._opening.open(peer, now)
 
     def _choose_neighbours(self, rings: int, now: float) -> bool:
         """Connect to the neighbours in some rings. Returns whether all connected members answer."""

@@ -11,7 +11,7 @@ Timeouts use ``lived``, a clock that stands still while this process does.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 from operator import attrgetter
 from typing import Final
@@ -19,6 +19,7 @@ from typing import Final
 from zyre.core.effects import Probe
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.gaps import Gaps
+from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.entry import Entry, notice
 from zyre.core.overlay.rings import Rings
 from zyre.core.part import Component, Shared
@@ -47,16 +48,13 @@ _events: Final = attrgetter("events")
 
 
 class Table(Component):
-    """The entries of all other members.
+    """The entries of all other members."""
 
-    ``is_awaited`` tells whether last messages of a member that has left are still on their way.
-    """
-
-    def __init__(self, shared: Shared, membership: Membership, gaps: Gaps, is_awaited: Callable[[Entry], bool]) -> None:
+    def __init__(self, shared: Shared, membership: Membership, gaps: Gaps, copies: Copies) -> None:
         super().__init__(shared)
         profile = shared.profile
         self._membership, self._gaps = membership, gaps
-        self._is_awaited = is_awaited
+        self._copies = copies
         self._own, self.extensions = profile.identity, profile.extensions
         self._timing, self._limits = profile.config.timing, profile.config.limits
         self._is_scoped = profile.config.scope != "any"
@@ -268,7 +266,7 @@ class Table(Component):
 
     def _on_bad_news(self, entry: Entry) -> None:
         peer = entry.peer
-        if entry.state is State.GONE and not (entry.shouts and self._is_awaited(entry)):
+        if entry.state is State.GONE and not (entry.shouts and self._copies.is_awaited(entry, self.lived)):
             self._doubted.pop(peer, None)
             self._remove(peer, entry.reason, is_overdue=False)
         elif peer in self._directory.listed or peer in self._directory.by_id:
@@ -368,6 +366,8 @@ class Table(Component):
             entry = self.entries.get(peer)
             if self.is_alive(peer):  # the peer has entered again after its removal
                 del self._doubted[peer]
-            elif deadline <= due or (entry is not None and entry.shouts and not self._is_awaited(entry)):
+            elif deadline <= due or (
+                entry is not None and entry.shouts and not self._copies.is_awaited(entry, self.lived)
+            ):
                 del self._doubted[peer]
                 self._remove(peer, "expired" if entry is None else entry.reason, is_overdue=True)

@@ -13,15 +13,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from zyre.core.overlay.connections import Connections
-from zyre.core.overlay.entry import RINGS, Entry, entry_of
-from zyre.core.overlay.exchange import Exchange
+from zyre.core.overlay.entry import Entry, entry_of
 from zyre.core.overlay.link import Link
-from zyre.core.overlay.table import GRACE, Table
+from zyre.core.overlay.members import Members
+from zyre.core.overlay.table import GRACE
+from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
-from zyre.core.timers import NEVER
 from zyre.events import ExitReason, Returned
 from zyre.wire.roster import Details, Member, State, extension_bits
 
@@ -29,41 +28,17 @@ __all__ = ["Watch"]
 
 #: A member that runs, but cannot be reached, is no neighbour for this multiple of ``Timing.expired``.
 _AVOIDED: Final = 6.0
-#: After starting again, peers have this share of ``Timing.expired`` to become known again.
-_RELEARNING: Final = 0.7
-#: A node that still has a neighbour starts again at most once in this multiple of ``Timing.expired``. Otherwise nodes
-#: could tell each other of the same lost members without an end.
-_RESTART_PAUSE: Final = 6.0
-#: In a cluster of up to this many members, suspicions find all lost ones soon enough.
-_FEW: Final = 4 * RINGS
 
 
 class Watch(Component):
     """Reports silent and departed members. ``announce`` sends beacons, by which a cut-off node finds others."""
 
-    def __init__(
-        self, shared: Shared, table: Table, connections: Connections, exchange: Exchange, announce: Callable[[], None]
-    ) -> None:
+    def __init__(self, shared: Shared, members: Members, upkeep: Upkeep, announce: Callable[[], None]) -> None:
         super().__init__(shared)
         self._timing = shared.profile.config.timing
-        self._table, self._connections, self._exchange = table, connections, exchange
+        self._table, self._connections, self._exchange = members.table, members.connections, members.exchange
+        self._isolation, self._upkeep = members.isolation, upkeep
         self._announce = announce
-        self._restarted_at = -NEVER
-
-    def is_searching(self, now: float) -> bool:
-        """Whether this node has just started again, and looks for the members that it can still reach."""
-        return now < self._restarted_at + _RELEARNING * self._timing.expired
-
-    def is_reliable(self, now: float) -> bool:
-        """False if this node seems to be cut off, and has not started again yet."""
-        heard, links = self._connections.heard_by(now), self._connections.links.values()
-        if self._table.alive <= _FEW or self.is_searching(now):
-            return True
-        chosen = [link.record.quiet_at > heard for link in links if link.is_chosen]
-        if not chosen or 2 * sum(chosen) > len(chosen):
-            return True
-        has_company = any(link.record.quiet_at > heard and not link.record.awaits_hello for link in links)
-        return has_company and now < self._restarted_at + _RESTART_PAUSE * self._timing.expired
 
     def look(self, now: float) -> None:
         """Report the members that have been silent for too long."""
@@ -83,9 +58,8 @@ class Watch(Component):
 
     def _accuse(self, link: Link, reason: ExitReason, now: float) -> None:
         peer = link.record.peer
-        if not self.is_reliable(now):
-            self._restarted_at = now
-            self._table.doubt_all(_RELEARNING * self._timing.expired)
+        if not self._isolation.is_reliable(now):
+            self._isolation.restart(now)
             self._exchange.publish(now)
             self._announce()
             return
@@ -111,7 +85,7 @@ class Watch(Component):
         is_local = reason == "unreachable" and record.phase is ALIVE  # this node could not open a socket
         is_refuted = entry.state is State.ALIVE and (0 < link.accused < entry.version or peer in table.avoided)
         self._delivery.report_loss(record)
-        self._connections.close(record, entry if entry.public is not None else self._stand_in(record), flush=False)
+        self._upkeep.close(record, entry if entry.public is not None else self._stand_in(record), flush=False)
         if is_refuted or is_local:
             table.avoid(peer, self._timing.handshake if is_local else _AVOIDED * self._timing.expired)
             if peer in table.quiet:

@@ -62,7 +62,6 @@ class Directory:
         "by_id",
         "changed",
         "listed",
-        "reach",
         "_listed_in",
     )
 
@@ -87,8 +86,6 @@ class Directory:
         self.listed: dict[PeerId, Entry] = {}
         """The peers of a large cluster that are present without a connection. Call ``on_listed`` after a change."""
         self._listed_in: dict[str, tuple[PeerId, ...]] = {}
-        self.reach: Callable[[PeerId], PeerRecord | None] = self.by_id.get
-        """Connects to a listed peer; set by Overlay."""
 
     def on_listed(self) -> None:
         self.changed = True
@@ -106,14 +103,6 @@ class Directory:
 
     def listed_peers(self) -> Iterator[Peer]:
         return (entry.public for entry in self.listed.values() if entry.public is not None)
-
-    def receiver(self, peer: PeerId) -> PeerRecord | None:
-        """The record on which a message to a peer is sent; None if the peer is not present. Connects to a listed
-        peer."""
-        record = self.by_id.get(peer)
-        if record is not None and record.state is READY:
-            return record
-        return self.reach(peer) if peer in self.listed else None
 
     def add(self, record: PeerRecord) -> None:
         peer = record.peer

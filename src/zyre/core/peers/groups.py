@@ -43,7 +43,7 @@ class Departure(NamedTuple):
 class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
-    __slots__ = ("_members", "changes", "is_too_large", "own", "reach", "status", "watched")
+    __slots__ = ("_members", "changes", "own", "status", "watched")
 
     def __init__(self) -> None:
         self.changes: list[Arrival | Departure] = []
@@ -52,15 +52,8 @@ class Groups:
         self.own: dict[str, None] = {}
         self.status = 0
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
-        self.reach: Callable[[str], object] = self.connected
-        """Connects to all members of a group; set by Overlay."""
-        self.is_too_large: Callable[[str], bool] = self._is_never_too_large
-        """Whether a group has too many members for a protocol in which each talks to all others; set by Overlay."""
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""
-
-    def _is_never_too_large(self, group: str) -> bool:
-        return False
 
     def join(self, group: str) -> bool:
         """Add this node to a group. Returns False if it was already a member."""
@@ -88,11 +81,6 @@ class Groups:
         """
         for number, group in enumerate((group for group in groups if group in self.own), 1):
             yield group, (self.status + number) % _STATUS_MODULUS
-
-    def members(self, group: str) -> Mapping[PeerId, PeerRecord]:
-        """All peers in a group, for a caller that sends to each. In a large cluster, this connects to them."""
-        self.reach(group)
-        return self._members.get(group, _NO_MEMBERS)
 
     def connected(self, group: str) -> Mapping[PeerId, PeerRecord]:
         """The peers in a group to which this node is connected."""

@@ -128,7 +128,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         messaging/send_queue                    sent on_hold shedding
         messaging/chunks                        shedding_large
         messaging/gaps                          is_first_link owes_total
-        overlay/connections                     overlay awaits_hello
+        overlay/connections, overlay/opening    overlay awaits_hello
         peers/groups                            groups status
         peers/sequence                          received peer_sequence previous_link_received
         presence/timeouts                       phase quiet_at presumed_at

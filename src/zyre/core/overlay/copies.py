@@ -1,0 +1,146 @@
+"""The copies of relayed shouts that a node stores, by sender. This module sends nothing; see ``relay``."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Final
+
+from zyre.core.overlay.entry import Entry
+from zyre.core.overlay.stream import Stream, stream_of
+from zyre.core.part import Component, Shared
+from zyre.core.states import READY
+from zyre.events import Event, new_shout
+from zyre.identity import PeerId
+from zyre.roster import Peer
+from zyre.wire.extensions import decode_extension
+from zyre.wire.relay import Relayed
+from zyre.wire.zre import HEADER_SIZE
+
+__all__ = ["STORED", "Copies", "decode_copy"]
+
+#: Seconds for which a node stores a copy: longer than a peer may be silent without being gone.
+STORED: Final = 60.0
+#: Seconds for which a node remembers its position in the stream of an absent sender, so that it delivers no copy twice.
+_REMEMBERED: Final = 600.0
+#: Memory of a stored copy besides its content, in bytes.
+_OVERHEAD: Final = 256
+#: Small copies are decoded once for all nodes of a process.
+_LONGEST_CACHED: Final = 4096
+
+
+@lru_cache(maxsize=64)
+def _decode_cached(fields: bytes) -> Relayed:
+    return decode_extension(Relayed, bytes(HEADER_SIZE) + fields)
+
+
+def decode_copy(fields: bytes) -> Relayed:
+    return (_decode_cached if len(fields) <= _LONGEST_CACHED else _decode_cached.__wrapped__)(fields)
+
+
+class Copies(Component):
+    """The streams of all senders. Each parameter ``lived`` is the present value of ``Table.lived``."""
+
+    def __init__(self, shared: Shared) -> None:
+        super().__init__(shared)
+        profile = shared.profile
+        self._own = profile.identity.octets
+        self._name = stream_of(profile.identity, profile.incarnation)
+        self._most_bytes, self._most_streams = profile.config.limits.link_bytes // 2, profile.config.limits.members
+        self.streams: dict[bytes, Stream] = {}
+        """In the order of their last progress."""
+        self.behind: dict[bytes, Stream] = {}
+        self._stored: deque[tuple[float, Stream, int]] = deque()
+        self._bytes = 0
+        self.serial = 0
+        """Counts the progress of all streams. A link's ``heads_told`` is the value at its last HEADS."""
+        self._swept_at = 0.0
+
+    def stream(self, name: bytes, head: int, source: PeerId, lived: float) -> Stream | None:
+        """The stream of another node, of which ``source`` has the shout with the number ``head``."""
+        stream = self.streams.get(name)
+        if name == self._name or (stream is None and len(self.streams) >= self._most_streams):
+            return None
+        if stream is None:
+            stream = self.streams[name] = Stream(name, lived)
+        if head >= stream.next:
+            if name not in self.behind:
+                self.behind[name], stream.moved_at = stream, lived
+            stream.head, stream.source = max(stream.head, head), source
+        return stream
+
+    def on_progress(self, name: bytes, stream: Stream, lived: float) -> None:
+        self.serial += 1
+        stream.serial, stream.moved_at = self.serial, lived
+        self.streams.pop(name, None)
+        self.streams[name] = stream
+
+    def store(self, stream: Stream, number: int, fields: bytes, now: float, lived: float) -> None:
+        stream.copies[number] = now, fields
+        self._stored.append((lived, stream, number))
+        self._bytes += len(fields) + _OVERHEAD
+        while self._bytes > self._most_bytes and len(self._stored) > 1:
+            self._drop_oldest()
+
+    def forget_old(self, lived: float) -> None:
+        while self._stored and lived >= self._stored[0][0] + STORED:
+            self._drop_oldest()
+        if lived >= self._swept_at + STORED:
+            self._forget_absent_senders(lived)
+
+    def _drop_oldest(self) -> None:
+        _, stream, number = self._stored.popleft()
+        at, fields = stream.copies.pop(number)
+        stream.mark(number, at)
+        self._bytes -= len(fields) + _OVERHEAD
+
+    def _forget_absent_senders(self, lived: float) -> None:
+        self._swept_at = lived
+        for name, stream in list(self.streams.items()):
+            if lived >= stream.moved_at + _REMEMBERED and not self.is_running(name, stream):
+                del self.streams[name]
+
+    def is_running(self, name: bytes, stream: Stream) -> bool:
+        return name == self._name or self.sender_of(stream) is not None
+
+    def sender_of(self, stream: Stream) -> Peer | None:
+        """The sender of a stream; None if that process is not present."""
+        entry = self._directory.listed.get(stream.peer)
+        if entry is not None:
+            return entry.public if entry.incarnation == stream.incarnation else None
+        record = self._directory.by_id.get(stream.peer)
+        is_here = record is not None and record.state is READY and record.incarnation == stream.incarnation
+        return record.to_public() if record is not None and is_here else None
+
+    def events_of(self, stream: Stream, sender: Peer, copy: Relayed) -> list[Event]:
+        if copy.group not in self._groups.own:
+            return []
+        stream.shown = copy.number
+        return [new_shout(stream.peer, sender.name, copy.group, content) for content in copy.contents]
+
+    def index_in(self, served: bytes) -> int | None:
+        """The position of this node among the served peers of a copy."""
+        size = len(self._own)
+        starts = range(0, len(served), size) if self._own in served else ()
+        return next((at // size for at in starts if served.startswith(self._own, at)), None)
+
+    def recover(self, peer: PeerId, incarnation: int, lost: range) -> Iterator[tuple[int, list[Event]]]:
+        """Find copies of shouts that were lost on a connection. ``lost`` has their positions among all messages of the
+        sender to this node. Yields the position and the events of each copy."""
+        stream = self.streams.get(stream_of(peer, incarnation))
+        if stream is None or (sender := self.sender_of(stream)) is None:
+            return
+        for number in sorted(number for number in stream.copies if stream.shown < number < stream.next):
+            copy = decode_copy(stream.copies[number][1])
+            index = self.index_in(copy.served)
+            if index is not None and index < len(copy.places) and copy.places[index] in lost:
+                yield copy.places[index], self.events_of(stream, sender, copy)
+
+    def is_awaited(self, farewell: Entry, lived: float) -> bool:
+        """Whether a listed member that has left has sent shouts that this node lacks."""
+        entry = self._directory.listed.get(farewell.peer)
+        if entry is None:
+            return False
+        stream = self.stream(stream_of(entry.peer, entry.incarnation), farewell.shouts, entry.peer, lived)
+        return stream is not None and stream.next <= farewell.shouts

@@ -1,0 +1,45 @@
+"""Builds the lower half of the overlay: the components that know the members of a large cluster and connect to them.
+
+A node makes these before its components that send, which need ``opening``. It makes ``Overlay`` after them, because a
+connection may close only when they have no message for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from zyre.core.membership.membership import Membership
+from zyre.core.messaging.gaps import Gaps
+from zyre.core.overlay.connections import Connections
+from zyre.core.overlay.copies import Copies
+from zyre.core.overlay.exchange import Exchange
+from zyre.core.overlay.isolation import Isolation
+from zyre.core.overlay.opening import Opening
+from zyre.core.overlay.table import Table
+from zyre.core.part import Shared
+from zyre.endpoint import Endpoint
+
+__all__ = ["Members", "new_members"]
+
+
+class Members(NamedTuple):
+    """Each component uses only those before it."""
+
+    copies: Copies
+    table: Table
+    connections: Connections
+    isolation: Isolation
+    exchange: Exchange
+    opening: Opening
+
+
+def new_members(
+    shared: Shared, membership: Membership, copies: Copies, gaps: Gaps, on_twin: Callable[[Endpoint, float], None]
+) -> Members:
+    table = Table(shared, membership, gaps, copies)
+    connections = Connections(shared)
+    isolation = Isolation(shared.profile.config.timing, table, connections)
+    exchange = Exchange(shared, table, connections, isolation, on_twin)
+    opening = Opening(shared, membership, table, connections, exchange)
+    return Members(copies, table, connections, isolation, exchange, opening)

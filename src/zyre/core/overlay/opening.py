@@ -1,0 +1,136 @@
+"""Opens connections to listed peers when they are needed. Programs get no event for that.
+
+Messages wait until the peer has answered, because another process may have its port by now.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Final
+
+from zyre.core.admission.hello import HelloFields
+from zyre.core.membership.membership import Membership
+from zyre.core.overlay.connections import Connections
+from zyre.core.overlay.exchange import Exchange
+from zyre.core.overlay.link import Link
+from zyre.core.overlay.table import Table
+from zyre.core.own_addresses import is_link_local, without_scope
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import READY
+from zyre.endpoint import Endpoint
+from zyre.events import Returned
+from zyre.identity import PeerId
+from zyre.wire import roster, zre
+
+__all__ = ["Opening"]
+
+#: Messages that a new HELLO makes unnecessary.
+_IN_HELLO: Final = (zre.HELLO, zre.JOIN, zre.LEAVE)
+#: No sequence number follows this one.
+_NO_SEQUENCE: Final = -2
+
+
+class Opening(Component):
+    """Connects to members. Implements ``Reach`` for the components that send."""
+
+    def __init__(
+        self, shared: Shared, membership: Membership, table: Table, connections: Connections, exchange: Exchange
+    ) -> None:
+        super().__init__(shared)
+        self._membership = membership
+        self._table, self._connections, self._exchange = table, connections, exchange
+
+    def receiver(self, peer: PeerId) -> PeerRecord | None:
+        record = self._directory.by_id.get(peer)
+        if record is not None and record.state is READY:
+            return record
+        return self.reach(peer) if peer in self._directory.listed else None
+
+    def members(self, group: str) -> Mapping[PeerId, PeerRecord]:
+        """Connect to all members of a group, and keep the connections for a while."""
+        now = self._connections.now
+        for peer in self._directory.listed_in(group):
+            self.open(peer, now)
+        members = self._groups.connected(group)
+        for record in members.values() if self._connections.links else ():
+            if record.overlay is not None:
+                record.overlay.used_at = now
+        return members
+
+    def reach(self, peer: PeerId) -> PeerRecord | None:
+        """Connect to a listed peer, because something is sent to it. None if that is impossible."""
+        now = self._connections.now
+        record = self.open(peer, now)
+        if record is not None and record.overlay is not None:
+            record.overlay.used_at = now
+        return record
+
+    def open(self, peer: PeerId, now: float) -> PeerRecord | None:
+        entry = self._directory.listed.get(peer)
+        if entry is None or entry.endpoint is None:
+            return None
+        record = self._directory.by_id.get(peer)
+        if record is None:
+            holder = self._directory.at_endpoint(entry.endpoint)
+            is_own = entry.endpoint.text == self._own_hello.endpoint_for(entry.endpoint)
+            if is_own or (holder is not None and holder.state is READY and not holder.awaits_hello):
+                self._exchange.spread(self._table.report(peer, roster.State.SUSPECTED, "replaced"), now)
+                return None
+            record = self._membership.greet(peer, self._with_interface(entry.endpoint), now)
+            if record is None:
+                return None
+        record.awaits_hello = True
+        self._connect(record, now)
+        return record
+
+    def _with_interface(self, endpoint: Endpoint) -> Endpoint:
+        """A link-local address needs the name of an interface of this computer: the one that leads to other peers."""
+        if not is_link_local(endpoint.host):
+            return endpoint
+        names = (record.endpoint.host.partition("%")[2] for record in self._directory)
+        name = next(filter(None, names), "")
+        return replace(endpoint, host=f"{without_scope(endpoint.host)}%{name}") if name else endpoint
+
+    def _connect(self, record: PeerRecord, now: float) -> None:
+        """Turn a listed peer into a connected one."""
+        entry = self._directory.listed.pop(record.peer)
+        assert entry.public is not None
+        self._directory.on_listed()
+        if record.peer in self._table.quiet:
+            self._table.quiet.discard(record.peer)
+            self._events.append(Returned(record.peer, entry.public.name))
+        self._connections.hold(self._connections.add(record, now))
+        self._membership.admit_listed(record, entry.public, entry.incarnation, now)
+
+    def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
+        """Handle the HELLO of a peer that is listed, or to which a connection is being opened. Returns False if the
+        peer counts as new, because it has restarted."""
+        if (entry := self._directory.listed.get(record.peer)) is not None:
+            if entry.incarnation != hello_fields.incarnation:
+                self._table.unlist(record.peer, "replaced")
+                return False
+            self._connect(record, now)
+        record.awaits_hello = False
+        self._membership.apply_hello(record, hello_fields, now)
+        return True
+
+    def on_resumed(self, link: Link) -> None:
+        """Handle a further HELLO of a connected member, which had closed its connection, and lost what it knew of
+        it."""
+        link.token, link.told, link.is_new, link.heads_told, link.others_told = 0, None, True, 0, 0
+
+    def ignore_rest(self, link: Link, now: float) -> None:
+        """Accept nothing more from a connection that the peer has closed, because its messages are accounted for."""
+        if not link.record.awaits_hello:
+            self.reopen(link, now)
+        link.record.received = _NO_SEQUENCE
+
+    def reopen(self, link: Link, now: float) -> None:
+        record = link.record
+        backlog = tuple(held for held in record.backlog if held[0] not in _IN_HELLO)
+        self._connections.hold(link)
+        self._membership.reopen(record, record.endpoint)
+        record.backlog, record.awaits_hello, record.awaits_count = backlog, True, False
+        link.token, link.told, link.is_new, link.opened_at = 0, None, True, now

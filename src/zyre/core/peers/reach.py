@@ -1,0 +1,21 @@
+"""The interface by which components get the peers to which they send."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Protocol
+
+from zyre.core.peers.peer import PeerRecord
+from zyre.identity import PeerId
+
+__all__ = ["Reach"]
+
+
+class Reach(Protocol):
+    """Finds present peers. In a large cluster it also connects to them; see ``overlay.opening``."""
+
+    def receiver(self, peer: PeerId) -> PeerRecord | None:
+        """The record on which a message to a peer is sent; None if the peer is absent or cannot be reached."""
+
+    def members(self, group: str) -> Mapping[PeerId, PeerRecord]:
+        """All peers in a group, for a caller that sends to each."""
