@@ -4,16 +4,23 @@ import base64
 import gzip
 import io
 import struct
+import subprocess
 import zlib
 
 from PIL import Image, PngImagePlugin, TiffImagePlugin
 
 from tests.pages.content import PLACE, exif, ffmpeg, landscape
+from zyre.web.files.media.places import SIDECARS
 
 NORTH, EAST = "47.376912", "8.541734"
 ISO = f"+{NORTH}+00{EAST}/"
 CITY = f"<p:City>{PLACE.decode()}</p:City>"
 SUBTITLES = f"1\n00:00:00,000 --> 00:00:00,900\n[iso: 100] [latitude: {NORTH}] [longitude: {EAST}]\n"
+#: As people and links write them.
+COORDINATES = (
+    *("47,3769° N 8,5417° O", "Breite: 47,3769\nLänge: 8,5417", "?ll=47.3769%2C8.5417", "?y=47.3769&x=-8.5417"),
+    *("N 47° 22.614 E 008° 32.502", "47°22\u201937\u201dN 8°32\u201930\u201dE", "47%C2%B022'36.8N"),
+)
 
 
 def tells_place(data):
@@ -22,6 +29,11 @@ def tells_place(data):
     return any(word in letters for word in (PLACE[:7], PLACE[7:], b"376912", b"541734")) or any(
         part in data for part in packed
     )
+
+
+def played(path):
+    """The checksum of the frames of a film, and the warnings of the player."""
+    return subprocess.check_output(["ffmpeg", "-v", "warning", "-i", path, "-f", "md5", "-"], stderr=subprocess.STDOUT)
 
 
 def picture(kind="JPEG", **options):
@@ -99,7 +111,7 @@ def with_route(codec=b"gpmd", fields=b"", **options):
 
 
 def pictures():
-    """The computer cleans all of these."""
+    """The computer cleans all of these. Browsers refuse TIFF, and clean the others."""
     place, photoshop = PLACE.decode(), b"Photoshop 3.0\0"
     city = f'p:City = "\u0422\u043c {place} \u6771"'  # their low bytes are a quote and a bracket
     nikon = b"Nikon\0\2\x10\0\0MM\0*" + struct.pack(">IHHHIII", 8, 1, 0x39, 7, len(PLACE), 26, 0) + PLACE
@@ -153,8 +165,22 @@ def movies():
     }
 
 
-def withheld():
+def harmless():
+    """The computer and browsers leave all of these unchanged."""
     return {
+        "words.txt": b"The free world",
+        "numbers.txt": b"Mia, 14.07.2024 to 16.07.2024, f/2.8, 1,2000,3,4000,5",
+        "empty.svg": b"<svg xmlns='http://www.w3.org/2000/svg'/>",
+        "empty.pdf": b"%PDF-1.7",
+        "live.mov": with_route(b"mebx", b"mdtacom.apple.quicktime.still-image-time"),
+    }
+
+
+def withheld():
+    """The computer and browsers refuse all of these."""
+    return {
+        **{f"any{ending}": b"notes" for ending in SIDECARS},
+        **{f"coordinates {number}.txt": text.encode() for number, text in enumerate(COORDINATES)},
         "a.jpg.XMP": xmp(),
         "a.jpg.json": f'{{"geoData": {{"latitude": {NORTH}}}}}'.encode(),
         "a.srt": SUBTITLES.encode(),

@@ -48,22 +48,26 @@ def test_places_in_the_notes_of_photo_programs_are_removed(tmp_path):
     assert all(word in data for word in (b'Rating="4"', b"<dc:title>Lake</dc:title>", b"Boat"))
 
 
-@pytest.mark.parametrize(
-    "place",
-    [
-        *("47,3769° N 8,5417° O", "Breite: 47,3769\nLänge: 8,5417", "?ll=47.3769%2C8.5417", "?y=47.3769&x=-8.5417"),
-        *("N 47° 22.614 E 008° 32.502", "47°22\u201937\u201dN 8°32\u201930\u201dE", "47%C2%B022'36.8N"),
-    ],
-)
+@pytest.mark.parametrize("place", cases.COORDINATES)
 def test_coordinates_are_found_as_people_and_links_write_them(tmp_path, place):
     kept = b"Mia, 14.07.2024 to 16.07.2024, f/2.8, 1,2000,3,4000,5: "
     remove_place(path := photo(tmp_path / "a.jpg", (8, 8), xmp=XMP.replace(b"Lake", kept + place.encode())))
     title = path.read_bytes().split(b"dc:title>")[1]
     assert title.startswith(kept)
     assert not set(title.removeprefix(kept)) & set(b"0123456789")
-    (tmp_path / "a.txt").write_bytes(place.encode())
-    with pytest.raises(Withheld):
-        place_patches(tmp_path / "a.txt")
+
+
+def test_files_that_cannot_be_cleaned_are_withheld(tmp_path):
+    for name, data in cases.withheld().items():
+        (tmp_path / name).write_bytes(data)
+        with pytest.raises(Withheld):
+            place_patches(tmp_path / name)
+
+
+def test_files_without_a_place_stay_unchanged(tmp_path):
+    for name, data in cases.harmless().items():
+        (tmp_path / name).write_bytes(data)
+        assert place_patches(tmp_path / name) == (), name
 
 
 def test_compressed_notes_of_a_png_are_removed(tmp_path):
@@ -140,18 +144,15 @@ def test_each_kind_of_note_loses_only_the_place(tmp_path):
                 assert [*ElementTree.fromstring(after.info["xmp"].decode(name[:-4]))[0][0].attrib.values()] == ["Mia"]
     for name, data in cases.movies().items():
         assert b"pixels" in cleaned(tmp_path / name, data)
-    (tmp_path / "live.mov").write_bytes(cases.with_route(b"mebx", b"mdtacom.apple.quicktime.still-image-time"))
-    assert place_patches(tmp_path / "live.mov") == ()
 
 
 @needs_ffmpeg
 @pytest.mark.slow
 def test_real_films_play_as_before(tmp_path):
     for path in cases.real_films(tmp_path):
-        command = ["ffmpeg", "-v", "warning", "-i", path, "-f", "md5", "-"]
-        before = subprocess.check_output(command, stderr=subprocess.STDOUT)
+        before = cases.played(path)
         cleaned(path, path.read_bytes())
-        assert subprocess.check_output(command, stderr=subprocess.STDOUT) == before
+        assert cases.played(path) == before
 
 
 def test_a_file_that_gets_its_place_while_it_is_sent_is_broken_off(tmp_path):

@@ -6,7 +6,6 @@ from tests.pages import place_cases as cases
 from tests.pages.content import needs_ffmpeg
 from tests.pages.place_cases import box
 from zyre.web import serve
-from zyre.web.files.media.places import SIDECARS
 
 image = pytest.importorskip("PIL.Image", reason="makes the photos")
 pytestmark = pytest.mark.slow
@@ -108,7 +107,7 @@ def test_a_film_has_the_same_positions_without_its_place(give, tmp_path):
 
 
 def test_other_files_stay_unchanged(give, tmp_path):
-    files = {"a.txt": b"The free world", "b.svg": b"<svg xmlns='http://www.w3.org/2000/svg'/>", "c.pdf": b"%PDF-1.7"}
+    files = cases.harmless()
     for name, content in files.items():
         (tmp_path / name).write_bytes(content)
     for prepare in ("withoutPlace", "upright"):
@@ -124,14 +123,20 @@ def test_a_photo_of_an_unknown_kind_is_not_sent_with_its_place(give, tmp_path):
 
 @needs_ffmpeg
 def test_a_browser_passes_the_same_cases_as_the_computer(give, tmp_path):
-    withheld = cases.withheld() | {f"any{ending}": b"notes" for ending in SIDECARS}
+    withheld = cases.withheld()
     files = cases.pictures() | cases.movies() | withheld
     for name, data in files.items():
         (tmp_path / name).write_bytes(data)
     paths = [tmp_path / name for name in files] + cases.real_films(tmp_path)
+    pictures, movies = cases.pictures(), cases.movies()
     for before, after in zip(paths, give("withoutPlace", *paths), strict=True):
         if before.name in withheld or before.suffix in (".tif", ".tiff", ".mkv", ".webm"):
             assert "cannot remove the place" in after.name
+            continue
+        assert not cases.tells_place(after.read_bytes()), before.name
+        if before.name in pictures:
+            assert pixels(after) == pixels(before), before.name
+        elif before.name in movies:
+            assert after.read_bytes().index(b"pixels") == before.read_bytes().index(b"pixels"), before.name
         else:
-            assert not cases.tells_place(after.read_bytes()), before.name
-            assert (b"pixels" in after.read_bytes()) == (before.name in cases.movies())
+            assert cases.played(after) == cases.played(before), before.name

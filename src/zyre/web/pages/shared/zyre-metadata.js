@@ -248,6 +248,9 @@ async function route(file, tables) {
   return isText && !mentionsPlace(await lettersOf(new Blob(chunks.map((chunk) => file.slice(...chunk))))) ? [] : chunks;
 }
 
+// The beginning of Exif data without fields. Some programs refuse a picture that has only zeros there.
+const EMPTY_EXIF = "\0\0\0\0MM\0*\0\0\0\x08";
+
 /** Returns where a HEIC or AVIF picture has its Exif data and other notes. ``start`` is the position of ``buffer``. */
 function pictureNotes(buffer, start) {
   const view = new DataView(buffer), bytes = new Uint8Array(buffer), boxes = {}, notes = [];
@@ -255,11 +258,12 @@ function pictureNotes(buffer, start) {
     for (let at = 4; at + 8 <= bytes.length; at += view.getUint32(at) || bytes.length) boxes[text(bytes, at + 4, at + 8)] = at + 8;
     if (!boxes.iinf || !boxes.iloc) throw boxes;
     let at = boxes.iinf + 4;
-    const items = new Set(), isWide = bytes[boxes.iinf] > 0;
+    const items = new Map(), isWide = bytes[boxes.iinf] > 0;
     let count = isWide ? view.getUint32(at) : view.getUint16(at);
     for (at += isWide ? 4 : 2; count--; at += view.getUint32(at)) { // "infe": size, name, version, id, protection, type
       const hasLongId = bytes[at + 8] > 2, type = at + (hasLongId ? 18 : 16);
-      if (/Exif|mime|uri |jumb/.test(text(bytes, type, type + 4))) items.add(hasLongId ? view.getUint32(at + 12) : view.getUint16(at + 12));
+      const kind = text(bytes, type, type + 4);
+      if (/Exif|mime|uri |jumb/.test(kind)) items.set(hasLongId ? view.getUint32(at + 12) : view.getUint16(at + 12), kind);
     }
     const version = bytes[boxes.iloc], sizes = view.getUint16(boxes.iloc + 4);
     at = boxes.iloc + 6;
@@ -275,6 +279,7 @@ function pictureNotes(buffer, start) {
       for (let extents = read(2); extents--; ) {
         if (version) read(sizes & 15);
         const from = base + read(sizes >> 12), size = read((sizes >> 8) & 15);
+        if (items.get(id) === "Exif" && size >= EMPTY_EXIF.length) notes.push([from, from + EMPTY_EXIF.length, EMPTY_EXIF]);
         if (items.has(id)) notes.push([from, from + size]);
       }
     }
