@@ -14,13 +14,14 @@ from urllib.parse import quote
 from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
 from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Response
-from starlette.staticfiles import StaticFiles
+from starlette.staticfiles import NotModifiedResponse, StaticFiles
 from starlette.types import Scope
 
 from zyre.support.disk.left_out import LeftOut, is_own_file
 from zyre.web.files.listing import PRIVATE, is_among
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.files.private_files import has_private_content, has_private_name
+from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import content_type
 
 __all__ = ["SiteFiles"]
@@ -59,12 +60,24 @@ class SiteFiles(StaticFiles):
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
         self._sources = Sources(folder)
+        self._compressor = Compressor()
         self._has_warned = False
         self._unlisted = LeftOut(f"not listed from {folder}")
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a file, or a list of the files in a folder. Browsers must ask each time whether the file has changed,
         so that a changed page appears at once."""
+        request = Headers(scope=scope)
+        try:
+            original = await self._uncompressed(path, scope)
+            response = await self._compressor.encode(original, request)
+        except OSError:  # it was deleted a moment ago, or this program may not read it
+            raise HTTPException(404) from None
+        if response is not original and self.is_not_modified(response.headers, request):
+            return NotModifiedResponse(response.headers)
+        return response
+
+    async def _uncompressed(self, path: str, scope: Scope) -> Response:
         edit = self.edit_page if "text/html" in Headers(scope=scope).get("accept", "") else None
         try:
             # An edited page can change although its file does not, so the browser's copy is never good enough.
@@ -79,8 +92,6 @@ class SiteFiles(StaticFiles):
             if error.status_code != 404:
                 raise
             return await asyncio.to_thread(self._list, path, scope)
-        except OSError:  # it was deleted a moment ago, or this program may not read it
-            raise HTTPException(404) from None
         response.headers["Cache-Control"] = "no-cache"
         return response
 

@@ -15,7 +15,7 @@ from typing import Final
 
 from starlette.applications import Starlette
 from starlette.requests import Request
-from starlette.responses import FileResponse, JSONResponse, Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import Mount, Route
 
 from zyre.support.closing import Closing
@@ -45,7 +45,7 @@ class Setup(Closing):
             self.tls = (str(path), str(path))
             """The files with the certificate of the site and with its key."""
             routes = [
-                Route("/", lambda request: FileResponse(PAGES / "household" / "index.html")),
+                Route("/", SiteFiles(PAGES / "household")),
                 Route("/about", self._send_about),
                 Route("/household.crt", self._send_certificate),
                 Mount("/", SiteFiles(PAGES / "shared")),
