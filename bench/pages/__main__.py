@@ -16,7 +16,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from zyre.web.site.app import PAGES
@@ -47,8 +48,9 @@ def server_of(kind: str, port: int, store: str) -> list[object]:
     }[kind]
 
 
-def measure(kind: str, pages: int, changes: int) -> list[float]:
-    """Return the delays of all changes at all pages, in milliseconds, sorted."""
+@contextmanager
+def serving(kind: str) -> Iterator[int]:
+    """Run the server of the list, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     with ExitStack() as stack:
@@ -58,6 +60,12 @@ def measure(kind: str, pages: int, changes: int) -> list[float]:
         server = stack.enter_context(subprocess.Popen([*map(str, command)], cwd=WORK / kind, env=environment, **quiet))
         stack.callback(server.terminate)
         _wait_for(port, server)
+        yield port
+
+
+def measure(kind: str, pages: int, changes: int) -> list[float]:
+    """Return the delays of all changes at all pages, in milliseconds, sorted."""
+    with serving(kind) as port:
         clients = ["node", "clients.js", kind, str(port), str(pages), str(changes)]
         done = subprocess.run(clients, cwd=WORK, stdout=subprocess.PIPE, check=True, timeout=PATIENCE)
         return sorted(json.loads(done.stdout.splitlines()[-1]))
