@@ -18,7 +18,7 @@ help:
 	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
 	@echo "make lowest  the quick tests with the lowest versions of all packages"
 	@echo "make program-check  builds dist/zyre, and tests it"
-	@echo "make check   lint and types"
+	@echo "make check   lint and types, of Python and JavaScript (needs Node.js and npm)"
 	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq (BENCH=--quick)"
 	@echo "make scale   a thousand simulated nodes for a minute, and a hundred for an hour"
 	@echo "make swarm   ten thousand simulated networks with random faults (SEEDS=0:10000)"
@@ -82,6 +82,7 @@ ALONE = tests/lan/test_large_cluster.py
 
 # Tests run in private networks, so their foreign peers are installed before.
 test-peers: $(VENV)/.test
+	@-$(MAKE) -s node_modules/.installed
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
 	@-$(BIN)/python -m tests.web.npm_setup
 	@-$(BIN)/python -m tests.pages.hosting.nmcli_setup
@@ -97,11 +98,13 @@ full: $(VENV)/.compiled test-peers program-check
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
 	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
 
-lint: $(VENV)/.dev
+lint: $(VENV)/.dev node_modules/.installed
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(BIN)/python -m tests.house.browser_code lint
 
-types: $(VENV)/.dev
+types: $(VENV)/.dev node_modules/.installed
+	$(BIN)/python -m tests.house.browser_code types
 	$(BIN)/mypy
 
 check: lint types
@@ -135,11 +138,17 @@ fuzz: $(VENV)/.fuzz
 	$(BIN)/python -m tests.fuzz.live --count 1000000
 
 clean:
-	rm -rf $(VENV) .cache build dist
+	rm -rf $(VENV) .cache build dist node_modules
 
 python-version:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 		{ echo "zyre needs Python 3.11 or newer; say which with: make PYTHON=/path/to/python3.12"; exit 1; }
+
+node_modules/.installed: package.json package-lock.json
+	@command -v npm >/dev/null || \
+		{ echo "The checks of JavaScript need Node.js and npm: apt install nodejs npm"; exit 1; }
+	npm ci --include=dev --ignore-scripts --no-audit --no-fund --no-update-notifier
+	@touch $@
 
 $(BIN)/python: | python-version
 	$(PYTHON) -m venv $(VENV)
