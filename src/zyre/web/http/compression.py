@@ -25,7 +25,7 @@ __all__ = ["Compressor"]
 _ENDINGS: Final = frozenset(
     (".html", ".htm", ".js", ".mjs", ".css", ".json", ".webmanifest", ".svg", ".wasm", ".ttf", ".otf")
 )
-#: Bytes of the largest content that is compressed. It is in memory meanwhile, and the first phone waits for it.
+#: Bytes of the largest content that is compressed. It is read into memory, and the first phone waits for it.
 _LARGEST: Final = 8 << 20
 #: Bytes of compressed files at which the cache is full. Further files are sent as they are: with eviction, a small
 #: computer would compress a large site again and again.
@@ -73,7 +73,9 @@ class Compressor:
         if known := self._lookup(path, digest):
             return known
         async with self._lock:
-            return self._lookup(path, digest) or await asyncio.to_thread(self._add, path, digest)
+            if known := self._lookup(path, digest):  # an earlier request has added it
+                return known
+            return await asyncio.to_thread(self._add, path, digest)
 
     def _lookup(self, path: Path, digest: bytes) -> _Compressed | None:
         known = self._cache.get(path)
