@@ -39,7 +39,7 @@ def main() -> None:
     absent = {one.name: missing(one) for one in wanted}
     if obstacle:
         results.note(f"on loopback, without libzyre and pyre: {obstacle}")
-        absent |= dict.fromkeys(("libzyre", "pyre"), "it needs a network with broadcasts.")
+        absent |= dict.fromkeys(("libzyre", "zyre to libzyre", "pyre"), "it needs a network with broadcasts.")
     for name, reason in absent.items():
         if reason:
             results.note(f"without {name}: {reason}")

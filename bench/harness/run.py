@@ -14,7 +14,7 @@ from bench.harness.network import unused_port
 from bench.harness.plan import Plan
 from bench.harness.process import Failed, PeerProcess
 from bench.harness.stats import Results
-from bench.peers import Contestant
+from bench.peers import Contestant, contestant
 
 __all__ = ["Ends", "Progress", "Run", "cpu_of", "ends"]
 
@@ -104,7 +104,8 @@ class Run:
 def ends(one: Contestant, followers: int, groups: Sequence[str]) -> Iterator[Ends]:
     """Start a sender and some receivers, and wait until the sender and each receiver know each other."""
     with ExitStack() as stack:
-        opened = [stack.enter_context(PeerProcess(one)) for _ in range(1 + followers)]
+        kinds = [one, *[contestant(one.receiver) if one.receiver else one] * followers]
+        opened = [stack.enter_context(PeerProcess(kind)) for kind in kinds]
         port = unused_port()
         for end in opened:
             end.me = end.call("new", port=port, groups=list(groups)) | {"port": port}

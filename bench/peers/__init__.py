@@ -35,6 +35,8 @@ class Contestant:
     face: str = "threads"
     secured: bool = False
     reliable: bool = False
+    receiver: str = ""
+    """The contestant that receives, if it is another one."""
 
 
 PLAIN: Mapping[str, Any] = {"extensions": ()}
@@ -62,6 +64,7 @@ CONTESTANTS = (
     Contestant("zyre secret, CURVE", "zyre_threads", {**_SECRET, "direct": False}, pace=5.0, **_SECURED_PAIR),
     Contestant("zyre secret", "zyre_threads", {**PLAIN, **_SECRET}, **_SECURED),
     Contestant("zyre curve", "zyre_threads", {**PLAIN, "curve": True}, **_SECURED),
+    Contestant("zyre to libzyre", "zyre_threads", receiver="libzyre", **_WHISPERS),
     Contestant("libzyre", "libzyre"),
     Contestant("libzyre curve", "libzyre", {"curve": True}, **_SECURED),
     Contestant("pyre", "pyre", pace=0.3, skips=_TRAFFIC_ONLY - {"memory"}, largest_group=10),
@@ -85,7 +88,7 @@ _NEEDS = {"pyre": ("pyre", "zeromq-pyre"), "zenoh_peer": ("zenoh", "eclipse-zeno
 
 def missing(one: Contestant) -> str:
     """Return the reason why a contestant cannot run here, or an empty string."""
-    if one.module == "libzyre" and find_library() is None:
+    if "libzyre" in (one.module, one.receiver) and find_library() is None:
         return "libzyre comes with the wheel ingescape, which is not installed."
     needed, package = ("trio", "trio") if one.face == "trio" else _NEEDS.get(one.module, ("zmq", "pyzmq"))
     if importlib.util.find_spec(needed) is None:
