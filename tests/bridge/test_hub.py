@@ -9,7 +9,7 @@ import zyre
 from tests.bridge.hub import Hub
 from tests.guests.support import events_of
 from zyre.bridge.broker_records import PeerRecord
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.messages.broker_bridge import run_bridge
 from zyre.identity import PeerId
 

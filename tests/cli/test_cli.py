@@ -14,7 +14,7 @@ from click.testing import CliRunner
 import zyre
 from tests.support.patience import PATIENCE
 from zyre.cli import COMMANDS, READY_PAGES, cli
-from zyre.cli.common.exit_codes import NoResult, SystemFailure, exit_codes
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure, exit_codes
 from zyre.cli.common.options import NodeSettings
 
 from .command import run

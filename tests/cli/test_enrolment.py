@@ -12,7 +12,7 @@ from tests.cli.command import Command
 from tests.peers.harness import unused_port
 from tests.support.nodes import expect
 from tests.support.patience import PATIENCE
-from zyre.cli.common.exit_codes import ExitCode
+from zyre.cli.common.errors_and_exit_codes import ExitCode
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 

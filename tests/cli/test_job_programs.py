@@ -16,7 +16,7 @@ import zyre
 from tests.cli.command import Command
 from tests.support.nodes import until, unused_port
 from tests.support.patience import PATIENCE
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.output import Output
 from zyre.cli.data_and_work.job_programs import JobPrograms, _Errors
 from zyre.cli.data_and_work.job_results import ResultFiles

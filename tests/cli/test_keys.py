@@ -10,7 +10,7 @@ from click.testing import CliRunner
 import zyre
 from tests.support.disk import files_up_to, needs_file_limit
 from zyre.cli import cli
-from zyre.cli.common.exit_codes import ExitCode
+from zyre.cli.common.errors_and_exit_codes import ExitCode
 from zyre.engine.security.authority import load_member
 
 

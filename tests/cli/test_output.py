@@ -10,11 +10,11 @@ from types import MappingProxyType
 import pytest
 
 import zyre
+from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings
 from zyre.cli.common.output import make_output, safe, shown
 from zyre.cli.common.progress import follow
 from zyre.cli.common.tables import make_console, make_table
-from zyre.cli.common.wrapping import fit
 from zyre.cli.watch_and_test.metrics import metrics
 from zyre.files.values import Progress
 from zyre.support.event_json import content_record, event_record, json_line, timestamp

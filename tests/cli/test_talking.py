@@ -9,7 +9,7 @@ import pytest
 import zyre
 from tests.support.nodes import expect
 from tests.support.patience import PATIENCE, tolerance
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import split_pairs
 from zyre.cli.common.output import safe

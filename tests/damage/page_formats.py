@@ -27,7 +27,7 @@ def guests():
 
 
 def links(folder):
-    from zyre.cli.start.web.site_store import open_site_store
+    from zyre.cli.start.web.data_folder import open_site_store
 
     with open_site_store("quiz", "", str(folder)) as store:
         return {"guest": store.guest_key, "host": store.host_key}
@@ -53,10 +53,10 @@ def camera(folder):
 
 
 def inbox(folder, new_guests=list):
-    from zyre.web.pages.inbox.program import HOST, _Inbox
+    from zyre.web.pages.inbox.accounts import HOST, Accounts
 
     with open_page("inbox", folder) as page:
-        program = _Inbox(page, folder)
+        program = Accounts(page, folder)
         for guest in new_guests():
             program.account(guest)
         return {uuid: account for uuid, account in program._accounts.items() if uuid != HOST}

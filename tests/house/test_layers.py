@@ -80,7 +80,7 @@ def test_an_import_from_a_lower_layer_is_allowed(module, source):
         ("web.files.media.previews", "def late():\n    from zyre.web.site import page"),
         ("web.stores.store", "from zyre.web import Page"),
         ("web.stores.store", "from zyre.web import connection"),
-        ("web.http.cross_site", "import zyre.web"),
+        ("web.http.compression", "import zyre.web"),
         ("web.loose_module", ""),
         ("cli.common.output", "from zyre.cli.files.send import x"),
         ("cli.files.send", "from zyre.cli.messages.shout import x"),

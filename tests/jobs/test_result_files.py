@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.data_and_work.job_results import ResultFiles
 
 

@@ -10,7 +10,7 @@ import zlib
 from PIL import Image, PngImagePlugin, TiffImagePlugin
 
 from tests.pages.content import PLACE, exif, ffmpeg, landscape
-from zyre.web.files.media.places import SIDECARS
+from zyre.web.files.media.place_removal.any_file import SIDECARS
 
 NORTH, EAST = "47.376912", "8.541734"
 ISO = f"+{NORTH}+00{EAST}/"

@@ -13,7 +13,7 @@ from PIL import Image, PngImagePlugin
 
 from tests.pages import place_cases as cases
 from tests.pages.content import GPS, PLACE, TAKEN, exif, film, landscape, needs_ffmpeg, photo
-from zyre.web.files.media.places import Withheld, WithoutPlace, patched, place_patches, remove_place
+from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace, patched, place_patches, remove_place
 
 XMP = b"""<x:xmpmeta xmlns:x="adobe:ns:meta/"><rdf:RDF xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#">
 <rdf:Description xmp:Rating="4" exif:GPSLatitude="47,22.6N" drone-dji:GpsLongitude='+8.5417'>

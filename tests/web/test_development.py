@@ -10,7 +10,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.page_client import welcome
 from tests.web.test_browser import SAYS, start
-from zyre.cli.start.web.site_store import open_site_store
+from zyre.cli.start.web.data_folder import open_site_store
 from zyre.web import serve
 from zyre.web.files.page_sources import Sources
 

@@ -1,7 +1,7 @@
 """The command ``zyre``. Each subcommand is a module that is loaded only when the subcommand is used.
 
 ``zyre --help`` and ``zyre --version`` load no subcommand, so they answer quickly. ``import zyre`` loads nothing of this
-package. The exit codes are defined in ``zyre.cli.common.exit_codes``.
+package. The exit codes are defined in ``zyre.cli.common.errors_and_exit_codes``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from click.shell_completion import CompletionItem
 
 import zyre
 from zyre.cli.command_list import COMMANDS, HEADINGS, READY_PAGES
-from zyre.cli.common.exit_codes import EPILOG, ExitCode, exit_codes
+from zyre.cli.common.errors_and_exit_codes import EPILOG, ExitCode, exit_codes
 from zyre.support.garbage_collection import without_collections
 
 __all__ = ["COMMANDS", "READY_PAGES", "cli", "main"]

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from zyre.cli.common.wrapping import fit
+from zyre.cli.common.line_wrapping import fit
 from zyre.support import installation
 from zyre.support.installation import how_to_install
 

@@ -25,7 +25,7 @@ from zyre.web.access.ties import ties_of
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.site.app import PAGES
 from zyre.web.site.page import Surroundings
-from zyre.web.site.page_loading import serve_pages
+from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Listening, new_invitation
 
 HELLO = json.dumps({"type": "hello", "guest": "1" * 32, "page": "/", "version": "", "key": "secret"})

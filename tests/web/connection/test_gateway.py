@@ -12,7 +12,7 @@ from tests.support.patience import PATIENCE
 from zyre.errors import DecodeError
 from zyre.web import Invitation, WebLimits
 from zyre.web.connection.gateway import NOT_ADMITTED, Gateway
-from zyre.web.connection.sessions import read_hello
+from zyre.web.connection.hello import read_hello
 
 EXPIRES = 1e12
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 
 __all__ = ["find_peer"]
 

@@ -17,7 +17,7 @@ from typing import Any
 import click
 
 import zyre
-from zyre.cli.common.wrapping import fit
+from zyre.cli.common.line_wrapping import fit
 from zyre.support.event_json import event_record, json_line, timestamp
 from zyre.support.plain_text import counted, safe
 from zyre.wire.guests import ROUTE_HEADER

@@ -23,7 +23,7 @@ _ENDLESS = 100_000
 
 class _Console(Console):
     def on_broken_pipe(self) -> NoReturn:
-        """Raise the exception again, because ``zyre.cli.common.exit_codes`` treats a closed pipe as a success. rich
+        """Raise the exception again, because ``exit_codes`` treats a closed pipe as a success. rich
         would exit with code 1."""
         raise BrokenPipeError
 

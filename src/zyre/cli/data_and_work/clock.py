@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output, safe
 from zyre.cli.common.refused_nodes import with_refusal

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import IO, Any, Final
 
 import zyre
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import Output, safe
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.waiting import deadline_after

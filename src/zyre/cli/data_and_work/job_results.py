@@ -9,7 +9,7 @@ from typing import Final
 
 import click
 
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.jobs import JobInfo, Result
 
 __all__ = ["ResultFiles"]

@@ -13,7 +13,7 @@ from typing import Any
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.input_lines import input_lines_and_pauses
 from zyre.cli.common.options import (
     NodeSettings,

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
 from zyre.cli.common.output import Output, counted, make_output, safe, shown
 from zyre.cli.common.refused_nodes import refusals_explained

@@ -14,7 +14,7 @@ from typing import Any
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained

@@ -7,7 +7,7 @@ import time
 import click
 
 import zyre.filemq
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import ending_options, for_option, json_option
 from zyre.cli.common.output import make_output, safe
 from zyre.cli.common.waiting import deadline_after, sleep_until

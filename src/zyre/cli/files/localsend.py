@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import combined, ending_options, for_option, json_option, seconds_option
 from zyre.cli.common.output import counted, make_output, safe
 from zyre.cli.common.progress import follow, readable
@@ -171,7 +171,7 @@ def _ask(offer: Offer) -> bool:
 def share(
     paths: tuple[str, ...], pin: str, seconds: float | None, name: str | None, interface: str | None, as_json: bool
 ) -> None:
-    """Let any browser on the network download files, until Ctrl-C. Uses HTTP without encryption."""
+    """Let browsers on the network download files, until Ctrl-C. Uses HTTP without encryption."""
     with _open(name, interface, True, pin) as device:
         address = device.share(*paths)
         make_output(as_json).result("shared", f"open {address} in a browser", address=address)

@@ -12,7 +12,7 @@ import click
 import zyre
 from zyre.bridge import PORT, SiteStatus, Trunk, trunk
 from zyre.bridge.keys import BridgeKeys
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, Size, for_option, node_options
 from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.progress import readable

@@ -8,7 +8,7 @@ import click
 
 import zyre
 from zyre.bridge.broker import CONNECTING, BrokerBridge
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import Output
 from zyre.cli.common.waiting import deadline_after, skip_events
 

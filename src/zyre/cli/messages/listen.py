@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after, events_to_print

@@ -9,7 +9,7 @@ from contextlib import suppress
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, seconds_option, split_pairs
 from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_reported

@@ -19,7 +19,7 @@ from typing import Any
 
 import click
 
-from zyre.cli.common.exit_codes import EPILOG, NoResult, exit_codes
+from zyre.cli.common.errors_and_exit_codes import EPILOG, NoResult, exit_codes
 from zyre.cli.common.input_lines import input_lines
 from zyre.sockets import TYPES, Fault, InvalidOption, Kind, Message, OptionValue, Socket, SocketTimeout, proxy, version
 from zyre.sockets.option_types import find

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import UserPath, ending_options, json_option, split_pairs, timeout_option
 from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.waiting import deadline_after

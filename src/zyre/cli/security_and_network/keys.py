@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import json_option, setting_of, split_pairs
 from zyre.cli.common.output import make_output, safe
 from zyre.cli.security_and_network.authority import authority, renew, revoke, sign

@@ -7,7 +7,7 @@ from dataclasses import asdict, replace
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput, safe
 from zyre.diagnosis import Diagnosis, Finding

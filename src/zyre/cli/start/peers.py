@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput, header_texts, safe
 from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import JsonOutput, safe
 from zyre.conformance import PROBES, Kit, Outcome, Result

@@ -15,7 +15,7 @@ from pathlib import Path
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import SystemFailure
+from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import NodeSettings, for_option, node_options
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.waiting import deadline_after, events_until

@@ -16,7 +16,7 @@ import click
 
 import zyre
 import zyre.logs
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported

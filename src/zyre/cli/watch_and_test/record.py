@@ -10,7 +10,7 @@ from shlex import quote
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, Size, ending_options, node_options
 from zyre.cli.common.output import Output, counted, make_output, safe
 from zyre.cli.common.progress import readable

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import JsonOutput, Output, PeopleOutput, details, make_output, safe
 from zyre.errors import DecodeError, ZyreError

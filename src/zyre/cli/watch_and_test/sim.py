@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult, SystemFailure
+from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import JsonOutput
 from zyre.sim.node_names import expand

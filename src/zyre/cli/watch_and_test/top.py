@@ -15,7 +15,7 @@ from typing import Any, Final
 import click
 
 import zyre
-from zyre.cli.common.exit_codes import ExitCode, NoResult
+from zyre.cli.common.errors_and_exit_codes import ExitCode, NoResult
 from zyre.cli.common.options import NodeSettings, node_options
 from zyre.cli.common.output import JsonOutput, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_reported

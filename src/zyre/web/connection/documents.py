@@ -17,7 +17,7 @@ from zyre.errors import DecodeError, ObjectClosed, ZyreError
 from zyre.web.access.gate import NOT_ADMITTED, entry_of
 from zyre.web.access.grants import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
-from zyre.web.connection.sessions import guest_uuid
+from zyre.web.connection.hello import guest_uuid
 from zyre.web.connection.websocket import close_socket, read_frame, write_frame
 from zyre.web.connection.yjs_frames import ASK, Editor, Kind, decode_presence, decode_yjs, encode_presence, encode_yjs
 

@@ -23,7 +23,7 @@ from zyre.state.guest_writes import Outcome
 from zyre.web.connection.token_bucket import TokenBucket
 from zyre.web.frames import Record, json_text, number_field, text_field
 from zyre.web.limits import WebLimits
-from zyre.web.stores.site_stores import Stores
+from zyre.web.stores.registry import Stores
 from zyre.web.stores.store import Follower, Writer
 from zyre.web.stores.write_frames import read_batch, read_write
 

@@ -13,9 +13,10 @@ from zyre.node.base import BaseNode
 from zyre.web.access.grants import Grant
 from zyre.web.access.received_links import Right
 from zyre.web.connection.barriers import PageBarriers
+from zyre.web.connection.guest_names import NO_NAME
+from zyre.web.connection.hello import Hello
 from zyre.web.connection.peer_calls import is_request
 from zyre.web.connection.session import Session
-from zyre.web.connection.sessions import NO_NAME, Hello
 from zyre.web.connection.tabs import Tab
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.people import Person

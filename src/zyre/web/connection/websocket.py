@@ -11,7 +11,7 @@ from zyre.errors import DecodeError
 from zyre.web.access.gate import NOT_ADMITTED, entry_of
 from zyre.web.access.grants import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
-from zyre.web.connection.sessions import read_hello
+from zyre.web.connection.hello import read_hello
 from zyre.web.connection.visitor import Connection, Visit
 from zyre.web.frames import Frame, decode_frame
 

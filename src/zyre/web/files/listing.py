@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.support.disk.left_out import NOT_UTF8, is_own_file, is_utf8, special_kind
-from zyre.web.files.media.places import SIDECAR, SIDECARS
+from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
 
 __all__ = ["PRIVATE", "Listing", "Sharing", "is_among"]

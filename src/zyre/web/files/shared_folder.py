@@ -42,7 +42,7 @@ from zyre.web.access.received_links import Right
 from zyre.web.files.digests import file_item
 from zyre.web.files.listing import Listing, Sharing, is_among
 from zyre.web.files.media.file_answer import FileAnswer
-from zyre.web.files.media.places import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
+from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
 from zyre.web.limits import WebLimits
 
 __all__ = ["SharedFolder", "Sharing"]

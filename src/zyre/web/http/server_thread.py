@@ -16,8 +16,8 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError
-from zyre.web.http.certificate import CertificateWatch
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
+from zyre.web.http.tls_files import CertificateWatch
 
 __all__ = ["ServerThread", "listen"]
 

@@ -31,7 +31,7 @@ from zyre.web.files.page_sources import Sources
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.files.single_page import SinglePage
 from zyre.web.files.site_files import SiteFiles
-from zyre.web.http.cross_site import Guard
+from zyre.web.http.hosts_and_origins import Guard
 from zyre.web.limits import WebLimits
 from zyre.web.site.development import Development
 from zyre.web.site.qr import qr_svg

@@ -21,7 +21,7 @@ from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.limits import WebLimits
 from zyre.web.stores.gateway_machine import runner_of
-from zyre.web.stores.site_stores import state_file
+from zyre.web.stores.registry import state_file
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp

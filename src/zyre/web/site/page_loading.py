@@ -1,43 +1,23 @@
-"""Serves pages with their programs: one of them directly, or several behind a home page.
-
-All pages share one gateway, so a phone is one guest with one name. Each page has its path, its group and its files.
-"""
+"""Makes a ``Page`` of a ready page or a user's folder, and starts its program."""
 
 from __future__ import annotations
 
 import importlib.util
-import os
 import re
 import sys
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from dataclasses import replace
-from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any, Final
-from urllib.parse import quote
-
-from starlette.responses import RedirectResponse
-from starlette.routing import BaseRoute, Mount, Route
-from starlette.types import ASGIApp, Receive, Scope, Send
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import read_bytes
 from zyre.support.installation import how_to_install
-from zyre.web.access.gate import Public, entry_of
-from zyre.web.access.grants import Grant, NotAdmitted
-from zyre.web.access.invitation import Invitation
-from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.ties import PAGE, digest_of
-from zyre.web.files.page_sources import PAGE_TYPES, Sources, decode_for_page
-from zyre.web.files.single_page import SinglePage, group_of
-from zyre.web.files.site_files import SiteFiles
-from zyre.web.site.app import PAGES, WebApp
+from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.files.single_page import group_of
+from zyre.web.site.app import PAGES
 from zyre.web.site.page import Page, Surroundings
-from zyre.web.site.program_calls import ProgramCalls
-from zyre.web.site.server import Link, Listening, Site, start_site
 
-__all__ = ["own_page", "ready_page", "serve_pages", "start_program", "tile_of"]
+__all__ = ["first_file", "own_page", "ready_page", "start_program"]
 
 _PROGRAM: Final = "program.py"
 #: Names that the home page needs for itself.
@@ -85,122 +65,6 @@ def start_program(page: Page, **options: Any) -> None:
         page.set_contents({} if page.files else {digest_of(read_bytes(path)): (PAGE,)})
 
 
-def _first_file(page: Page) -> Path:
+def first_file(page: Page) -> Path:
+    """Return the HTML file that the link to a page opens."""
     return page.source if page.source.is_file() else page.source / "index.html"
-
-
-class _Head(HTMLParser):
-    """Collects the title of a page, and its meta elements."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.found: dict[str, str] = {}
-
-    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        fields = dict(attrs)
-        if tag == "meta":
-            self.found.setdefault((fields.get("name") or "").lower(), fields.get("content") or "")
-
-    def handle_data(self, data: str) -> None:
-        if self.lasttag == "title":
-            self.found.setdefault("title", data.strip())
-
-
-def tile_of(page: Page) -> dict[str, str]:
-    """Return the texts with which the home page shows a page. Raises OSError."""
-    head = _Head()
-    head.feed(decode_for_page(read_bytes(_first_file(page))))
-    found = head.found
-    title, icon = found.get("title") or page.name, found.get("zyre-icon") or "\N{PAGE FACING UP}"
-    return {"name": page.name, "title": title, "about": found.get("description", ""), "icon": icon}
-
-
-class _PageFiles(SiteFiles):
-    """The folder of a page, without its program."""
-
-    def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
-        found, about = super().lookup_path(path)
-        return ("", None) if found.lower().endswith((".py", ".pyc")) else (found, about)
-
-
-class _Mounted:
-    """A page in a site."""
-
-    def __init__(self, page: Page, prefix: str, app: WebApp, is_household: bool) -> None:
-        self.group, self._page, self._app = page.group, page, app
-        self._about = {
-            "name": page.name,
-            "hasHome": bool(prefix),
-            "isHousehold": is_household,
-            "trustsPrograms": page.ties.trusts_programs,
-        }
-        self._calls = ProgramCalls(page, app.gateway)
-        if page.files is not None:
-            app.gateway.stores.files[prefix] = page.files
-            page.files.on_name, page.files.hidden = self._on_file, page.hidden
-        if not page.stores_state:
-            app.gateway.stores.unstored.add(page.group)
-        if page.rights == "maps":
-            app.gateway.stores.guarded.add(page.group)
-        app.gateway.pages[prefix] = self
-
-    @property
-    def routes(self) -> list[BaseRoute]:
-        source, files = self._page.source, self._page.files
-        pages: SiteFiles
-        if source.is_file():
-            pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
-        else:
-            pages = _PageFiles(source, None if files is None else files.folder)
-        pages.hidden = self._page.hidden
-        mounts = [Mount(f"/{path}", self._with_link(app)) for path, app in self._page.mounts.items()]
-        return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", Public(pages))]
-
-    def _with_link(self, app: ASGIApp) -> ASGIApp:
-        """Let an application that has passwords of its own end with the link for guests."""
-
-        async def answer(scope: Scope, receive: Receive, send: Send) -> None:
-            entry_of(scope).with_grant(Grant(self._page.surroundings.key, is_own=True))
-            await app(scope, receive, send)
-
-        return answer
-
-    def welcome(self, uuid: str, grant: Grant) -> Mapping[str, Any]:
-        invitation = self._app.gateway.access.right(grant).invitation
-        about = {**self._about, "isHost": invitation.is_host, "token": self._calls.token(uuid, grant)}
-        return {"rights": invitation.rights_in(self.group), "page": about}
-
-    def _on_file(self, name: str, query: Mapping[str, str]) -> None:
-        with suppress(NotAdmitted):
-            self._page.on_file(self._calls.caller(query.get("by", "")), name)
-
-
-def _groups_of(page: Page) -> frozenset[str]:
-    """Return the group of a page, and those that a user's page names."""
-    first = _first_file(page)
-    return frozenset({page.group, *(() if page.source.parent == PAGES else Sources(first.parent).groups(first))})
-
-
-def serve_pages(
-    pages: Sequence[Page], invitation: Invitation, host_key: str, listening: Listening, history: LinkHistory
-) -> tuple[Site, Link]:
-    """Serve the first page at the link, and the others below it. Returns the site, and the link for its host. Raises
-    InvalidConfig, AddressInUse, NetworkError."""
-    first, *others = pages
-    hidden = [path for page in pages for path in page.hidden]
-    for page in pages:
-        page.hidden = hidden
-    groups = {page: _groups_of(page) for page in pages}
-    free = frozenset(group for page in pages if page.rights == "all" for group in groups[page])
-    guarded = {page.group for page in pages if page.rights != "all"}
-    guests = replace(invitation, groups=frozenset().union(*groups.values()), only_own=True, open_groups=free - guarded)
-    host = replace(guests, key=host_key, only_own=False, is_host=True, is_private=True)
-    app = WebApp(first.node, None, [guests, host], hosts=listening.hosts, store=first.surroundings.data)
-    for page in others:
-        prefix = f"/{page.name}"
-        routes = _Mounted(page, prefix, app, bool(listening.household)).routes
-        app.routes.append(Route(prefix, RedirectResponse(f"{quote(page.name)}/")))  # people type it without the "/"
-        app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
-    app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
-    site = start_site(app, guests, f"{first.name} {first.group}", listening, first.ties, history)
-    return site, site.link(host_key)

@@ -26,8 +26,8 @@ from zyre.web.access.served_site import ServedSite
 from zyre.web.access.ties import Ties, digest_of, ties_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
-from zyre.web.http.certificate import check_certificate
 from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.http.tls_files import check_certificate
 from zyre.web.limits import WebLimits
 from zyre.web.site.addresses import bind_address, link_hosts
 from zyre.web.site.app import WebApp

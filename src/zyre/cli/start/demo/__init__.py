@@ -14,7 +14,7 @@ import sys
 
 import click
 
-from zyre.cli.common.exit_codes import NoResult
+from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import json_option
 from zyre.cli.start.demo.cast import Cast
 from zyre.cli.start.demo.screen import make_screen

@@ -15,15 +15,16 @@ from typing import Any, Final, NamedTuple
 import zyre
 from zyre.cli.command_list import READY_PAGES
 from zyre.cli.common.waiting import deadline_after, handled_events
+from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
-from zyre.cli.start.web.site_store import SiteStore, open_site_store
 from zyre.support.plain_text import counted, safe
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.ties import ties_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.site.page import Page, Surroundings
-from zyre.web.site.page_loading import own_page, ready_page, serve_pages, start_program
+from zyre.web.site.page_loading import own_page, ready_page, start_program
+from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Site, folder_ties, new_invitation, new_key, serve_folder
 from zyre.web.site.wifi import Wifi
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 from zipfile import ZipFile, ZipInfo
 
 from zyre.support.plain_text import safe
-from zyre.web.files.media.places import Withheld, WithoutPlace
+from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 from zyre.web.files.media.previews import taken_at
 
 __all__ = ["archive"]

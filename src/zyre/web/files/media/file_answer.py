@@ -12,7 +12,7 @@ from starlette.requests import ClientDisconnect
 from starlette.responses import FileResponse
 from starlette.types import Message, Receive, Scope, Send
 
-from zyre.web.files.media.places import WithoutPlace
+from zyre.web.files.media.place_removal.any_file import WithoutPlace
 from zyre.web.http.media_types import media_type
 
 __all__ = ["FileAnswer"]

@@ -16,7 +16,7 @@ from typing import IO, Any, Final
 
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted, safe
-from zyre.web.connection.sessions import tidy_name
+from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.results import save_results
 from zyre.web.site.page import Caller, Page, Refusal
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from zyre.web.pages.home.tiles import tile_of
 from zyre.web.site.page import Caller, Page, Stranger
-from zyre.web.site.page_loading import tile_of
 
 __all__ = ["start"]
 

@@ -17,7 +17,7 @@ from zyre.files.landing import take_name
 from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.archive import archive
-from zyre.web.files.media.places import SIDECAR
+from zyre.web.files.media.place_removal.any_file import SIDECAR
 from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.preview_call import serve_previews

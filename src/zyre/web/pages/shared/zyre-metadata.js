@@ -20,7 +20,7 @@ export async function clean(file) {
   return { ...about, file: new File(parts, file.name, { type: file.type, lastModified: file.lastModified }) };
 }
 
-// -- Other files are only searched, with the patterns of zyre/web/files/media/places.py and place_in_text.py -----------------
+// -- Other files are only searched, with the patterns of zyre/web/files/media/place_removal ----------------------------
 
 const SIDECAR = /\.(xmp|xml|json|ya?ml|aae|plist|pp3|dop|on1|mie|exv|modd|gpx|km[lz]|geojson|tcx|fit|nmea|gps|srt|vtt|ass)$/i;
 const OPAQUE = /^(PK\x03\x04|\x1f\x8b\x08|7z\xbc\xaf|Rar!|BZh\d|\xfd7zXZ|\x28\xb5\x2f\xfd|\xd0\xcf\x11\xe0|SQLite f|.{257}ustar|.{8}\.FIT|II[*+U]\0|MM\0[*+]|IIR[OS]|MMOR|FUJIFILM|8BPS|\0MRM|FOVb|\0\0\0\x0c(JXL |jP  ))/s;

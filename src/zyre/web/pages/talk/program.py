@@ -18,7 +18,7 @@ from zyre.web.access.ties import PAGE, Contents, digest_of
 from zyre.web.files.digests import FileDigests, file_item
 from zyre.web.files.listing import is_among
 from zyre.web.files.media.file_answer import FileAnswer
-from zyre.web.files.media.places import Withheld, WithoutPlace
+from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 from zyre.web.files.media.previews import PICTURES
 from zyre.web.pages.questions import answers_name, count_answers
 from zyre.web.pages.results import Rows, save_results

@@ -1,13 +1,8 @@
-"""The stores that pages only read: the people in a group, and the files in the shared folder."""
+"""Tells pages which people are in a group."""
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
-from typing import Any, Final
 
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
@@ -16,13 +11,7 @@ from zyre.web.frames import json_text
 from zyre.web.stores.gateway_machine import runner_of
 from zyre.web.stores.store import Store
 
-__all__ = ["FilesStore", "PeopleStore"]
-
-#: Seconds between two looks at the shared folder, because other programs can change it. The pause is at least
-#: ``_REST`` times as long as a look, so that a large folder does not keep a small computer busy.
-_LOOK: Final = 0.2
-_REST: Final = 20
-_LONGEST_PAUSE: Final = 10.0
+__all__ = ["PeopleStore"]
 
 
 class PeopleStore(Store):
@@ -68,28 +57,3 @@ class PeopleStore(Store):
     def _on_change(self, uuid: str) -> None:
         self._changed.append(uuid)
         self.wake()
-
-
-class FilesStore(Store):
-    """The files in the shared folder, as ``read`` returns them."""
-
-    def __init__(self, name: str, read: Callable[[], list[dict[str, Any]]]) -> None:
-        super().__init__(name)
-        self._read = read
-
-    async def serve(self) -> None:
-        """Pass changes of the folder to the pages."""
-        before: dict[str, dict[str, Any]] = {}
-        while True:
-            began = time.monotonic()
-            with suppress(OSError):  # its drive is not there at the moment, which does not delete the files
-                if self.followers:
-                    files = {file["name"]: file for file in await asyncio.to_thread(self._read)}
-                    for name in before.keys() - files.keys():
-                        self.index.delete(name, json_text([name]))
-                    for name, file in files.items():
-                        if file != before.get(name):
-                            self.index.put(name, json_text([name, file]))
-                    before = files
-            self.publish()
-            await self.wait(min(_LONGEST_PAUSE, max(_LOOK, _REST * (time.monotonic() - began))))

@@ -14,7 +14,7 @@ from itertools import islice
 from typing import Final
 
 from zyre.web.files.media.patches import fill
-from zyre.web.files.media.place_in_text import (
+from zyre.web.files.media.place_removal.text import (
     Withheld,
     blank_coordinates,
     blank_xmp,

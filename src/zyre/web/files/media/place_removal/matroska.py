@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from zyre.web.files.media.patches import Patch, Reader
-from zyre.web.files.media.place_in_pictures import has_place
-from zyre.web.files.media.place_in_text import Withheld, has_coordinates, is_place_name, mentions_place
+from zyre.web.files.media.place_removal.pictures import has_place
+from zyre.web.files.media.place_removal.text import Withheld, has_coordinates, is_place_name, mentions_place
 
 __all__ = ["MATROSKA", "matroska_patches"]
 

@@ -15,8 +15,9 @@ from zyre.web.access.grants import Access, Grant, NotAdmitted
 from zyre.web.access.invitation import Invitation
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.limits import WebLimits
-from zyre.web.stores.list_stores import FilesStore, PeopleStore
+from zyre.web.stores.files_store import FilesStore
 from zyre.web.stores.log_store import LogStore
+from zyre.web.stores.people_store import PeopleStore
 from zyre.web.stores.state_store import StateStore
 from zyre.web.stores.store import Store
 

@@ -27,7 +27,7 @@ from typing import IO, Any
 import click
 
 import zyre
-from zyre.cli.common.wrapping import fit
+from zyre.cli.common.line_wrapping import fit
 from zyre.support.plain_text import safe_lines
 
 __all__ = ["EPILOG", "ExitCode", "NoResult", "SystemFailure", "exit_codes"]

@@ -16,10 +16,10 @@ from typing import Final
 
 from zyre.support.disk.textfiles import file_state
 from zyre.web.files.media.patches import Patch, Reader, differences, in_order, patched
-from zyre.web.files.media.place_in_matroska import MATROSKA, matroska_patches
-from zyre.web.files.media.place_in_mp4 import Mp4
-from zyre.web.files.media.place_in_pictures import blank_picture, has_place, inflated
-from zyre.web.files.media.place_in_text import Withheld, mentions_place
+from zyre.web.files.media.place_removal.matroska import MATROSKA, matroska_patches
+from zyre.web.files.media.place_removal.mp4 import Mp4
+from zyre.web.files.media.place_removal.pictures import blank_picture, has_place, inflated
+from zyre.web.files.media.place_removal.text import Withheld, mentions_place
 from zyre.web.files.media.segments import PNG
 
 __all__ = ["SIDECAR", "SIDECARS", "WithoutPlace", "Withheld", "patched", "place_patches", "remove_place"]

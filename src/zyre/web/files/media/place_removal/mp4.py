@@ -9,8 +9,8 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from zyre.web.files.media.patches import Patch, Reader, differences
-from zyre.web.files.media.place_in_pictures import blank_picture
-from zyre.web.files.media.place_in_text import Withheld, has_coordinates, is_place_name, mentions_place
+from zyre.web.files.media.place_removal.pictures import blank_picture
+from zyre.web.files.media.place_removal.text import Withheld, has_coordinates, is_place_name, mentions_place
 
 __all__ = ["Mp4"]
 

@@ -1,0 +1,35 @@
+"""The names under which pages join: printable, short, and different from those of all other peers."""
+
+from __future__ import annotations
+
+import unicodedata
+from itertools import chain, count
+from typing import Final
+
+__all__ = ["LONGEST_NAME", "NO_NAME", "free_name", "tidy_name"]
+
+#: The name of a page that gives none.
+NO_NAME: Final = "guest"
+#: Largest number of characters in the name under which a page joins. Longer names would break the layout of pages that
+#: show them.
+LONGEST_NAME: Final = 40
+
+
+def tidy_name(name: str) -> str:
+    """Return the name under which a page joins: ``name`` without control characters and repeated spaces, cut to 40
+    characters."""
+    kept = "".join(" " if char.isspace() else char for char in name if char.isspace() or _is_shown(char))
+    return " ".join(kept.split())[:LONGEST_NAME].strip() or NO_NAME
+
+
+def _is_shown(char: str) -> bool:
+    """Whether a character may be in a name. Control characters may not, nor may marks that reverse the text around
+    them."""
+    return unicodedata.category(char) not in ("Cc", "Cf", "Cs", "Co", "Cn") or char == "\u200d"  # it joins emoji
+
+
+def free_name(name: str, taken: set[str]) -> str:
+    """Return ``name`` if no peer has it, in any case of its letters. Otherwise add a number, as in "Mia 2"."""
+    folded = {other.casefold() for other in taken}
+    wishes = chain([name], (f"{name} {number}" for number in count(2)))
+    return next(wish for wish in wishes if wish.casefold() not in folded)

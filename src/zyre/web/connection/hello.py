@@ -1,0 +1,74 @@
+"""The first frame of a page, and the identity of its guest."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from typing import Final, NamedTuple
+
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.web.connection.guest_names import LONGEST_NAME, tidy_name
+from zyre.web.frames import Record, number_field, text_field
+from zyre.wire.extensions import application_headers
+
+__all__ = ["Hello", "guest_uuid", "read_hello"]
+
+_SECRET: Final = re.compile(r"[0-9a-f]{32}\Z")
+_MOST_HEADERS: Final = 16
+
+
+def guest_uuid(secret: str) -> PeerId:
+    """Return the identity of a page in the cluster. It is a hash of the secret, so every node that serves the site
+    calculates the same identity, but peers cannot calculate the secret."""
+    return PeerId.parse(hashlib.sha256(b"zyre guest " + secret.encode()).digest()[:16])
+
+
+class Hello(NamedTuple):
+    """The first frame that a web page sends over its WebSocket. With it, the page asks to join the cluster."""
+
+    secret: str
+    """128 random bits that the browser stores. With them, a page that returns gets its former identity. Peers never see
+    this secret."""
+    page: str
+    """A text that is different each time the page is loaded."""
+    key: str
+    name: str
+    groups: tuple[str, ...]
+    """Groups to join. If there are none, the page joins all groups that its link permits."""
+    headers: dict[str, str]
+    seen: int
+    tab: str = ""
+    """Tells the tabs of one browser apart. They are one guest, but each has a session of its own."""
+    color: int = -1
+    """The number of the colour that the guest had before, or -1."""
+    since: float = 0.0
+    """The cluster's time at which this page has first joined, at any node; 0 for a new page."""
+    prefix: str = ""
+    """The path of the page below a home page, such as "/vote". It comes from the address of the WebSocket."""
+    browser: str = ""
+    """See ``Holder``. It comes from the request for the WebSocket."""
+
+    @property
+    def uuid(self) -> PeerId:
+        """Identity of the page in the cluster."""
+        return guest_uuid(self.secret)
+
+
+def read_hello(record: Record) -> Hello:
+    """Check the first frame of a page. Raises DecodeError."""
+    secret, seen = text_field(record, "guest"), record.get("seen", 0)
+    groups, headers = record.get("groups", []), record.get("headers", {})
+    if record.get("type") != "hello" or not _SECRET.match(secret) or type(seen) is not int:
+        raise DecodeError("the first frame of a page is not a hello with 32 hexadecimal digits as guest")
+    if not isinstance(groups, list) or not all(isinstance(group, str) for group in groups):
+        raise DecodeError("the groups in a hello are not a list of texts")
+    if not isinstance(headers, dict) or not all(isinstance(value, str) for value in headers.values()):
+        raise DecodeError("the headers in a hello are not texts")
+    if len(headers) > _MOST_HEADERS:
+        raise DecodeError(f"a guest has at most {_MOST_HEADERS} headers")
+    name = tidy_name(text_field(record, "name", ""))
+    page, key = text_field(record, "page", ""), text_field(record, "key", "")
+    hello = Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)
+    color, since = number_field(record, "color", -1), number_field(record, "since", 0)
+    return hello._replace(tab=text_field(record, "tab", "")[:LONGEST_NAME], color=int(color), since=since)

@@ -1,0 +1,38 @@
+"""Reads the title, description and icon of a page's tile from its HTML."""
+
+from __future__ import annotations
+
+from html.parser import HTMLParser
+
+from zyre.support.disk.textfiles import read_bytes
+from zyre.web.files.page_sources import decode_for_page
+from zyre.web.site.page import Page
+from zyre.web.site.page_loading import first_file
+
+__all__ = ["tile_of"]
+
+
+class _Head(HTMLParser):
+    """Collects the title of a page, and its meta elements."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.found: dict[str, str] = {}
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        fields = dict(attrs)
+        if tag == "meta":
+            self.found.setdefault((fields.get("name") or "").lower(), fields.get("content") or "")
+
+    def handle_data(self, data: str) -> None:
+        if self.lasttag == "title":
+            self.found.setdefault("title", data.strip())
+
+
+def tile_of(page: Page) -> dict[str, str]:
+    """Return the texts with which the home page shows a page. Raises OSError."""
+    head = _Head()
+    head.feed(decode_for_page(read_bytes(first_file(page))))
+    found = head.found
+    title, icon = found.get("title") or page.name, found.get("zyre-icon") or "\N{PAGE FACING UP}"
+    return {"name": page.name, "title": title, "about": found.get("description", ""), "icon": icon}

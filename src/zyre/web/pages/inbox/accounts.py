@@ -1,0 +1,94 @@
+"""The users, passwords and folders of an inbox."""
+
+from __future__ import annotations
+
+import hmac
+import re
+import threading
+from collections import Counter
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+from zyre.support.disk.checked_text import read_records, write_records
+from zyre.support.plain_text import counted
+from zyre.web.site.page import Caller, Page, Refusal
+from zyre.web.site.server import new_key
+
+__all__ = ["HOST", "Accounts"]
+
+#: The account of the host, which has the whole folder.
+HOST: Final = "zyre"
+_TITLE: Final = "zyre inbox 1"
+#: Characters of a password. It is typed once, and can be tried from the whole network.
+_PASSWORD: Final = 12
+_MOST_ACCOUNTS: Final = 1000
+
+
+class Accounts:
+    """The accounts, by the uuid of their guest. Each has a user, a password, a folder, and the key of the link with
+    which it was made. The password of a guest is valid only as long as the site has this link."""
+
+    def __init__(self, page: Page, folder: Path) -> None:
+        self._page, self._folder, self._path = page, folder, page.data / "accounts.secret"
+        self._guard = threading.Lock()
+        self._arrived: Counter[Path] = Counter()
+        loss = "the passwords of the other accounts are no longer valid, but their files stay"
+        remedy = "Their phones get new accounts on the page of the inbox"
+        self._accounts: dict[str, dict[str, str]] = read_records(self._path, _TITLE, loss=loss, remedy=remedy) or {}
+        self._key, former = page.surroundings.key, page.surroundings.former_key
+        if not all("link" in one for one in self._accounts.values()):  # of an earlier version
+            link = self._key if former is None else former
+            self._accounts = {uuid: {"link": link} | one for uuid, one in self._accounts.items()}
+            write_records(self._path, _TITLE, self._accounts)
+        if HOST not in self._accounts:
+            self._add(HOST, HOST, "")
+
+    def _add(self, uuid: str, user: str, folder: str) -> None:
+        account = {"user": user, "password": new_key(_PASSWORD), "folder": folder, "link": self._key}
+        accounts = self._accounts | {uuid: account}
+        write_records(self._path, _TITLE, accounts)
+        self._accounts = accounts
+
+    def account(self, guest: Caller) -> dict[str, Any]:
+        """Return the account of a guest, and the number of files that have arrived in it since the start."""
+        with self._guard:
+            if guest.uuid not in self._accounts:
+                if len(self._accounts) >= _MOST_ACCOUNTS:
+                    raise Refusal("This inbox has no room for another phone.")
+                wish = re.sub(r"[^\w -]", "", guest.name).strip(" -") or "Phone"
+                taken = {path.name.casefold() for path in self._folder.iterdir()}
+                taken |= {one["folder"].casefold() for one in self._accounts.values()}
+                names = (f"{wish} {number}" if number > 1 else wish for number in count(1))
+                user = re.sub(r"[^a-z]", "", wish.lower())[:12] or "phone"
+                self._add(guest.uuid, user, next(name for name in names if name.casefold() not in taken))
+            elif (former := self._accounts[guest.uuid])["link"] != self._key:
+                self._add(guest.uuid, former["user"], former["folder"])
+            own = {field: self._accounts[guest.uuid][field] for field in ("user", "password", "folder")}
+            return {**own, "arrived": self._arrived[self._folder / own["folder"]]}
+
+    def folder_of(self, user: str, password: str) -> Path | None:
+        """Return the folder of an account. Phones often begin a word with a capital, and add a space."""
+        given = f"{user.strip()}:{password.strip()}".lower().encode()
+        for uuid, one in self._accounts.items():
+            is_valid = uuid == HOST or one["link"] == self._key
+            if is_valid and hmac.compare_digest(given, f"{one['user']}:{one['password']}".encode()):
+                return self._folder / one["folder"]
+        return None
+
+    def on_file(self, folder: Path) -> None:
+        """Count a file."""
+        with self._guard:
+            self._arrived[folder] += 1
+            self._page.state["arrived"] = self._arrived.total()
+
+    def status(self) -> str:
+        """Return the number of files that have arrived since the start."""
+        with self._guard:
+            return f"{counted(self._arrived.total(), 'file')} received" if self._arrived else ""
+
+    def show_account(self, url: str) -> None:
+        """Print the account of the host."""
+        address, password = f"{url.partition('#')[0]}dav/", self._accounts[HOST]["password"]
+        sentence = f"WebDAV: {address}  user {HOST}  password {password}"
+        self._page.report("webdav", sentence, url=address, user=HOST, password=password)
