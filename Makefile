@@ -51,9 +51,9 @@ PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 test: $(VENV)/.compiled
 	$(PYTEST) -m "not slow"
 
-# Compiles the tests once. In a new clone, each of the processes would spend 15 s on that.
+# Compiles the tests once, in two halves at the same time. In a new clone, each process would spend 15 s on that.
 $(VENV)/.compiled: $(VENV)/.test
-	@-$(BIN)/python -m pytest --collect-only >/dev/null
+	@for half in '[a-e]' '[!a-e]'; do $(BIN)/python -m pytest --collect-only --ignore-glob "tests/$$half*" >/dev/null & done; wait
 	@touch $@
 
 docs: $(VENV)/.docs
