@@ -172,7 +172,8 @@ class Timing:
     """A candidate becomes leader after this time if it is alone in its group, or still waits for votes."""
     farewell: float = 0.1
     """After a peer's goodbye by UDP, its Exit event is delayed by this time, because messages that the peer sent
-    earlier by TCP may still arrive.
+    earlier by TCP may still arrive. A node of this package also says goodbye behind its last message. Its Exit waits
+    for that, or for five times this time without a message.
     """
     news: float = 0.2
     """Shortest interval between announcements of changed headers. Changes in between are sent together."""

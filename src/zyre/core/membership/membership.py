@@ -50,6 +50,9 @@ _ANSWER_TIME: Final = 0.5
 #: Seconds between two repetitions of a HELLO, for each known peer. So all nodes together repeat at most a thousand in a
 #: second, however large the cluster is.
 _REPETITION_PAUSE: Final = 0.001
+#: Periods of ``Timing.farewell`` without a message, after which the GOODBYE of a leaving peer counts as lost. They
+#: cover a retransmission by TCP. A pause of this process, in which it reads nothing, uses up only one of them.
+_GOODBYE_PERIODS: Final = 5
 
 
 class Leaving(NamedTuple):
@@ -57,6 +60,9 @@ class Leaving(NamedTuple):
     arrive later than that beacon."""
 
     record: PeerRecord
+    received: int = -1
+    """The peer's sequence number when the timer was set."""
+    quiet_periods: int = 0
 
 
 class GroupSnapshot(NamedTuple):
@@ -105,7 +111,7 @@ class Membership(Part):
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_repeats_at",
         "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "large", "peer_updates",
-        "_unlisting_listeners", "watch",
+        "_leaving", "_unlisting_listeners", "watch",
     )  # fmt: skip
 
     def __init__(self, shared: Shared, *, access_control: AccessControl) -> None:
@@ -120,6 +126,8 @@ class Membership(Part):
         self._unlisting_listeners: tuple[Callable[[PeerId], None], ...] = ()
         self.peer_updates = PeerUpdates(shared, access_control=access_control)
         self._repeats_at = -NEVER
+        self._leaving: dict[PeerRecord, None] = {}
+        """Peers that have sent their last beacon, and will also send GOODBYE."""
         self._timing = profile.config.timing
         self._limits = profile.config.limits
         self._extensions = profile.extensions
@@ -127,7 +135,7 @@ class Membership(Part):
         self._uses_incarnations = "incarnation" in profile.extensions
         indirect_probe = IndirectProbe(shared)
         self.failure_detector = FailureDetector(shared, ask_others=indirect_probe.ask, depart=self.depart)
-        verification = Verification(shared, failure_detector=self.failure_detector, depart=self.depart)
+        verification = Verification(shared, failure_detector=self.failure_detector, depart=self._on_process_ended)
         self.watch: tuple[Part, ...] = (self.failure_detector, verification, indirect_probe)
         """The components that find out whether peers are alive."""
 
@@ -306,8 +314,10 @@ class Membership(Part):
     def on_goodbye_beacon(self, peer: PeerId, now: float) -> None:
         """Handle the beacon with which a peer announces its end."""
         actions = TRANSITIONS[self._directory.state_of(peer), Input.LAST_BEACON]
-        if Action.LINGER in actions:
-            self._timers.add(now + self._timing.farewell, Leaving(self._directory.by_id[peer]))
+        if Action.LINGER in actions and (record := self._directory.by_id[peer]) not in self._leaving:
+            if "goodbye" in record.extensions:
+                self._leaving[record] = None
+            self._timers.add(now + self._timing.farewell, Leaving(record, record.received))
         self._depart(peer, *actions)
 
     def on_goodbye(self, record: PeerRecord) -> None:
@@ -323,7 +333,17 @@ class Membership(Part):
             self.on_found(FoundPeer(peer, missed[0]), missed[1], now)
 
     def _on_goodbye_due(self, timer: Leaving, now: float) -> None:
-        self.on_goodbye(timer.record)
+        record = timer.record
+        quiet_periods = timer.quiet_periods + 1 if record.received == timer.received else 0
+        if record in self._leaving and quiet_periods < _GOODBYE_PERIODS:
+            self._timers.add(now + self._timing.farewell, Leaving(record, record.received, quiet_periods))
+        else:
+            self._leaving.pop(record, None)
+            self.on_goodbye(record)
+
+    def _on_process_ended(self, record: PeerRecord, why: Input) -> None:
+        if record not in self._leaving:  # otherwise it is no crash, and its last messages may still be unread
+            self.depart(record, why)
 
     def dial(self, dial: Dial, now: float) -> None:
         """Send HELLO to an endpoint to which the application wants to connect, unless the node there is connected or
@@ -538,6 +558,7 @@ class Membership(Part):
 
     def _close(self, record: PeerRecord, *, flush: bool) -> None:
         record.state = ABSENT
+        self._leaving.pop(record, None)
         self.failure_detector.end(record)
         self._directory.remove(record)
         self._delivery.part(record, flush=flush)
