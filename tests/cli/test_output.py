@@ -10,9 +10,10 @@ from types import MappingProxyType
 import pytest
 
 import zyre
+from zyre.cli.common.event_lines import shown
 from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings
-from zyre.cli.common.output import make_output, safe, shown
+from zyre.cli.common.output import make_output, safe
 from zyre.cli.common.progress import follow
 from zyre.cli.common.tables import make_console, make_table
 from zyre.cli.watch_and_test.metrics import metrics

@@ -7,9 +7,9 @@ import pytest
 
 from zyre.identity import PeerId
 from zyre.services.circles import Circles
-from zyre.web.access.grants import Access, Holder, NotAdmitted
 from zyre.web.access.invitation import Invitation, hidden
 from zyre.web.access.link_history import LinkHistory, links_in_use
+from zyre.web.access.link_validity import Access, Holder, NotAdmitted
 from zyre.web.access.other_gateways import Directory
 from zyre.web.access.served_site import ServedSite
 from zyre.web.access.ties import PAGE, Ties, digest_of

@@ -14,6 +14,7 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.event_lines import shown
 from zyre.cli.common.input_lines import input_lines_and_pauses
 from zyre.cli.common.options import (
     NodeSettings,
@@ -23,7 +24,7 @@ from zyre.cli.common.options import (
     store_option,
     timeout_option,
 )
-from zyre.cli.common.output import Output, make_output, safe, shown
+from zyre.cli.common.output import Output, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import TURN, forget_events
 from zyre.cli.data_and_work.job_results import ResultFiles

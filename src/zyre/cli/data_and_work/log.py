@@ -10,8 +10,9 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
+from zyre.cli.common.event_lines import shown
 from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
-from zyre.cli.common.output import Output, counted, make_output, safe, shown
+from zyre.cli.common.output import Output, counted, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import TURN, forget_events, messages
 from zyre.cli.common.waiting import check_reader, deadline_after

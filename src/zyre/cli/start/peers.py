@@ -9,8 +9,9 @@ import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.event_lines import header_texts
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
-from zyre.cli.common.output import JsonOutput, header_texts, safe
+from zyre.cli.common.output import JsonOutput, safe
 from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers
 from zyre.support.event_json import peer_record
 

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
+from zyre.cli.common.event_lines import details
 from zyre.cli.common.options import json_option
-from zyre.cli.common.output import JsonOutput, Output, PeopleOutput, details, make_output, safe
+from zyre.cli.common.output import JsonOutput, Output, PeopleOutput, make_output, safe
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.sim.replay import Moment, Replay

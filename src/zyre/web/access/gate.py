@@ -15,7 +15,7 @@ from starlette.requests import HTTPConnection
 from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from zyre.web.access.grants import Access, Grant, Holder, NotAdmitted
+from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
 from zyre.web.access.received_links import Right
 
 __all__ = ["NOT_ADMITTED", "REPLACED", "Entry", "Gate", "Public", "entry_of"]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator
 
-from zyre.web.access.grants import NotAdmitted
 from zyre.web.access.invitation import EVERY_GROUP, Invitation
+from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.guest_names import LONGEST_NAME, free_name
 from zyre.web.connection.hello import Hello
 from zyre.web.connection.session import Session

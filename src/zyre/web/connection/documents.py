@@ -15,7 +15,7 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError, ObjectClosed, ZyreError
 from zyre.web.access.gate import NOT_ADMITTED, entry_of
-from zyre.web.access.grants import NotAdmitted
+from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
 from zyre.web.connection.hello import guest_uuid
 from zyre.web.connection.websocket import close_socket, read_frame, write_frame

@@ -15,15 +15,15 @@ from zyre.events import Collision, Event
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.web.access.gate import NOT_ADMITTED, REPLACED
-from zyre.web.access.grants import Access, Grant, Holder, NotAdmitted
 from zyre.web.access.invitation import Invitation, steady_time
+from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.connection.admission import Sessions
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.hello import Hello
 from zyre.web.connection.session import Session
 from zyre.web.connection.store_requests import PageStores, is_store_frame
-from zyre.web.connection.visitor import Connection, Visit, Visitor
+from zyre.web.connection.tabs import Connection, Visit, Visitor
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.frames import Frame, Record, decode_frame
 from zyre.web.limits import WebLimits

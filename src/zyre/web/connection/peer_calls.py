@@ -11,7 +11,7 @@ from zyre.events import Shout, Whisper
 from zyre.identity import PeerId
 from zyre.valid_names import check_service
 from zyre.web.connection.outbox import Outbox
-from zyre.web.connection.tabs import Tab
+from zyre.web.connection.tab_groups import Tab
 from zyre.web.frames import Record, encode_frame, text_field
 from zyre.web.limits import WebLimits
 

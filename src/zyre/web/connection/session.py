@@ -27,7 +27,7 @@ from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.outbox import Outbox
 from zyre.web.connection.peer_calls import PeerCalls
-from zyre.web.connection.tabs import Tab
+from zyre.web.connection.tab_groups import Tab
 from zyre.web.connection.token_bucket import TokenBucket
 from zyre.web.frames import Frame, Record, decode_frame, encode_frame, is_internal, text_field
 from zyre.web.limits import WebLimits

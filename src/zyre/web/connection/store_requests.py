@@ -28,7 +28,7 @@ from zyre.web.stores.store import Follower, Writer
 from zyre.web.stores.write_frames import read_batch, read_write
 
 if TYPE_CHECKING:
-    from zyre.web.connection.visitor import Visit
+    from zyre.web.connection.tabs import Visit
 
 __all__ = ["PageStores", "is_store_frame"]
 

@@ -9,10 +9,10 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
 from zyre.web.access.gate import NOT_ADMITTED, entry_of
-from zyre.web.access.grants import NotAdmitted
+from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
 from zyre.web.connection.hello import read_hello
-from zyre.web.connection.visitor import Connection, Visit
+from zyre.web.connection.tabs import Connection, Visit
 from zyre.web.frames import Frame, decode_frame
 
 __all__ = ["HELLO_TIME", "close_socket", "read_frame", "serve_page", "write_frame"]

@@ -37,7 +37,7 @@ from zyre.files.names import place
 from zyre.support.disk.left_out import LeftOut
 from zyre.support.disk.textfiles import user_path
 from zyre.web.access.gate import entry_of
-from zyre.web.access.grants import Access, Grant, NotAdmitted
+from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.files.digests import file_item
 from zyre.web.files.listing import Listing, Sharing, is_among

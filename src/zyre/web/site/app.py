@@ -21,8 +21,8 @@ from zyre.node.base import BaseNode
 from zyre.support.disk.textfiles import user_path
 from zyre.valid_names import check_collection
 from zyre.web.access.gate import Gate, Public, entry_of
-from zyre.web.access.grants import NotAdmitted
 from zyre.web.access.invitation import Invitation
+from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.connection.documents import Documents
 from zyre.web.connection.gateway import Gateway

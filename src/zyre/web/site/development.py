@@ -24,7 +24,7 @@ from starlette.websockets import WebSocket, WebSocketDisconnect
 from zyre.errors import DecodeError
 from zyre.support.plain_text import safe
 from zyre.web.access.gate import entry_of
-from zyre.web.access.grants import NotAdmitted
+from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.token_bucket import TokenBucket
 from zyre.web.connection.websocket import HELLO_TIME, close_socket, read_frame
 from zyre.web.files.page_sources import Sources, text_encoding

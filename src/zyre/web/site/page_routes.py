@@ -17,9 +17,9 @@ from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from zyre.web.access.gate import Public, entry_of
-from zyre.web.access.grants import Grant, NotAdmitted
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.link_validity import Grant, NotAdmitted
 from zyre.web.files.page_sources import Sources
 from zyre.web.files.single_page import SinglePage
 from zyre.web.files.site_files import SiteFiles

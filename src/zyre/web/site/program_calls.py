@@ -22,7 +22,7 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
 from zyre.web.access.gate import entry_of
-from zyre.web.access.grants import Grant, NotAdmitted
+from zyre.web.access.link_validity import Grant, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.connection.gateway import Gateway
 from zyre.web.files.media.file_answer import FileAnswer

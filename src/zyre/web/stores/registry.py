@@ -11,11 +11,11 @@ from zyre.errors import UsageError
 from zyre.eventlog.reader_positions import file_name
 from zyre.node.base import BaseNode
 from zyre.valid_names import check_group
-from zyre.web.access.grants import Access, Grant, NotAdmitted
 from zyre.web.access.invitation import Invitation
+from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.limits import WebLimits
-from zyre.web.stores.files_store import FilesStore
+from zyre.web.stores.file_list_store import FilesStore
 from zyre.web.stores.log_store import LogStore
 from zyre.web.stores.people_store import PeopleStore
 from zyre.web.stores.state_store import StateStore

@@ -16,6 +16,9 @@ from zyre.support.disk.textfiles import user_path
 
 __all__ = ["COMMANDS"]
 
+#: Pages to which people return, or with a code on a wall. Their link stays the same unless it is made invalid.
+_LASTING: Final = ("films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
+
 
 class _Place(click.Path):
     """A path in which ``~`` is replaced."""
@@ -32,7 +35,8 @@ def _run(
 ) -> None:
     from zyre.cli.start.web.run import run_pages  # help and completion work without the extra
 
-    run_pages(site, ready, own, is_named)
+    is_lasting = bool(own) or len(ready) != 1 or next(iter(ready)) in _LASTING  # a home page lasts, too
+    run_pages(site, ready, own, is_named, is_lasting)
 
 
 _FOLDER: Final = _Place(exists=True, file_okay=False)

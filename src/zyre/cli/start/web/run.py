@@ -34,8 +34,6 @@ __all__ = ["run_folder", "run_pages"]
 _LIVE: Final = 0.25
 #: Largest number of events that are still read at the end, so that a busy peer cannot delay it.
 _MOST_UNREAD: Final = 100_000
-#: Pages to which people return, or with a code on a wall. Their link stays the same unless it is made invalid.
-_LASTING: Final = ("home", "films", "music", "game", "review", "door", "camera", "inbox", "notes", "talk")
 #: The words before the link of the host, for pages that have controls for it.
 _FOR_HOST: Final = {
     "home": "Only for you, the host",
@@ -162,10 +160,15 @@ def run_folder(
 
 
 def run_pages(
-    settings: SiteSettings, ready: Mapping[str, Mapping[str, Any]], own: Sequence[Path] = (), is_named: bool = False
+    settings: SiteSettings,
+    ready: Mapping[str, Mapping[str, Any]],
+    own: Sequence[Path],
+    is_named: bool,
+    is_lasting: bool,
 ) -> None:
     """Serve ``ready`` pages, each with the arguments for its program, and the ``own`` pages of a user. Several pages
-    get a home page. With ``is_named``, the user has named the group."""
+    get a home page. With ``is_named``, the user has named the group. With ``is_lasting``, the link stays the same
+    by default."""
     is_direct = len(ready) + len(own) == 1
     name = next(iter(ready), "page") if is_direct else "home"
     # A link that stays must not open other files than before, and a home page no other door or camera.
@@ -179,7 +182,6 @@ def run_pages(
         )
         data = kept.data or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")))
         data.mkdir(exist_ok=True)
-        is_lasting = name in _LASTING or bool(own)
         guest_key, host_key = (
             (kept.guest_key, kept.host_key) if settings.keeps_link(is_lasting) else (new_key(), new_key())
         )

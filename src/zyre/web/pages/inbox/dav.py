@@ -30,7 +30,7 @@ from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
 from zyre.support.disk.syncing import sync
-from zyre.web.access.grants import NotAdmitted
+from zyre.web.access.link_validity import NotAdmitted
 
 __all__ = ["Dav"]
 

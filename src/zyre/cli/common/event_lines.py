@@ -1,0 +1,84 @@
+"""Words and colours with which ``zyre listen`` and other commands show events and messages to people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import zyre
+from zyre.support.plain_text import safe
+from zyre.wire.guests import ROUTE_HEADER
+
+__all__ = ["STYLES", "details", "header_texts", "shown"]
+
+#: Number of characters of a message frame that are printed for people. A longer frame is cut, and its size is added.
+_SHOWN = 400
+STYLES = {
+    "enter": "green",
+    "exit": "red",
+    "join": "cyan",
+    "leave": "cyan",
+    "whisper": "magenta",
+    "shout": "yellow",
+    "leader": "bold",
+    "gap": "red",
+    "refused": "red",
+}
+_REMARKS = {
+    "evasive": "has become silent",
+    "silent": "does not answer",
+    "returned": "is back",
+}
+
+
+def shown(content: Sequence[bytes]) -> str:
+    """Format the frames of a message for people. Text stays text, other bytes are escaped, and long frames are cut."""
+    return " | ".join(map(_shown_frame, content)) if content else "(no frames)"
+
+
+def _shown_frame(frame: bytes) -> str:
+    piece = frame[: 4 * _SHOWN]
+    try:
+        text = safe(frame.decode() if piece is frame else piece.decode("utf-8", "ignore"))
+    except UnicodeDecodeError:
+        text = repr(piece)[2:-1]
+    if len(text) <= _SHOWN and len(piece) == len(frame):
+        return text
+    return f"{text[:_SHOWN]}… ({len(frame):,} bytes)"
+
+
+def header_texts(headers: Mapping[str, str]) -> list[str]:
+    """The headers of a peer as texts for people. The header with the peer's route through bridges is left out, because
+    it is long."""
+    return [f"{safe(name)}={safe(value)}" for name, value in sorted(headers.items()) if name != ROUTE_HEADER]
+
+
+def details(event: zyre.Event) -> str:
+    """The details of an event that people need, besides its type and the name of the node."""
+    match event:
+        case zyre.Enter():
+            return "  ".join((safe(event.address), *header_texts(event.headers)))
+        case zyre.Exit(reason=reason):
+            return reason
+        case zyre.Join(group=group) | zyre.Leave(group=group) | zyre.Leader(group=group) | zyre.Leaderless(group=group):
+            return safe(group)
+        case zyre.Updated(changed=changed, removed=removed):
+            return "  ".join((*header_texts(changed), *(f"no {safe(name)}" for name in sorted(removed))))
+        case zyre.Whisper(content=content):
+            return shown(content)
+        case zyre.Shout(group=group, content=content):
+            return f"{safe(group)}: {shown(content)}"
+        case zyre.Collision(rival_name=rival, rival_address=address, lost=lost):
+            lost_text = "this node lost it" if lost else "that node lost it"
+            return f"{safe(rival)} at {safe(address)} had the same identity; {lost_text}"
+        case zyre.Gap(missed=missed):
+            return f"{missed} of its messages were lost"
+        case zyre.NetworkChanged(appeared=appeared, vanished=vanished):
+            return "  ".join([*(f"+{address}" for address in appeared), *(f"-{address}" for address in vanished)])
+        case zyre.Away(site=site, peers=peers):
+            return f"{safe(site)} with {peers} peer{'s' * (peers != 1)} cannot be reached now; messages wait"
+        case zyre.Back(site=site):
+            return f"{safe(site)} can be reached again"
+        case zyre.Refused(code=code, address=source):
+            return f"{code}  {safe(source)}".rstrip()
+        case _:
+            return _REMARKS[type(event).__name__.lower()]
