@@ -76,6 +76,7 @@ def test_version():
     assert CliRunner().invoke(cli, ["--version"]).output == f"zyre {zyre.__version__}\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("typed", "meant"), [("dmeo", "demo"), ("vote", "web vote"), ("chatt", "web chat")])
 def test_a_misspelt_command_is_corrected_without_extras(typed, meant):
     """The search for the right name loaded the pages, which need a web server."""

@@ -44,6 +44,7 @@ def test_a_client_that_publishes_lists_and_withdraws():
         assert (code, error) == (1, "zyre: there is no tuple with the key none\n")
 
 
+@pytest.mark.slow
 def test_an_open_hub_on_a_secured_machine_is_reported(monkeypatch):
     """Regression test: the command ignored the secret, and the nodes that shared it never met by this hub."""
     monkeypatch.setenv("ZYRE_SECRET", "correct horse")

@@ -55,6 +55,7 @@ def test_the_command_does_not_wait_for_a_sender_after_its_time():
     assert list(while_it_runs(states, deadline=None)) == states
 
 
+@pytest.mark.slow
 def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(port, tmp_path):
     (tmp_path / "film").write_bytes(b"film")
     with zyre.Node("box", port=port, interface="lo") as box:
@@ -69,6 +70,7 @@ def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(port, tmp_
             assert sender.end()[0] == 143
 
 
+@pytest.mark.slow
 def test_a_transfer_is_reported_while_another_one_waits(port, tmp_path, monkeypatch):
     """If the first sender was away, the files of others arrived without a word."""
     read, is_back = Source.read, threading.Event()
@@ -98,6 +100,7 @@ def test_a_transfer_is_reported_while_another_one_waits(port, tmp_path, monkeypa
         assert box.end()[0] == 0
 
 
+@pytest.mark.slow
 def test_members_that_answer_a_moment_later_get_the_files_too(port, tmp_path):
     """``zyre send`` chose the receivers when it had found the first member of the group."""
     (tmp_path / "film").write_bytes(b"film")
@@ -129,6 +132,7 @@ def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
     assert (tmp_path / "in" / "film").read_bytes() == b"film"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudo-terminal")
 @pytest.mark.parametrize("silent", ["os.pipe()[0]", "os.openpty()[1]"])
 def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(port, tmp_path, silent):

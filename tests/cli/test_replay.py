@@ -85,6 +85,7 @@ def test_unreadable_journal_exits_with_code_3(journal, tmp_path):
     assert zyre_replay(tmp_path / "cut").stdout, "what can be replayed is shown"
 
 
+@pytest.mark.slow
 def test_a_full_disk_is_not_blamed_on_the_journal(journal):
     """Regression test: the message named the journal as the file that could not be read."""
     with open("/dev/full", "wb") as full:

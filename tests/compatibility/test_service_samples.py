@@ -107,6 +107,7 @@ def test_a_recording_is_read(stored):
     assert reader.unreadable == 0
 
 
+@pytest.mark.slow
 def test_half_a_film_is_continued(stored, tmp_path, port):
     """Both ends are of today. The receiver has the first half from a program that was killed."""
     expected, inbox = EXPECTED["partial"], stored / "partial" / "inbox"

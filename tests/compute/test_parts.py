@@ -105,6 +105,7 @@ def test_other_minor_versions_are_refused_with_the_remedy() -> None:
     assert here.python == f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
+@pytest.mark.slow
 def test_all_machines_with_a_secret_derive_one_authority() -> None:
     one, other = Authority.of_secrets(["first"]), Authority.of_secrets(["first"])
     assert one.certificates == other.certificates
@@ -141,6 +142,7 @@ def handshake(server: Authority, client: Authority) -> bytes:
     return sides[0].read(2)
 
 
+@pytest.mark.slow
 def test_certificates_of_one_secret_accept_each_other_and_no_others() -> None:
     old, first, second, new = map(Authority.of_secrets, (["old"], ["old", "new"], ["new", "old"], ["new"]))
     for step, next_step in ((old, old), (old, first), (first, second), (second, new)):
@@ -199,6 +201,7 @@ def test_an_error_names_the_package_and_the_machines_without_it() -> None:
     assert look_for("ann", "no_such_package") == {"machine": "ann", "package": None}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("chosen", "seconds"), [("", None), ("7 minutes", 420)])
 def test_a_worker_without_heartbeats_keeps_its_task(chosen: str, seconds: int | None) -> None:
     """A function that kept Python's global lock for more than five minutes was begun by one worker after the other."""
@@ -310,6 +313,7 @@ def test_without_the_extra_the_error_says_how_to_install_it(monkeypatch: pytest.
         client()
 
 
+@pytest.mark.slow
 def test_an_open_cluster_is_refused_with_the_commands_that_protect_it() -> None:
     code, lines, error = run("dask", "--interface", "lo")
     assert (code, lines) == (2, [])

@@ -89,6 +89,7 @@ def complaints(prose):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", PARTS)
 def test_sentences_name_their_subject(part):
     prose = {}

@@ -177,6 +177,7 @@ def test_type_checkers_see_no_fallback_for_misspelt_names():
     assert not [node for node in tree.body if isinstance(node, ast.FunctionDef) and node.name == "__getattr__"]
 
 
+@pytest.mark.slow
 def test_modules_of_services_need_no_import_of_their_own():
     code = "import zyre; print(zyre.logs.install, zyre.metrics.serve, zyre.web.serve)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)

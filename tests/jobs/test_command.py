@@ -103,6 +103,7 @@ def test_a_failed_job_is_tried_again_as_the_message_says(room, tmp_path):
     assert run("jobs", "put", "AGAIN", "--store", store, "--retry", *options)[:2] == (0, ["done       a  by stage  A"])
 
 
+@pytest.mark.slow
 def test_an_empty_list_is_explained(room):
     """The issuer of finished jobs has ended. The command printed nothing, which looked like a failure."""
     node, options = room

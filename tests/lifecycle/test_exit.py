@@ -231,6 +231,7 @@ say(n.endpoint)
             assert len(re.findall("^KeyboardInterrupt$", program.errors, re.MULTILINE)) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", seeds(range(5)))
 def test_control_c_at_any_moment(number):
     """Even while it starts, sends or stops, the program ends and nothing hangs."""
@@ -287,6 +288,7 @@ def test_missing_threads_at_exit_cause_no_warning():
         assert program.errors == ""
 
 
+@pytest.mark.slow
 def test_a_program_may_stop_an_asynchronous_node_at_exit():
     with Program(
         """

@@ -83,6 +83,7 @@ def test_compressed_notes_of_a_png_are_removed(tmp_path):
         picture.verify()  # the checksums
 
 
+@pytest.mark.slow
 @needs_ffmpeg
 @pytest.mark.parametrize(
     ("name", "flags"), [("a.mp4", "faststart"), ("a.mov", "faststart"), ("a.mov", "use_metadata_tags")]

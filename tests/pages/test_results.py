@@ -31,6 +31,7 @@ def test_ordinary_answers_stay_as_they_are():
     assert cells([row], ",") == [*map(str, row)]
 
 
+@pytest.mark.slow
 def test_no_other_module_writes_tables():
     root, table = Path(zyre.__file__).parent, re.compile(r"(import|from) csv|text/csv|\.[ct]sv[\"'`]")
     sources = (path for path in root.rglob("*") if path.suffix in (".py", ".js", ".html"))

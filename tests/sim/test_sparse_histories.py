@@ -53,6 +53,7 @@ def relays(world):
     return any(node.machine.counters.ledger.relayed for node in world.nodes)
 
 
+@pytest.mark.slow
 def test_a_few_histories_break_no_rule():
     assert sum(relays(play(seed)) for seed in range(4)) >= 2
 

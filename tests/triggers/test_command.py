@@ -54,6 +54,7 @@ def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
         until(lambda: not is_running(child), "the child has ended")
 
 
+@pytest.mark.slow
 def test_messages_and_exit_codes(place):
     with zyre.Node("bell", port=int(place[1]), interface="lo") as node:
         options, program = ("--group", "DOORS", "--json", "--count", 1), ("sh", "-c", "cat; exit $ZYRE_CONTENT")
@@ -68,6 +69,7 @@ def test_messages_and_exit_codes(place):
     assert (record["type"], record["code"], record["events"]) == ("run", 4, 1)
 
 
+@pytest.mark.slow
 def test_options_after_the_program_belong_to_it(place):
     """Regression test: without ``--``, ``zyre on`` took those that it has itself."""
     with zyre.Node("bell", port=int(place[1]), interface="lo"):
@@ -77,6 +79,7 @@ def test_options_after_the_program_belong_to_it(place):
             assert command.end()[0] == 0
 
 
+@pytest.mark.slow
 def test_wrong_arguments_end_at_once(place):
     assert run("on", "exit", *place)[0] == 2
     code, _, error = run("on", "exit", "--where", "camera", *place, "--", "true")

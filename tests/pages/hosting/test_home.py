@@ -56,6 +56,7 @@ def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     assert host.stop() == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "cause"),
     [

@@ -46,6 +46,7 @@ def test_the_code_escapes_its_separators():
     assert Wifi("Library").code == "WIFI:T:nopass;S:Library;;"
 
 
+@pytest.mark.slow
 def test_without_network_manager_there_is_no_code_and_a_sentence(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert current_wifi() is None
