@@ -12,6 +12,7 @@ from websockets.sync.client import connect
 from tests.cli.command import Command
 from tests.support.network import in_private_network
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 
 
 class Host(Command):
@@ -55,7 +56,7 @@ class Guest(ExitStack):
         self.socket = self.enter_context(
             connect(f"{self.base.replace('http', 'ws', 1)}zyre.ws", proxy=None, max_queue=None)
         )
-        self.http = self.enter_context(httpx.Client(timeout=PATIENCE, trust_env=False))
+        self.http = self.enter_context(httpx.Client(**LOCAL))
         self.send("hello", guest=secret or secrets.token_hex(16), page="1", key=key, name=name)
         try:
             self.welcome = self.frame("welcome")

@@ -13,6 +13,7 @@ from tests.pages.content import photo
 from tests.pages.host import below, enter
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 
 
 @pytest.fixture
@@ -22,9 +23,7 @@ def app(stack):
     def client(guest):
         account = guest.call("account")
         auth = (account["user"].title(), account["password"] + " ")  # as a phone's keyboard types it
-        return stack.enter_context(
-            httpx.Client(base_url=f"{guest.base}dav/", auth=auth, timeout=PATIENCE, trust_env=False)
-        )
+        return stack.enter_context(httpx.Client(base_url=f"{guest.base}dav/", auth=auth, **LOCAL))
 
     return client
 

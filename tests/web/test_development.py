@@ -7,7 +7,7 @@ import pytest
 
 from tests.cli.command import run
 from tests.support.nodes import until
-from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from tests.web.page_client import welcome
 from tests.web.test_browser import SAYS, start
 from zyre.cli.start.web.data_folder import open_site_store
@@ -16,7 +16,7 @@ from zyre.web.files.page_sources import Sources
 
 
 def get(site, path="", **headers):
-    return httpx.get(f"http://127.0.0.1:{site.port}/{path}", headers=headers, trust_env=False, timeout=PATIENCE)
+    return httpx.get(f"http://127.0.0.1:{site.port}/{path}", headers=headers, **LOCAL)
 
 
 def test_one_file_is_served_with_only_the_files_that_it_names(node, tmp_path):

@@ -22,6 +22,7 @@ import zyre.web
 from tests.support.certificates import make_certificate
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
 from zyre.cli.start.web.run import show_codes
@@ -33,8 +34,7 @@ MIA = "1" * 32
 
 
 def new_client(**options):
-    """An HTTP client without proxies. A server that is still loading its modules may need more than 5 s."""
-    return httpx.Client(trust_env=False, timeout=PATIENCE, **options)
+    return httpx.Client(**LOCAL | options)
 
 
 def test_a_page_is_a_peer_for_the_whole_cluster(node, port):

@@ -11,6 +11,7 @@ from websockets.exceptions import ConnectionClosed
 from tests.cli.command import run
 from tests.pages.host import below, opens
 from tests.support.nodes import until
+from tests.web.http_client import LOCAL
 from zyre.cli import READY_PAGES, cli
 
 MANUAL = Path(__file__).parents[3] / "docs" / "own-pages.md"
@@ -52,7 +53,7 @@ def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
         assert mia.http.post(mia.address("add"), content=body).status_code == 400, body[:40]
     assert mia.http.post(mia.address("add").replace(mia.uuid, "0" * 32), json={"number": 1}).status_code == 403
     assert [mia.post("missing").status_code, mia.http.get(f"{mia.base}program.py").status_code] == [404, 404]
-    assert httpx.get(mia.base.rstrip("/"), follow_redirects=True, trust_env=False).status_code == 200
+    assert httpx.get(mia.base.rstrip("/"), follow_redirects=True, **LOCAL).status_code == 200
     assert host.stop() == ""
 
 
@@ -90,7 +91,7 @@ def test_a_tied_computer_takes_over_all_but_its_private_pages(web, guest):
     until(lambda: opens(link, "photos"))
     guest(second.url, "photos").upload("a.jpg", b"picture")
     assert guest(link, "photos").post("remove", name="a.jpg").status_code == 409
-    code = httpx.post(link.partition("#")[0] + "zyre.qr", content=link, trust_env=False).json()["url"]
+    code = httpx.post(link.partition("#")[0] + "zyre.qr", content=link, **LOCAL).json()["url"]
     assert not guest(code, "photos").welcome["page"]["isHost"]
     for url in (link, code):
         with pytest.raises(ConnectionClosed, match="does not open this page"):

@@ -14,6 +14,7 @@ from tests.pages.host import below
 from tests.support.nodes import expect, until
 from tests.web.browser import CHROMIUM, Browser
 from tests.web.conftest import PARTY
+from tests.web.http_client import LOCAL
 from zyre.web import serve
 from zyre.web.site.household import authority
 from zyre.web.site.household.authority import Authority
@@ -24,13 +25,13 @@ IPHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X)"
 def get(url, certificate):
     context = ssl.create_default_context(cadata=certificate)
     context.verify_flags |= ssl.VERIFY_X509_STRICT
-    return httpx.get(url, verify=context, trust_env=False)
+    return httpx.get(url, **LOCAL | {"verify": context})
 
 
 def test_one_authority_signs_for_all_sites_of_a_household(port, home, tmp_path):
     with zyre.Node("home", interface="lo", port=port) as node:
         with serve(node, household=True) as site:
-            certificate = httpx.get(f"{site.setup}household.crt", trust_env=False).text
+            certificate = httpx.get(f"{site.setup}household.crt", **LOCAL).text
             assert "PRIVATE" not in certificate
             assert get(site.url.partition("#")[0] + "zyre.js", certificate).status_code == 200
         copy = shutil.copytree(home / ".zyre-pages" / "household", tmp_path / "second computer")

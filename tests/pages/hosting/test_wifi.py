@@ -10,6 +10,7 @@ import pytest
 from tests.cli.command import Command, run
 from tests.pages.host import Host
 from tests.pages.hosting import nmcli_setup
+from tests.web.http_client import LOCAL
 from zyre import NetworkError
 from zyre.web.site.wifi import Wifi, current_wifi, hotspot
 
@@ -55,7 +56,7 @@ def test_without_network_manager_there_is_no_code_and_a_sentence(monkeypatch, tm
 
 
 def wifi_of(url):
-    return httpx.post(url.partition("#")[0] + "zyre.qr", content=url, trust_env=False).json()["wifi"]
+    return httpx.post(url.partition("#")[0] + "zyre.qr", content=url, **LOCAL).json()["wifi"]
 
 
 @pytest.mark.slow

@@ -15,6 +15,7 @@ from websockets.sync.client import connect
 from tests.pages.host import Guest, opens
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from zyre.cli import READY_PAGES
 from zyre.cli.start.web.run import _start_programs
 from zyre.web import serve
@@ -144,7 +145,7 @@ def test_a_route_that_checks_no_link_can_send_nothing(folder_site, stack):
 
     folder_site._app.routes[:0] = [Route("/new", PlainTextResponse("private")), WebSocketRoute("/new", talk)]
     url = folder_site.url.replace("#secret", "new")
-    assert httpx.get(url, trust_env=False).text == "This address needs a link."
+    assert httpx.get(url, **LOCAL).text == "This address needs a link."
     with pytest.raises(ConnectionClosed, match="needs a link"):
         open_socket(stack, url).recv(PATIENCE)
 

@@ -10,6 +10,7 @@ from urllib.parse import quote
 import httpx
 import pytest
 
+from tests.web.http_client import LOCAL
 from tests.web.page_client import welcome
 from zyre.errors import InvalidConfig
 from zyre.web import WebLimits, serve
@@ -39,7 +40,7 @@ class Pages:
 def pages(node, tmp_path):
     with (
         serve(node, files=tmp_path, limits=WebLimits(upload=3_000_000)) as site,
-        httpx.Client(base_url=f"http://127.0.0.1:{site.port}/", trust_env=False, timeout=60) as client,
+        httpx.Client(base_url=f"http://127.0.0.1:{site.port}/", **LOCAL) as client,
     ):
         yield Pages(client, welcome(site))
 

@@ -8,7 +8,7 @@ from urllib.parse import quote
 import httpx
 import pytest
 
-from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from zyre.engine.security.secret_text import new_secret
 from zyre.web import serve
 
@@ -33,7 +33,7 @@ PUBLIC = ["page.html", "sub/talk.key", "travel-journal/day.html", "secret/door.h
 @pytest.fixture
 def get(node, tmp_path):
     """Ask for a file of the site in tmp_path."""
-    with serve(node, tmp_path) as site, httpx.Client(trust_env=False, timeout=PATIENCE) as client:
+    with serve(node, tmp_path) as site, httpx.Client(**LOCAL) as client:
         yield lambda name: client.get(f"http://127.0.0.1:{site.port}/{name}", follow_redirects=True)
 
 
@@ -95,8 +95,8 @@ def test_a_shared_folder_within_the_site_is_only_for_guests(node, tmp_path):
     write(tmp_path, "inbox/photo.html")
     with serve(node, tmp_path, files=tmp_path / "inbox") as site:
         url = f"http://127.0.0.1:{site.port}/"
-        assert httpx.get(url, trust_env=False).status_code == 200
-        assert httpx.get(f"{url}inbox/photo.html", trust_env=False).status_code == 404
+        assert httpx.get(url, **LOCAL).status_code == 200
+        assert httpx.get(f"{url}inbox/photo.html", **LOCAL).status_code == 404
 
 
 @pytest.mark.parametrize("name", ["x" * 5000, "%00", "%ff", "..%2f..%2fetc%2fpasswd", "%2e%2e/outside.txt"])

@@ -15,6 +15,7 @@ from starlette.routing import Mount
 
 from tests.pages.host import Guest, Host
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from zyre.web import app, serve
 from zyre.web.http import compression
 from zyre.web.http.server_thread import ServerThread, listen
@@ -24,7 +25,7 @@ PLAIN = {"Accept-Encoding": "identity"}
 
 
 def client_of(url):
-    return httpx.Client(base_url=str(url).partition("#")[0], trust_env=False, verify=False, timeout=PATIENCE)
+    return httpx.Client(base_url=str(url).partition("#")[0], **LOCAL)
 
 
 def is_compressed(answer):

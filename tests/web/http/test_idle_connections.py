@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from tests.web.http_client import LOCAL
 from zyre.web import serve
 from zyre.web.connection.websocket import write_frame
 from zyre.web.http import idle_connections as connections
@@ -27,7 +28,7 @@ def connect(site):
 
 
 def get(site):
-    return httpx.get(f"http://127.0.0.1:{site.port}/zyre.js", trust_env=False, timeout=PATIENCE).status_code
+    return httpx.get(f"http://127.0.0.1:{site.port}/zyre.js", **LOCAL).status_code
 
 
 @pytest.mark.parametrize("beginning", [b"", b"GET /zyre.js HTTP/1.1\r\nHost:"])

@@ -1,0 +1,8 @@
+"""Options for all requests of httpx."""
+
+import ssl
+
+from tests.support.patience import PATIENCE
+
+#: No proxy, a deadline that scales with the machine, and no public authorities, which are slow to load.
+LOCAL = {"trust_env": False, "timeout": PATIENCE, "verify": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}
