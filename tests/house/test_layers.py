@@ -76,7 +76,7 @@ def test_an_import_from_a_lower_layer_is_allowed(module, source):
 @pytest.mark.parametrize(
     ("module", "source"),
     [
-        ("web.access.gate", "from zyre.web.files.listing import x"),
+        ("web.access.gate", "from zyre.web.files.shared_listing import x"),
         ("web.files.media.previews", "def late():\n    from zyre.web.site import page"),
         ("web.stores.store", "from zyre.web import Page"),
         ("web.stores.store", "from zyre.web import connection"),

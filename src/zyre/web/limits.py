@@ -4,8 +4,19 @@ many phones may share an address."""
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
 
-__all__ = ["WebLimits"]
+__all__ = ["MOST_BARRIERS", "MOST_HEADERS", "MOST_TABS", "STORE_BURST", "STORE_RATE", "WebLimits"]
+
+#: Number of tabs of one guest. Each has limits of its own, so their number must be limited, too.
+MOST_TABS: Final = 16
+#: Number of headers with which a guest may join. Every peer stores them.
+MOST_HEADERS: Final = 16
+#: Number of barriers at which a guest can wait, and of results that are kept for pages that connect again.
+MOST_BARRIERS: Final = 16
+#: Frames for stores per second from one page, and at once. A page collects its writes while it waits for an answer.
+STORE_RATE: Final = 100.0
+STORE_BURST: Final = 200
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,12 +22,13 @@ from zyre.web import serve
 from zyre.web.access import invitation
 from zyre.web.access.gate import Public
 from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.new_links import new_invitation
 from zyre.web.access.ties import ties_of
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.site.app import PAGES
 from zyre.web.site.page import Surroundings
 from zyre.web.site.page_routes import serve_pages
-from zyre.web.site.server import Listening, new_invitation
+from zyre.web.site.server import Listening
 
 HELLO = json.dumps({"type": "hello", "guest": "1" * 32, "page": "/", "version": "", "key": "secret"})
 

@@ -18,7 +18,8 @@ from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL
 from zyre.web import app, serve
 from zyre.web.http import compression
-from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.http.ports import listen
+from zyre.web.http.server_thread import ServerThread
 
 TEXT = b"/* a line that comes again and again */\n" * 100
 PLAIN = {"Accept-Encoding": "identity"}

@@ -8,7 +8,8 @@ from collections import deque
 
 from starlette.responses import PlainTextResponse
 
-from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.http.ports import listen
+from zyre.web.http.server_thread import ServerThread
 
 
 def stop_while_pages_connect():

@@ -17,7 +17,6 @@ __all__ = [
     "events_to_print",
     "events_until",
     "handled_events",
-    "let_it_leave",
     "let_others_answer",
     "skip_events",
     "sleep_until",
@@ -27,9 +26,6 @@ __all__ = [
 
 Found = TypeVar("Found")
 
-#: Seconds between the last message of a command and its goodbye. The goodbye is sent by UDP and could arrive first.
-#: Some implementations of the protocol drop messages from a node that has already left.
-_FAREWELL_DELAY = 0.25
 #: Seconds to wait for more members after some members of a group were found. All nodes of a network answer the first
 #: broadcast at about the same time.
 _SETTLE = 0.3
@@ -135,11 +131,6 @@ def sleep_until(deadline: float | None) -> None:
     """Wait until the deadline, or until Ctrl-C if that is None."""
     while deadline is None or time.monotonic() < deadline:
         time.sleep(1.0 if deadline is None else min(1.0, max(0.0, deadline - time.monotonic())))
-
-
-def let_it_leave(node: zyre.Node) -> None:
-    """Wait until the node's last messages have left, before it says goodbye."""
-    skip_events(node, _FAREWELL_DELAY)
 
 
 def let_others_answer(node: zyre.Node) -> None:

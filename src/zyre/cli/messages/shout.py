@@ -11,8 +11,8 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.sending import send_all, sending_config
-from zyre.cli.common.waiting import let_it_leave, let_others_answer, wait_for
+from zyre.cli.common.sending import let_it_leave, send_all, sending_config
+from zyre.cli.common.waiting import let_others_answer, wait_for
 from zyre.valid_names import check_group
 
 __all__ = ["shout"]

@@ -11,8 +11,8 @@ from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.sending import send_all, sending_config
-from zyre.cli.common.waiting import let_it_leave, wait_for
+from zyre.cli.common.sending import let_it_leave, send_all, sending_config
+from zyre.cli.common.waiting import wait_for
 
 __all__ = ["whisper"]
 

@@ -19,8 +19,8 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option, timeout_option
 from zyre.cli.common.output import Output, counted, make_output, safe
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.sending import forget_events, sending_config
-from zyre.cli.common.waiting import events_until, let_it_leave, skip_events, wait_for
+from zyre.cli.common.sending import forget_events, let_it_leave, sending_config
+from zyre.cli.common.waiting import events_until, skip_events, wait_for
 from zyre.recording.playing import REPLAYED, Due, schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
 from zyre.recording.writing import free_path

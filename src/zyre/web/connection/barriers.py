@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
-from typing import Final
 
 from zyre.errors import UsageError, ZyreError
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.web.frames import Record
+from zyre.web.limits import MOST_BARRIERS
 
 __all__ = ["PageBarriers"]
-
-#: Number of barriers at which a guest can wait, and of results that are kept for pages that connect again.
-_MOST: Final = 16
 
 
 class PageBarriers:
@@ -31,11 +28,11 @@ class PageBarriers:
         self._waiting = {key: task for key, task in self._waiting.items() if not task.done()}
         task = self._calls.get(call) or self._waiting.get((group, name))
         if task is None:
-            if len(self._waiting) >= _MOST:
-                raise UsageError(f"a guest waits at {_MOST} barriers at most")
+            if len(self._waiting) >= MOST_BARRIERS:
+                raise UsageError(f"a guest waits at {MOST_BARRIERS} barriers at most")
             task = self._waiting[group, name] = asyncio.create_task(self._wait(group, name, size, timeout))
         self._calls[call] = task
-        if len(self._calls) > _MOST:
+        if len(self._calls) > MOST_BARRIERS:
             self._calls.popitem(last=False)
         return task
 

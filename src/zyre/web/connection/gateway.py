@@ -26,7 +26,7 @@ from zyre.web.connection.store_requests import PageStores, is_store_frame
 from zyre.web.connection.tabs import Connection, Visit, Visitor
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.frames import Frame, Record, decode_frame
-from zyre.web.limits import WebLimits
+from zyre.web.limits import MOST_TABS, WebLimits
 from zyre.web.stores.registry import Stores
 
 __all__ = ["Gateway"]
@@ -45,8 +45,6 @@ _ENDED_REASON: Final = "This page has ended: its host has stopped it."
 _FAREWELL: Final = 1.0
 
 _TICK: Final = 1.0
-#: Number of tabs of one guest. Each has limits of its own, so their number must be limited, too.
-_MOST_TABS: Final = 16
 
 
 class NamedPage(Protocol):
@@ -132,7 +130,7 @@ class Gateway:
                 return known
             self._end(known, SECOND_TAB, _SECOND_TAB_REASON)
         others = sorted(visitor.visits.values(), key=lambda visit: visit.connection is not None)
-        for visit in others if visitor.is_replaced_by(hello) else others[: 1 - _MOST_TABS]:
+        for visit in others if visitor.is_replaced_by(hello) else others[: 1 - MOST_TABS]:
             self._end(visit, NOT_ADMITTED, "This page is open in too many tabs.")
         return None
 

@@ -10,12 +10,12 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.web.connection.guest_names import LONGEST_NAME, tidy_name
 from zyre.web.frames import Record, number_field, text_field
+from zyre.web.limits import MOST_HEADERS
 from zyre.wire.extensions import application_headers
 
 __all__ = ["Hello", "guest_uuid", "read_hello"]
 
 _SECRET: Final = re.compile(r"[0-9a-f]{32}\Z")
-_MOST_HEADERS: Final = 16
 
 
 def guest_uuid(secret: str) -> PeerId:
@@ -65,8 +65,8 @@ def read_hello(record: Record) -> Hello:
         raise DecodeError("the groups in a hello are not a list of texts")
     if not isinstance(headers, dict) or not all(isinstance(value, str) for value in headers.values()):
         raise DecodeError("the headers in a hello are not texts")
-    if len(headers) > _MOST_HEADERS:
-        raise DecodeError(f"a guest has at most {_MOST_HEADERS} headers")
+    if len(headers) > MOST_HEADERS:
+        raise DecodeError(f"a guest has at most {MOST_HEADERS} headers")
     name = tidy_name(text_field(record, "name", ""))
     page, key = text_field(record, "page", ""), text_field(record, "key", "")
     hello = Hello(secret, page, key, name, tuple(groups), application_headers(headers), seen)

@@ -22,7 +22,7 @@ from zyre.node.base import BaseNode
 from zyre.state.guest_writes import Outcome
 from zyre.web.connection.token_bucket import TokenBucket
 from zyre.web.frames import Record, json_text, number_field, text_field
-from zyre.web.limits import WebLimits
+from zyre.web.limits import STORE_BURST, STORE_RATE, WebLimits
 from zyre.web.stores.registry import Stores
 from zyre.web.stores.store import Follower, Writer
 from zyre.web.stores.write_frames import read_batch, read_write
@@ -32,9 +32,6 @@ if TYPE_CHECKING:
 
 __all__ = ["PageStores", "is_store_frame"]
 
-#: Frames per second from one page, and at once. A page collects its writes while it waits for an answer.
-_RATE: Final = 100.0
-_BURST: Final = 200
 #: A frame counts once more for each of this number of bytes.
 _LARGE: Final = 64 << 10
 #: Size limit in bytes of frames other than writes, without the fields that a page shows. Answers repeat parts of them.
@@ -55,7 +52,7 @@ class PageStores:
         self._invitation = visit.session.invitation
         self._followers: dict[str, Follower] = {}
         self._answers: deque[Record] = deque(maxlen=_MOST_ANSWERS)
-        self._bucket = TokenBucket(_RATE, _BURST)
+        self._bucket = TokenBucket(STORE_RATE, STORE_BURST)
         self._sizes: deque[int] = deque()
         """The sizes of the frames that the page has not confirmed."""
         self._unconfirmed = 0

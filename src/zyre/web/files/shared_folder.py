@@ -40,9 +40,9 @@ from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.files.digests import file_item
-from zyre.web.files.listing import Listing, Sharing, is_among
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
+from zyre.web.files.shared_listing import Listing, Sharing, is_among
 from zyre.web.limits import WebLimits
 
 __all__ = ["SharedFolder", "Sharing"]

@@ -6,43 +6,27 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable, Collection
-from html import escape
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
 from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
-from starlette.responses import FileResponse, HTMLResponse, RedirectResponse, Response
+from starlette.responses import FileResponse, RedirectResponse, Response
 from starlette.staticfiles import NotModifiedResponse, StaticFiles
 from starlette.types import Scope
 
 from zyre.support.disk.left_out import LeftOut, is_own_file
-from zyre.web.files.listing import PRIVATE, is_among
+from zyre.web.files.folder_index import folder_index
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.files.private_files import has_private_content, has_private_name
+from zyre.web.files.shared_listing import PRIVATE, is_among
 from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import content_type
 
 __all__ = ["SiteFiles"]
 
-#: Largest number of files in a list. Phones show longer ones slowly.
-_MOST_LISTED: Final = 5000
 _CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
-_LIST: Final = """<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<title>{title}</title>
-<link rel="icon" href="data:,">
-<link rel="stylesheet" href="{root}zyre.css">
-<header><h1 dir="auto">{title}</h1></header>
-<main><ul class="files">
-{items}
-</ul></main>
-<script>for (const link of document.links) link.hash = location.hash; // the key</script>
-</html>
-"""
 
 _log = logging.getLogger("zyre")
 
@@ -134,32 +118,15 @@ class SiteFiles(StaticFiles):
             raise HTTPException(404)
         if not scope["path"].endswith("/"):
             return RedirectResponse(f"{quote(os.path.basename(path))}/")
-        names = sorted(os.listdir(folder), key=str.casefold)
-        items = [item for name in names[:_MOST_LISTED] if (item := self._item(os.path.join(path, name), name))]
-        if len(names) > _MOST_LISTED:
-            items.append(f"<li>The list ends here: this folder has over {_MOST_LISTED:,} files.")
-        title = escape(_readable(os.path.basename(folder)))
-        root = "../" * len(Path(path).parts)
-        body = "\n".join(items) or "<li>There are no files here."
-        return HTMLResponse(_LIST.format(title=title, root=root, items=body), headers={"Cache-Control": "no-store"})
+        return folder_index(folder, len(Path(path).parts), lambda name: self._is_listed(os.path.join(path, name)))
 
-    def _item(self, path: str, name: str) -> str:
-        """Return the line of a list for a file, or an empty text if the file is not served."""
+    def _is_listed(self, path: str) -> bool:
+        """Whether a file is served. Logs the reason if it is not."""
         try:
             found, about = super().lookup_path(path)
             reason = "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
         except OSError as error:
             reason = error.strerror or str(error)
-        if reason:
-            if not is_own_file(name):
-                self._unlisted.add(os.path.normpath(path), reason)
-            return ""
-        end = "/" if os.path.isdir(found) else ""
-        try:
-            return f'<li dir="auto"><a href="./{quote(name)}{end}">{escape(name)}{end}</a>'
-        except UnicodeEncodeError:  # a browser cannot ask for a name that is not valid text
-            return f'<li dir="auto">{escape(_readable(name))}'
-
-
-def _readable(name: str) -> str:
-    return os.fsencode(name).decode("utf-8", "replace")
+        if reason and not is_own_file(os.path.basename(path)):
+            self._unlisted.add(os.path.normpath(path), reason)
+        return not reason

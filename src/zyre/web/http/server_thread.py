@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import logging
-import os
 import socket
 import threading
 from collections.abc import Awaitable, Callable
@@ -15,14 +13,12 @@ from typing import Final
 import uvicorn
 from starlette.types import ASGIApp
 
-from zyre.errors import AddressInUse, InvalidConfig, NetworkError
-from zyre.web.http.idle_connections import BACKLOG, PageConnection, detect_dead_peers, report_loop_error
+from zyre.errors import NetworkError
+from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.tls_files import CertificateWatch
 
-__all__ = ["ServerThread", "listen"]
+__all__ = ["ServerThread"]
 
-#: Ports that are tried if the program gives none. Most firewalls let phones connect to them.
-_PORTS: Final = range(8080, 8100)
 #: Timeout in seconds for the start and for the end of the server.
 _PATIENCE: Final = 10.0
 #: Turns of the event loop after which each accepted connection has reached uvicorn.
@@ -123,26 +119,3 @@ def _is_for_program(record: logging.LogRecord) -> bool:
         return False
     _warnings.add(str(record.msg))
     return True
-
-
-def listen(address: str, port: int | None) -> socket.socket:
-    """Return a listening socket, by default on the first free port from 8080. Raises AddressInUse, NetworkError."""
-    if port is not None and not 0 <= port < 65536:
-        raise InvalidConfig(f"port is a number from 0 to 65535, not {port}")
-    for candidate in _PORTS if port is None else (port,):
-        # asyncio switches off Nagle's algorithm only if the protocol is named. It would delay frames by 40 ms.
-        listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
-        try:
-            if os.name != "nt":  # on Windows, this would share the port with another program
-                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            detect_dead_peers(listener)
-            if address == "::":  # accept IPv4, too, also where the system does not do so by default
-                listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-            listener.bind((address, candidate))
-            listener.listen()  # two programs that start at once can both bind to a port, but only one can listen
-            return listener
-        except OSError as error:
-            listener.close()
-            if error.errno != errno.EADDRINUSE:
-                raise NetworkError(f"cannot serve pages at {address}:{candidate}: {error.strerror}") from error
-    raise AddressInUse(f"http://{address}:{_PORTS.start if port is None else port}")

@@ -8,22 +8,19 @@ from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote, unquote, urlsplit
 
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.requests import Request
-from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.responses import Response
 from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute, request_response
 from starlette.types import Receive, Scope, Send
 
 from zyre.node.base import BaseNode
 from zyre.support.disk.textfiles import user_path
 from zyre.valid_names import check_collection
-from zyre.web.access.gate import Gate, Public, entry_of
+from zyre.web.access.gate import Gate, Public
 from zyre.web.access.invitation import Invitation
-from zyre.web.access.link_validity import NotAdmitted
-from zyre.web.access.received_links import Right
 from zyre.web.connection.documents import Documents
 from zyre.web.connection.gateway import Gateway
 from zyre.web.connection.websocket import serve_page
@@ -34,7 +31,7 @@ from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.hosts_and_origins import Guard
 from zyre.web.limits import WebLimits
 from zyre.web.site.development import Development
-from zyre.web.site.qr import qr_svg
+from zyre.web.site.invite_dialog import InviteDialog
 from zyre.web.site.wifi import Wifi
 
 __all__ = ["PAGES", "WebApp"]
@@ -43,8 +40,6 @@ __all__ = ["PAGES", "WebApp"]
 PAGES: Final = Path(__file__).parents[1] / "pages"
 #: Files in this folder that every site serves in addition to its own files.
 _SHARED: Final = tuple(path.name for path in (PAGES / "shared").iterdir() if path.suffix in (".js", ".css", ".ts"))
-#: Largest number of characters in the address of a page for which a QR code is made. A code cannot contain many more.
-_LONGEST_LINK: Final = 1000
 
 
 class WebApp:
@@ -67,7 +62,7 @@ class WebApp:
         shared_folder = None if files is None else SharedFolder(files, limits)
         newest, kept = frozenset(check_collection("latest", latest)), None if store is None else Path(user_path(store))
         self.gateway = Gateway(node, invitations, limits, newest, shared_folder, kept)
-        self._first_key = next(iter(self.gateway.access.invitations), "")
+        self._invite_dialog = InviteDialog(self.gateway.access)
         self._shared, self._documents = SiteFiles(PAGES / "shared"), Documents(self.gateway)
         found = [*self.common_routes(""), *(() if shared_folder is None else shared_folder.routes)]
         if folder is not None:
@@ -90,7 +85,7 @@ class WebApp:
                 Route(f"/{name}", Public(request_response(partial(_send_shared, self._shared, name))))
                 for name in _SHARED
             ),
-            Route("/zyre.qr", self._send_code, methods=["POST"]),
+            Route("/zyre.qr", self._invite, methods=["POST"]),
         ]
 
     def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
@@ -113,37 +108,8 @@ class WebApp:
         """Answer a request."""
         await self._app(scope, receive, send)
 
-    async def _send_code(self, request: Request) -> Response:
-        """Return a QR code for the page that has sent the request, with an address that phones can reach."""
-        try:
-            link = urlsplit((await request.body()).decode("utf-8", "replace")[:_LONGEST_LINK])
-        except ValueError:
-            return PlainTextResponse("This is not the address of a page.\n", 400)
-        entry, key = entry_of(request.scope), unquote(link.fragment)
-        entry.is_public = True  # without a valid link, the answer only repeats the request
-        try:
-            right = entry.with_key(key)
-        except NotAdmitted:
-            right = None
-        link = link._replace(
-            fragment=quote(self._key_for_guests(right) if right and right.invitation.is_private else key)
-        )
-        url = link._replace(scheme=request.url.scheme, netloc=self.host or request.url.netloc).geturl()
-        return JSONResponse({"url": url, "svg": qr_svg(url), "wifi": self._wifi_for(right)})
-
-    def _key_for_guests(self, right: Right) -> str:
-        """Return the key with which the page of a private link invites others. It is a link of the same computer."""
-        if (offer := right.offer) is None:
-            return self._first_key
-        passes = (word for word, id in offer.passes.items() if id in offer.links and not offer.links[id].is_private)
-        return next(passes, self._first_key if self.gateway.access.site.ties.is_own_cluster else "")
-
-    def _wifi_for(self, right: Right | None) -> dict[str, str] | None:
-        """Return the Wi-Fi for a page. Guests get its password only if the host has meant it for them."""
-        if (wifi := self.wifi) is None or right is None or right.offer is not None:
-            return None
-        is_shown = wifi.is_for_guests or right.invitation.is_host
-        return {"name": wifi.name, "password": wifi.password, "svg": qr_svg(wifi.code)} if is_shown else None
+    async def _invite(self, request: Request) -> Response:
+        return await self._invite_dialog.answer(request, self.host, self.wifi)
 
 
 async def _send_shared(files: SiteFiles, name: str, request: Request) -> Response:

@@ -4,29 +4,27 @@ from __future__ import annotations
 
 import logging
 import os
-import secrets
 import socket
 from collections.abc import Iterable
 from contextlib import ExitStack
 from dataclasses import replace
-from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, get_args
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
 from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
-from zyre.support.installation import how_to_install
-from zyre.valid_names import check_collection, check_group
-from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
+from zyre.valid_names import check_collection
+from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.served_site import ServedSite
 from zyre.web.access.ties import Ties, digest_of, ties_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
-from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.http.ports import listen
+from zyre.web.http.server_thread import ServerThread
 from zyre.web.http.tls_files import check_certificate
 from zyre.web.limits import WebLimits
 from zyre.web.site.addresses import bind_address, link_hosts
@@ -38,61 +36,12 @@ from zyre.web.stores.gateway_machine import runner_of
 if TYPE_CHECKING:
     from zyre.web.site.household.setup import Setup
 
-__all__ = [
-    "Link",
-    "Listening",
-    "Site",
-    "app",
-    "new_invitation",
-    "new_key",
-    "serve",
-    "serve_folder",
-    "folder_ties",
-    "start_site",
-]
+from zyre.web.access.new_links import new_invitation
 
-#: Characters of the keys in links: letters and digits that cannot be confused in any font.
-_ALPHABET: Final = "23456789abcdefghjkmnpqrstuvwxyz"
-_KEY_LENGTH: Final = 8
+__all__ = ["Link", "Listening", "Site", "app", "serve", "serve_folder", "folder_ties", "start_site"]
+
 
 _log = logging.getLogger("zyre")
-
-
-def new_key(length: int = _KEY_LENGTH) -> str:
-    """Return a random text for a link."""
-    return "".join(secrets.choice(_ALPHABET) for _ in range(length))
-
-
-def new_invitation(
-    groups: Iterable[str] = (),
-    *,
-    read_only: bool = False,
-    seconds: float | None = None,
-    guests: int = 200,
-    key: str | None = None,
-    documents: Iterable[str] = (),
-    once: bool = False,
-    rights: Rights = "all",
-) -> Invitation:
-    """Return an invitation with a new key. With a link that contains this key, up to ``guests`` web pages at a time may
-    join ``groups`` and edit ``documents``, for ``seconds`` or without end. With ``read_only`` they may not send, and
-    with ``once`` only the first page may join. Raises InvalidName, InvalidConfig."""
-    if rights not in get_args(Rights):
-        raise InvalidConfig(f"rights= is 'all', 'own' or 'nothing', not {rights!r}")
-    if guests < 1 or (seconds is not None and seconds <= 0):
-        raise InvalidConfig("a link needs room for at least one guest, and a time above 0")
-    if not isinstance(key, str | None):
-        raise InvalidConfig(f"the key of a link is a text: write key='{key}'")
-    expires = float("inf") if seconds is None else steady_time() + seconds
-    chosen = new_key() if key is None else key
-    names = check_collection("groups", groups)
-    wanted = frozenset(group if group == EVERY_GROUP else check_group(group) for group in names)
-    editable = frozenset(map(check_group, check_collection("documents", documents)))  # the rules are those of groups
-    if editable and find_spec("pycrdt") is None:
-        raise InvalidConfig(f"documents= needs pycrdt; {how_to_install('documents')}")
-    return Invitation(
-        chosen, wanted, read_only or rights == "nothing", expires, guests, editable, once, rights == "own"
-    )
 
 
 def _for_page(invitation: Invitation, path: str | os.PathLike[str] | None) -> Invitation:

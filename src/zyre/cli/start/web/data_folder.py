@@ -24,7 +24,7 @@ from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.textfiles import user_path
 from zyre.web.access.link_history import last_key
-from zyre.web.site.server import new_key
+from zyre.web.access.new_links import new_key
 
 __all__ = ["SiteStore", "open_site_store"]
 

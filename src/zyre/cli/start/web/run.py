@@ -20,12 +20,13 @@ from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
 from zyre.support.plain_text import counted, safe
 from zyre.web.access.link_history import LinkHistory, links_in_use
+from zyre.web.access.new_links import new_invitation, new_key
 from zyre.web.access.ties import ties_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.site.page import Page, Surroundings
 from zyre.web.site.page_loading import own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
-from zyre.web.site.server import Site, folder_ties, new_invitation, new_key, serve_folder
+from zyre.web.site.server import Site, folder_ties, serve_folder
 from zyre.web.site.wifi import Wifi
 
 __all__ = ["run_folder", "run_pages"]

@@ -23,10 +23,10 @@ from starlette.responses import Response
 from zyre.errors import InvalidConfig
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.plain_text import safe
+from zyre.web.access.new_links import new_key
 from zyre.web.files.media.ffmpeg import MISSING, has_ffmpeg
 from zyre.web.pages.camera.source import Source, default_webcam, inputs_of
 from zyre.web.site.page import Caller, Page, Refusal
-from zyre.web.site.server import new_key
 
 __all__ = ["start"]
 

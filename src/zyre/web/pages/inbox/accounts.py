@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.plain_text import counted
+from zyre.web.access.new_links import new_key
 from zyre.web.site.page import Caller, Page, Refusal
-from zyre.web.site.server import new_key
 
 __all__ = ["HOST", "Accounts"]
 

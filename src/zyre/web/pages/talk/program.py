@@ -16,10 +16,10 @@ from zyre.support.disk.textfiles import file_state, not_utf8, read_text
 from zyre.support.plain_text import counted
 from zyre.web.access.ties import PAGE, Contents, digest_of
 from zyre.web.files.digests import FileDigests, file_item
-from zyre.web.files.listing import is_among
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 from zyre.web.files.media.previews import PICTURES
+from zyre.web.files.shared_listing import is_among
 from zyre.web.pages.questions import answers_name, count_answers
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.pages.talk.slides import Slide, read_slides

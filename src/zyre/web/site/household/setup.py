@@ -21,7 +21,8 @@ from starlette.routing import Mount, Route
 from zyre.support.closing import Closing
 from zyre.support.disk.syncing import write_file
 from zyre.web.files.site_files import SiteFiles
-from zyre.web.http.server_thread import ServerThread, listen
+from zyre.web.http.ports import listen
+from zyre.web.http.server_thread import ServerThread
 from zyre.web.site.app import PAGES
 from zyre.web.site.household.authority import Authority
 

@@ -1,0 +1,39 @@
+"""Opens the port of a web server, or finds a free one."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+from typing import Final
+
+from zyre.errors import AddressInUse, InvalidConfig, NetworkError
+from zyre.web.http.idle_connections import detect_dead_peers
+
+__all__ = ["listen"]
+
+#: Ports that are tried if the program gives none. Most firewalls let phones connect to them.
+_PORTS: Final = range(8080, 8100)
+
+
+def listen(address: str, port: int | None) -> socket.socket:
+    """Return a listening socket, by default on the first free port from 8080. Raises AddressInUse, NetworkError."""
+    if port is not None and not 0 <= port < 65536:
+        raise InvalidConfig(f"port is a number from 0 to 65535, not {port}")
+    for candidate in _PORTS if port is None else (port,):
+        # asyncio switches off Nagle's algorithm only if the protocol is named. It would delay frames by 40 ms.
+        listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
+        try:
+            if os.name != "nt":  # on Windows, this would share the port with another program
+                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            detect_dead_peers(listener)
+            if address == "::":  # accept IPv4, too, also where the system does not do so by default
+                listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            listener.bind((address, candidate))
+            listener.listen()  # two programs that start at once can both bind to a port, but only one can listen
+            return listener
+        except OSError as error:
+            listener.close()
+            if error.errno != errno.EADDRINUSE:
+                raise NetworkError(f"cannot serve pages at {address}:{candidate}: {error.strerror}") from error
+    raise AddressInUse(f"http://{address}:{_PORTS.start if port is None else port}")
