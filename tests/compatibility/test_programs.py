@@ -4,6 +4,7 @@ They end in .txt because nobody edits them: neither formatter nor linter looks a
 """
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -45,6 +46,14 @@ def test_a_program_chats():
             ann.kill()
             ben.kill()
     assert ann.returncode == ben.returncode == 0
+
+
+def test_a_copy_of_the_game_of_0dfd30be_runs(home, web, guest):
+    (folder := home / "mine").mkdir()
+    (folder / "index.html").write_text("<title>My game</title>")
+    shutil.copy(PROGRAMS / "game" / "program.txt", folder / "program.py")
+    host = web("--add", folder, "--only", "chat")
+    assert guest(host.url, "mine").welcome["groups"] == ["PAINT"]
 
 
 def test_a_scenario_runs():
