@@ -38,6 +38,9 @@ for name, bare in sorted({modules!r}, key=lambda module: not module[1]):
 print("all done")
 """
 
+#: Tests that share the modules. All of them together take longer than one test may.
+PARTS = 10
+
 BROUGHT_ALONG = """
 import sys, time
 begin = time.perf_counter()
@@ -117,11 +120,12 @@ def run(program, *arguments):
 
 @pytest.mark.full
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="the children are forked")
-def test_each_module_imports_alone():
+@pytest.mark.parametrize("part", range(PARTS))
+def test_each_module_imports_alone(part):
     import zyre
 
     wanted = [(name, 0 <= LAYERS.get(package(name), 99) < 4) for name in modules() if not name.endswith("__main__")]
-    program = EACH_ALONE.format(path=sys.path, root=str(zyre.__path__[0]), modules=wanted)
+    program = EACH_ALONE.format(path=sys.path, root=str(zyre.__path__[0]), modules=wanted[part::PARTS])
     assert run(program) == ["all done"]
 
 
