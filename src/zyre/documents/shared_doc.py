@@ -134,14 +134,13 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
 
     def observe(self, callback: Callable[[pycrdt.TransactionEvent], Any]) -> pycrdt.Subscription:
         """Call a function for each edit. It cannot read the document."""
-        if iscoroutinefunction(callback):
-            return super().observe(callback)
 
         def call(event: pycrdt.TransactionEvent) -> None:
             with self._observing():
                 callback(event)
 
-        return super().observe(call)
+        with self._turn:  # pycrdt panics if another thread has a transaction
+            return super().observe(callback if iscoroutinefunction(callback) else call)
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
