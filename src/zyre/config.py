@@ -171,9 +171,9 @@ class Timing:
     alone: float = 2.0
     """A candidate becomes leader after this time if it is alone in its group, or still waits for votes."""
     farewell: float = 0.1
-    """After a peer's goodbye by UDP, its Exit event is delayed by this time, because messages that the peer sent
-    earlier by TCP may still arrive. A node of this package also says goodbye behind its last message. Its Exit waits
-    for that, or for five times this time without a message.
+    """After a peer's goodbye by UDP, its Exit event is delayed by this time, because earlier messages may still arrive
+    by TCP. If one does, or this process is busy, the Exit waits for five times this time without a message. A node of
+    this package always gets that long, but ends the wait with a goodbye behind its last message.
     """
     news: float = 0.2
     """Shortest interval between announcements of changed headers. Changes in between are sent together."""

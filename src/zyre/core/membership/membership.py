@@ -50,9 +50,11 @@ _ANSWER_TIME: Final = 0.5
 #: Seconds between two repetitions of a HELLO, for each known peer. So all nodes together repeat at most a thousand in a
 #: second, however large the cluster is.
 _REPETITION_PAUSE: Final = 0.001
-#: Periods of ``Timing.farewell`` without a message, after which the GOODBYE of a leaving peer counts as lost. They
+#: Periods of ``Timing.farewell`` without a message, after which a leaving peer's last messages count as lost. They
 #: cover a retransmission by TCP. A pause of this process, in which it reads nothing, uses up only one of them.
 _GOODBYE_PERIODS: Final = 5
+#: If the first period ends late by this fraction, the process was busy, and messages may be unread.
+_LATE_FRACTION: Final = 0.1
 
 
 class Leaving(NamedTuple):
@@ -63,6 +65,8 @@ class Leaving(NamedTuple):
     received: int = -1
     """The peer's sequence number when the timer was set."""
     quiet_periods: int = 0
+    punctual_until: float = -NEVER
+    """Set in the first period of a peer that sends no GOODBYE. If that ends by then, and quietly, the peer has left."""
 
 
 class GroupSnapshot(NamedTuple):
@@ -127,7 +131,7 @@ class Membership(Part):
         self.peer_updates = PeerUpdates(shared, access_control=access_control)
         self._repeats_at = -NEVER
         self._leaving: dict[PeerRecord, None] = {}
-        """Peers that have sent their last beacon, and will also send GOODBYE."""
+        """Peers that have sent their last beacon, and whose messages may still arrive."""
         self._timing = profile.config.timing
         self._limits = profile.config.limits
         self._extensions = profile.extensions
@@ -315,9 +319,10 @@ class Membership(Part):
         """Handle the beacon with which a peer announces its end."""
         actions = TRANSITIONS[self._directory.state_of(peer), Input.LAST_BEACON]
         if Action.LINGER in actions and (record := self._directory.by_id[peer]) not in self._leaving:
-            if "goodbye" in record.extensions:
-                self._leaving[record] = None
-            self._timers.add(now + self._timing.farewell, Leaving(record, record.received))
+            self._leaving[record] = None
+            period = self._timing.farewell
+            punctual_until = -NEVER if "goodbye" in record.extensions else now + period * (1 + _LATE_FRACTION)
+            self._timers.add(now + period, Leaving(record, record.received, 0, punctual_until))
         self._depart(peer, *actions)
 
     def on_goodbye(self, record: PeerRecord) -> None:
@@ -335,7 +340,8 @@ class Membership(Part):
     def _on_goodbye_due(self, timer: Leaving, now: float) -> None:
         record = timer.record
         quiet_periods = timer.quiet_periods + 1 if record.received == timer.received else 0
-        if record in self._leaving and quiet_periods < _GOODBYE_PERIODS:
+        periods = _GOODBYE_PERIODS if now > timer.punctual_until else 1
+        if record in self._leaving and quiet_periods < periods:
             self._timers.add(now + self._timing.farewell, Leaving(record, record.received, quiet_periods))
         else:
             self._leaving.pop(record, None)
