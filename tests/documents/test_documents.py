@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -179,6 +179,20 @@ def test_threads_and_tasks_edit_at_the_same_time():
                 pool.submit(one.new_transaction(timeout=0.01).__enter__).result(PATIENCE)
     finally:
         sys.setswitchinterval(usual)
+
+
+@pytest.mark.parametrize("observe", ["observe", "observe_subdocs"])
+def test_a_new_observer_waits_for_the_transaction_of_another_thread(lan, observe):
+    """Regression test: pycrdt panicked when a page opened a document during an edit."""
+    document, events = lan.node("alice").document("notes"), []
+    parts = document.get("parts", type=pycrdt.Map)
+    with ThreadPoolExecutor() as pool:
+        with document.transaction():
+            subscription = pool.submit(getattr(document, observe), lambda event: events.append(observe))
+            wait([subscription], timeout=0.05)
+        subscription.result(PATIENCE)
+    parts["appendix"] = pycrdt.Doc()
+    assert events == [observe]
 
 
 def test_wrong_arguments_are_named(lan):

@@ -142,6 +142,11 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
         with self._turn:  # pycrdt panics if another thread has a transaction
             return super().observe(callback if iscoroutinefunction(callback) else call)
 
+    def observe_subdocs(self, callback: Callable[[pycrdt.SubdocsEvent], Any]) -> pycrdt.Subscription:
+        """Call a function when a document within this one is added or removed."""
+        with self._turn:
+            return super().observe_subdocs(callback)
+
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
         self._shared[key] = value
