@@ -1,8 +1,7 @@
 """``zyre dir``: publish the current nodes as JSON files.
 
 So programs that do not support the protocol can find the nodes: they read a directory, or use HTTP.
-``zyre.cli.watch_and_test.dir_files`` writes the directory, and ``zyre.cli.watch_and_test.dir_server`` is the HTTP
-server.
+``dir_files`` writes the directory, and ``dir_server`` is the HTTP server.
 """
 
 from __future__ import annotations

@@ -5,16 +5,12 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterable
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Final, get_args
+from typing import Final, get_args
 
 from zyre.errors import InvalidConfig
 from zyre.support.installation import how_to_install
 from zyre.valid_names import check_collection, check_group
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
-
-if TYPE_CHECKING:
-    pass
-
 
 __all__ = ["new_invitation", "new_key"]
 
