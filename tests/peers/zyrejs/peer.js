@@ -21,6 +21,8 @@ const limitedSocket = zeromq.socket;
 zeromq.socket = (type) => {
   const socket = limitedSocket(type);
   socket.setsockopt(zeromq.ZMQ_SNDHWM, 0);
+  // If a message arrives during unbind, the binding tries to receive in an endless loop. zyre.js closes the socket next.
+  socket.unbind = (endpoint, done) => done();
   return socket;
 };
 
