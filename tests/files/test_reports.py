@@ -96,7 +96,7 @@ def test_holes_are_not_sent(a, inbox, tmp_path):
     assert copy.stat().st_blocks * 512 <= 4 * MIB
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_thousands_of_small_files_arrive_with_a_few_requests(a, inbox, tmp_path):
     """One request for each file made other tools slower and slower."""
     photos = write(tmp_path / "photos", **{f"{number // 100}/{number}.jpg": b"%d" % number for number in range(3000)})

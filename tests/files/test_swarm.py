@@ -82,7 +82,7 @@ def test_nobody_waits_for_a_slow_receiver(clock):
     assert (share.piece, share.source) == (0, A)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("receivers", [2, 5, 10, 20])
 def test_a_group_has_a_file_soon_after_its_first_receiver(receivers, clock):
     """All links are equally fast. The sender sent twenty pieces at the same time, so all of them arrived late, and ten

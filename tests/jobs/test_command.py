@@ -47,7 +47,7 @@ def test_work_runs_a_program_for_each_job(room):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_put_waits_for_results(room, tmp_path):
     node, options = room
     threading.Thread(target=node.jobs("PUT").work, args=(lambda job: job.content[-1].upper(),), daemon=True).start()
@@ -113,7 +113,7 @@ def test_an_empty_list_is_explained(room):
     assert "DONE has no jobs" in error
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_wrong_usage_and_nobody_here(room):
     _, options = room
     code, _, error = run("jobs", "list", "NOBODY", "--timeout", 0.1, *options)

@@ -19,6 +19,7 @@ from zyre.logs.handler import store_of
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 def test_a_viewer_stopped_by_ctrl_z_gets_the_rest_and_a_count():
     """The program does not wait for a full queue: the oldest lines are dropped and counted."""
     place = "--port", str(unused_port()), "--interface", "lo"

@@ -38,7 +38,7 @@ def test_edits_at_several_places_are_merged():
     assert merged("a\n", "a\nb\n", "a\nb\nc\n", is_repeated=True) == "a\nb\nc\n"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_file_keeps_its_form_and_an_editor_takes_part(web, guest, tmp_path):
     (path := tmp_path / "list.txt").write_bytes("K\u00e4se\r\n".encode("utf-8-sig"))
     mia = guest((first := web("notes", path)).url)

@@ -97,7 +97,7 @@ def test_a_photo_goes_from_a_phone_to_a_cousin(web, browser, tmp_path):
     shows(cousin, "camera.jpg", mine.name)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_file_that_is_refused_does_not_keep_back_the_others(web, browser, tmp_path):
     """A second choice during an upload removed the message about a file of the first one."""
     for name in ("empty.jpg", "one.mp4.bak", "one.mp4", "two.mp4"):
@@ -114,7 +114,7 @@ def test_a_file_that_is_refused_does_not_keep_back_the_others(web, browser, tmp_
     phone.says("A file with this name is not accepted")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_no_picture_moves_under_a_finger(web, browser, tmp_path):
     photo(tmp_path / "a.jpg"), photo(tmp_path / "b.jpg")
     phone = browser.open(web("photos", tmp_path).url)
@@ -130,7 +130,7 @@ def test_no_picture_moves_under_a_finger(web, browser, tmp_path):
     shows(phone, "c.jpg", "a.jpg")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_hearts_count_across_two_computers(web, browser, tmp_path):
     photo(tmp_path / "north" / "goal.jpg"), photo(tmp_path / "south" / "cup.jpg")
     north, south = (web("photos", tmp_path / name, "--hearts", "--key", "w7hq3mzk") for name in ("north", "south"))

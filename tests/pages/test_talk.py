@@ -68,7 +68,7 @@ def test_without_rules_each_heading_begins_a_slide():
     assert slides[1].question["id"] != slides[2].question["id"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("content", "cause"),
     [

@@ -261,7 +261,7 @@ def test_a_file_that_does_not_fit_leaves_room_for_the_index(hall, monkeypatch):
     assert not list((b / ".zyre-share").glob("*.part"))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_thousands_of_small_files_arrive_in_seconds(hall, tmp_path):
     """In Syncthing issue 9273, 6,311 files with 18 MB take an hour. LocalSend issue 1657: each file is slower."""
     fill(tmp_path / "a", {f"{number % 20}/{number}.jpg": b"%d" % number * 100 for number in range(2000)})

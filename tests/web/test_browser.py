@@ -222,6 +222,7 @@ def test_a_map_shows_peers_and_traffic(browser, node, port):
         until(lambda: node.shout("CLASS", "hello") and page.run(has_counted))
 
 
+@pytest.mark.full
 def test_a_map_bundles_a_thousand_nodes_and_finds_one(browser, port):
     with Command("web", "map", "--interface", "lo", "--port", port, "--json", first=WITH_CROWD) as command:
         page = browser.open(json.loads(command.wait_for('"serving"'))["url"])

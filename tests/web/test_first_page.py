@@ -78,6 +78,7 @@ def test_a_drawing_appears_on_other_phones_and_on_late_ones(browser, port):
         late.until(f"!{PIXEL(100, 500)}[3] && !{PIXEL(900, 500)}[3]")
 
 
+@pytest.mark.full
 def test_phones_move_in_one_field_and_one_gets_the_star(browser, port):
     command, url = start(EXAMPLES / "game.html", "--http", "0", port=port)
     with command:

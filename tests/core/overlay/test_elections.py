@@ -24,7 +24,7 @@ def test_a_small_group_elects_a_leader_and_another_one_after_a_crash():
     assert leaders(members[1:]) == {identity(members[1])}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_group_that_is_too_large_connects_not_everyone_and_elects_when_it_has_shrunk():
     cluster = Cluster(100)
     for node in cluster.nodes:

@@ -230,6 +230,7 @@ def test_a_firewall(ward, place, rule, code):
     ward.check({code})
 
 
+@pytest.mark.full
 def test_a_process_with_a_low_descriptor_limit(ward):
     ward.peer()
     ward.check({"few-descriptors"}, "prlimit", "--nofile=256:256")

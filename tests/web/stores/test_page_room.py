@@ -28,6 +28,7 @@ def site(node, page):
         yield site
 
 
+@pytest.mark.full
 def test_people_of_all_gateways_have_one_order_and_show_fields(browser, node, page, port):
     with (
         serve(node, page, limits=WebLimits(patience=0.5)) as site,
@@ -57,6 +58,7 @@ def test_people_of_all_gateways_have_one_order_and_show_fields(browser, node, pa
         twin.until(f"{NAMES} === 'Mia,Mia 2' && room.people.data[0].x === 500")
 
 
+@pytest.mark.full
 def test_a_disconnected_phone_is_away_and_its_name_stays_with_its_values(browser, node, page):
     with serve(node, page) as site:
         mia, tom = open_phone(browser, site.url), open_phone(browser, site.url, "Tom")
@@ -133,6 +135,7 @@ def test_a_phone_with_a_wrong_clock_has_the_time_of_the_cluster(browser, node, s
     mia.until("room.clock.error < Infinity")
 
 
+@pytest.mark.full
 def test_phones_and_a_node_meet_at_a_barrier(browser, node, site, port):
     with zyre.Node("wall", interface="lo", port=port) as wall, ThreadPoolExecutor() as threads:
         mia, tom = open_phone(browser, site.url), open_phone(browser, site.url, "Tom")
