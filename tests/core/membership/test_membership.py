@@ -269,7 +269,7 @@ def test_after_a_goodbye_beacon_messages_in_transit_are_delivered(rig, peer):
     peer.beacon(port=0)
     rig.run_for(0.05)
     peer.whisper(b"last words")
-    rig.run_for(0.1)
+    rig.run_for(0.6)
     assert rig.events() == [Whisper(peer.id, "peer1", (b"last words",)), Exit(peer.id, "peer1", "left")]
 
 

@@ -131,7 +131,7 @@ class Membership(Part):
         self.peer_updates = PeerUpdates(shared, access_control=access_control)
         self._repeats_at = -NEVER
         self._leaving: dict[PeerRecord, None] = {}
-        """Peers that have sent their last beacon, and whose messages may still arrive."""
+        """Peers that have sent their last beacon. Their messages may still arrive."""
         self._timing = profile.config.timing
         self._limits = profile.config.limits
         self._extensions = profile.extensions
