@@ -29,9 +29,9 @@ def test_a_node_listens_everywhere_unless_one_interface_was_chosen():
     assert listening_host([], restricted=True) == LO.address
 
 
-def test_the_first_port_then_the_others_then_any():
-    wanted = wanted_endpoints(NodeConfig(), "*", 55670)
-    assert wanted == [*(f"tcp://*:{port}" for port in peer_ports(55670)), "tcp://*:*"]
+def test_the_first_port_then_the_others_then_any(port):
+    wanted = wanted_endpoints(NodeConfig(), "*", port)
+    assert wanted == [*(f"tcp://*:{port}" for port in peer_ports(port)), "tcp://*:*"]
     assert wanted_endpoints(NodeConfig(), "*", 0) == ["tcp://*:*"]
 
 
