@@ -121,12 +121,19 @@ def test_a_stranger_gets_only_the_content_that_it_has_already(person, guest, tmp
     assert films.post("subtitles", name="both.mp4", label="Subtitles").status_code == 403
     assert [talk.post("picture", name=name).status_code for name in ("both.png", "own.png")] == [200, 403]
     until(lambda: text_of(notes) in ("annbob", "bobann"))  # the common notes of the home page
+    invited = guest(ann.url, "talk")
     for name in ("Zyre/Films/both.mp4", "both.png"):
         (tmp_path / "ann" / name).write_text("now private")
     assert not any(one.is_success for one in (films.file("both.mp4"), talk.post("picture", name="both.png")))
     (tmp_path / "ann/slides.md").write_text("# My salary")
-    with suppress(httpx.TransportError):  # the end of the right cuts off an answer that has begun
-        until(lambda: talk.post("slides").status_code == 403)
+
+    def are_slides_replaced():
+        # Each change of rights refuses or cuts a running request. So a refusal may still be due to film or picture.
+        with suppress(httpx.TransportError):
+            assert "salary" not in talk.post("slides").text
+        return "salary" in invited.post("slides").text
+
+    until(are_slides_replaced)
     assert talk.post("slides").status_code == 403
 
 
