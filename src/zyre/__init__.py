@@ -98,6 +98,7 @@ from zyre.node.handlers import HANDLED
 from zyre.node.receipts import Receipt, Receipts
 from zyre.roster import Leadership, Peer, Roster
 from zyre.statistics import Statistics
+from zyre.support.log_shield import shield_loggers as _shield_loggers
 
 if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr__`` imports them on first access
     from zyre import bridge as bridge
@@ -395,4 +396,5 @@ def _load_before_a_loop_runs() -> None:
         import_module("zyre.node.async_node")
 
 
+_shield_loggers()
 _load_before_a_loop_runs()

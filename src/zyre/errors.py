@@ -47,6 +47,8 @@ counted in ``node.statistics()``. Every exception has its details as attributes 
 
 from __future__ import annotations
 
+from zyre.support.plain_text import safe
+
 __all__ = [
     "ZyreError",
     "UsageError",
@@ -92,7 +94,15 @@ __all__ = [
 
 
 class ZyreError(Exception):
-    """Base class of all exceptions of this package."""
+    """Base class of all exceptions of this package. Their text has control characters escaped; attributes do not."""
+
+    def __init_subclass__(cls, **options: object) -> None:
+        super().__init_subclass__(**options)
+        if describe := vars(cls).get("__str__"):
+            cls.__str__ = lambda self: safe(describe(self))  # type: ignore[method-assign,assignment,misc]
+
+    def __str__(self) -> str:
+        return safe(super().__str__())
 
 
 class UsageError(ZyreError):

@@ -140,7 +140,7 @@ class Roster(Collection[Peer]):
         if named:
             which = ", ".join(f"{one.uuid.short} at {one.address}" for one in named[:_NAMES])
             raise InvalidPeer(peer, f"is the name of {len(named)} peers: {which}; give the uuid of one of them")
-        here = ", ".join(sorted({safe(one.name) for one in self})[:_NAMES]) or (
+        here = ", ".join(sorted({one.name for one in self})[:_NAMES]) or (
             f"nobody. A new node finds others within about a second: node.wait_for({peer!r}) waits for this peer"
         )
         raise InvalidPeer(peer, f"is not the name of a peer that is here; here: {here}")

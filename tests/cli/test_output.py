@@ -13,12 +13,13 @@ import zyre
 from zyre.cli.common.event_lines import shown
 from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.common.progress import follow
 from zyre.cli.common.tables import make_console, make_table
 from zyre.cli.watch_and_test.metrics import metrics
 from zyre.files.values import Progress
 from zyre.support.event_json import content_record, event_record, json_line, timestamp
+from zyre.support.plain_text import safe, safe_join
 
 PEER = zyre.PeerId("00112233445566778899AABBCCDDEEFF")
 
@@ -106,7 +107,7 @@ class Terminal(io.StringIO):
 def test_long_sentences_are_broken_between_words(monkeypatch):
     """Terminals break them within words. Addresses stay whole, so that people can copy them."""
     monkeypatch.setenv("COLUMNS", "40")
-    text = "short line\n" + "word " * 12 + "tcp://" + "1" * 50
+    text = safe_join(["short line", "word " * 12 + "tcp://" + "1" * 50])
     assert fit(text, io.StringIO()) == text
     lines = fit(text, Terminal()).split("\n")
     assert lines[0] == "short line"

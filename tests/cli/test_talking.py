@@ -12,7 +12,7 @@ from tests.support.patience import PATIENCE, tolerance
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import split_pairs
-from zyre.cli.common.output import safe
+from zyre.support.plain_text import safe
 
 from .command import Command, run, run_among
 

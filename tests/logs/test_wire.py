@@ -2,6 +2,7 @@
 
 import json
 
+import click
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -83,7 +84,7 @@ def test_a_node_that_sends_nonsense_cannot_end_a_view(frames):
     assert view.is_due(10.0)
     entries = view.take(1e5)
     shown = "".join(_Printer()._shown(entry) + "\n" for entry in entries)
-    assert all(safe(line) == line for line in shown.split("\n"))
+    assert all(safe(line) == line for line in click.unstyle(shown).split("\n"))
     printer = _JsonPrinter()
     for entry in entries:
         if hasattr(entry, "text"):

@@ -71,7 +71,6 @@ def main():
         program(*json.loads(sys.argv[1]))
     enter_private_network()
     import zyre
-    from zyre.cli.common.output import safe
     from zyre.overview import Overview
     from zyre.overview.observer import Observer
     from zyre.vitals import Watch
@@ -80,7 +79,7 @@ def main():
     programs = [subprocess.Popen([*command, json.dumps(arguments)]) for arguments in PROGRAMS]
     try:
         with zyre.Node("top", port=PORT, interface="lo") as node, Watch(node) as watch:
-            observer, overview = Observer(node, watch, safe), Overview((node.uuid, node.name))
+            observer, overview = Observer(node, watch), Overview((node.uuid, node.name))
             observer.wait(25)
             overview.update(observer.entries())
             draw(overview.lines(WIDTH, 12), "top")

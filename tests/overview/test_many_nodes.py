@@ -10,7 +10,6 @@ from tests.cli.conftest import place, port  # noqa: F401  # fixtures
 from tests.overview.test_overview import press, text
 from tests.support.crowd import crowd
 from zyre.cli import cli
-from zyre.cli.common.output import safe
 from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.vitals import Vitals, Watch
@@ -21,9 +20,9 @@ PEERS = crowd()
 
 def test_only_visible_rows_are_asked_and_the_screen_says_so():
     found = Overview()
-    found.update([Entry(PEERS["worker-0999"], None, safe)])
+    found.update([Entry(PEERS["worker-0999"], None)])
     found.is_partial = True
-    found.update([Entry(peer, Vitals() if peer.name < "camera-0100" else None, safe) for peer in PEERS])
+    found.update([Entry(peer, Vitals() if peer.name < "camera-0100" else None) for peer in PEERS])
     assert "Rows 1-20 of 1,000. Counters and totals cover only 20 nodes." in text(found)
     assert "Rows 981-1,000 of 1,000" in text(press(found, "end"))
     assert found.wanted(is_screen=True) == [entry.uuid for entry in found.entries[-20:]]

@@ -9,7 +9,6 @@ from unittest.mock import Mock
 import pytest
 from rich.cells import cell_len
 
-from zyre.cli.common.output import safe
 from zyre.errors import RecvTimeout, WouldBlock
 from zyre.events import Exit, Silent
 from zyre.identity import GuestId, PeerId
@@ -26,7 +25,7 @@ def entry(number, name, *groups, headers=None, vitals=None, **fields):
     identity = PeerId.parse(number.to_bytes(16, "big"))
     address = f"tcp://10.0.0.{number}:49152"
     peer = Peer(identity, name, address, headers or {}, frozenset(groups), "beacon", frozenset(["services"]))
-    return Entry(peer, vitals, safe, **fields)
+    return Entry(peer, vitals, **fields)
 
 
 NODES = [
@@ -126,7 +125,7 @@ def test_the_page_of_a_node_is_wrapped_at_spaces_and_scrolls_to_its_end():
     [({}, "No counters yet"), ({"uuid": GUEST}, "is a guest"), ({"extensions": ()}, "another implementation")],
 )
 def test_a_node_without_counters_tells_the_reason(peer, reason):
-    node = Entry(replace(NODES[2].peer, **peer), None, safe)
+    node = Entry(replace(NODES[2].peer, **peer), None)
     assert reason in text(overview([node], ["enter"]))
     assert node.can_answer == (not peer)
 
@@ -206,7 +205,7 @@ def test_silence_is_shown_and_new_losses_and_exits_for_ten_seconds(monkeypatch):
     events = [Silent(NODES[0].uuid, "cam1"), Exit(NODES[1].uuid, "cam2", "left"), RecvTimeout(5.0)]
     node = Mock(peers=[NODES[0].peer], recv=Mock(side_effect=events), recv_nowait=Mock(side_effect=WouldBlock()))
     reports = [None, *(Vitals(losses={"lost": count}) for count in (7, 7, 8, 8, 8))]
-    observer = Observer(node, Mock(vitals=Mock(side_effect=reports)), safe)
+    observer = Observer(node, Mock(vitals=Mock(side_effect=reports)))
     observer.wait(5.0)
     node.recv.assert_called_with(5.0)
     assert [observer.entries()[0].is_losing for _ in range(4)] == [False, False, False, True]

@@ -34,7 +34,6 @@ from zyre.events import Event, Exit, Shout, Whisper
 from zyre.guests import Guest, Guests
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.plain_text import safe
 from zyre.valid_names import check_collection, check_group
 
 __all__ = [
@@ -435,7 +434,7 @@ class BrokerBridge(ABC):
         try:
             self._add_far_peer(record)
         except ZyreError as error:
-            _log.warning("the bridge cannot add the peer %s: %s", safe(record.name), error)
+            _log.warning("the bridge cannot add the peer %s: %s", record.name, error)
 
     def _add_far_peer(self, record: PeerRecord) -> None:
         """Make a peer of another cluster visible here as a guest. If another bridge of this cluster represents the

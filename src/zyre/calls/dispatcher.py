@@ -43,7 +43,7 @@ from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
-from zyre.support.plain_text import safe, text_of
+from zyre.support.plain_text import text_of
 from zyre.valid_names import check_service
 
 __all__ = ["Calls", "require_count"]
@@ -453,7 +453,7 @@ class Calls:
         the traceback."""
         with suppress(Exception):  # ``logging`` raises ValueError if the service has closed standard error
             _log.error(
-                "service %r raised an exception, called by %s", job.service.name, safe(job.request.name), exc_info=error
+                "service %r raised an exception, called by %s", job.service.name, job.request.name, exc_info=error
             )
         return (encode_fault(Fault(job.id, Reason.RAISED, type(error).__name__, text_of(error))),)
 

@@ -55,4 +55,4 @@ class Request(Payload):
         return max(0.0, self._deadline - self._now())
 
     def __repr__(self) -> str:
-        return f"<Request {self.service} of {safe(self.name)}, {self.time_left:.3g} s left>"
+        return f"<Request {safe(self.service)} of {safe(self.name)}, {self.time_left:.3g} s left>"

@@ -6,7 +6,6 @@ package. The exit codes are defined in ``zyre.cli.common.errors_and_exit_codes``
 
 from __future__ import annotations
 
-import io
 import os
 import signal
 import sys
@@ -22,7 +21,9 @@ from click.shell_completion import CompletionItem
 import zyre
 from zyre.cli.command_list import COMMANDS, HEADINGS, READY_PAGES
 from zyre.cli.common.errors_and_exit_codes import EPILOG, ExitCode, exit_codes
+from zyre.cli.common.terminal import guard_streams, say
 from zyre.support.garbage_collection import without_collections
+from zyre.support.plain_text import safe_join
 
 __all__ = ["COMMANDS", "READY_PAGES", "cli", "main"]
 
@@ -49,7 +50,7 @@ class LazyGroup(click.Group):
         """Find a subcommand. The error for an unknown one names the most similar one."""
         if args[0] == "help" and not ctx.resilient_parsing:
             if len(args) == 1:
-                click.echo(ctx.get_help())
+                say(safe_join(ctx.get_help().split("\n")))
                 ctx.exit()
             args = [*args[1:], "--help"]
         try:
@@ -139,10 +140,7 @@ def main() -> None:
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:  # closed by the caller, as in ``zyre dir nodes >&-``
             setattr(sys, name, open(os.devnull, mode))  # noqa: SIM115  # open until the end, like any standard stream
-    # peers may have names with characters that the terminal or the pipe cannot represent
-    for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")
+    guard_streams()
     try:
         cli(prog_name="zyre")
     except KeyboardInterrupt:  # Ctrl-C while no subcommand runs

@@ -116,6 +116,6 @@ class Finder:
         if self._node.public_key:
             return f"found no scheduler. On the machines that are to compute, run: {command}"
         return (
-            f"found no scheduler on this computer. Run: {command} --scope host\n"
-            "To use other computers, give this program their secret, too: export ZYRE_SECRET_FILE=..."
+            f"found no scheduler on this computer. Run: {command} --scope host (to use other computers, give this "
+            "program their secret, too: export ZYRE_SECRET_FILE=...)"
         )

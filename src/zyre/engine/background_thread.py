@@ -23,7 +23,6 @@ from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.gevent_check import require_unpatched
 from zyre.engine.transport.descriptor_budget import explained
-from zyre.support.log_shield import shield_loggers
 from zyre.support.signals import install, interruptible
 
 __all__ = ["Engine", "EngineAlarm", "shared_engine"]
@@ -109,7 +108,6 @@ class Engine:
         """
         require_unpatched()
         install()
-        shield_loggers()
         with self._guard:
             # If Ctrl-C interrupts the start, the thread ends by itself, because it has no users.
             if self._thread is None:

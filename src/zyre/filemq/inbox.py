@@ -22,7 +22,6 @@ from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.filelock import lock
-from zyre.support.plain_text import safe
 
 __all__ = ["Inbox"]
 
@@ -173,7 +172,7 @@ class Inbox:
             return
         kept = free_name(path)
         os.rename(path, kept)
-        _log.warning("%s comes from the server now; the file that was here is %s", safe(str(path)), safe(kept.name))
+        _log.warning("%s comes from the server now; the file that was here is %s", path, kept.name)
 
     def discard(self) -> None:
         """Delete the incomplete file that is being received."""
@@ -196,7 +195,7 @@ class Inbox:
         self.digests.pop(name, None)
         self._is_saved = False
         if is_changed:
-            _log.warning("%s was deleted by the server, but stays, because it was changed here", safe(str(path)))
+            _log.warning("%s was deleted by the server, but stays, because it was changed here", path)
             return None
         path.unlink(missing_ok=True)
         for parent in path.parents:

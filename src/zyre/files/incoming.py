@@ -42,7 +42,6 @@ from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries
 from zyre.identity import PeerId
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.left_out import LeftOut
-from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from zyre.files.film import Film
@@ -720,7 +719,7 @@ class Incoming(Tracked):
                 self._landed[str(file.complete())] = file.part.name
                 self._landing.arrived.add(hash(file.entry))
             except Disturbed as reason:
-                _log.warning("%s: its pieces are compared again", safe(str(reason)))
+                _log.warning("%s: its pieces are compared again", reason)
                 file.close()
                 self._is_comparing = True
             except OSError:  # if the disk is full, this method is called again

@@ -19,7 +19,6 @@ from zyre.files.values import RECEIVES_NO_FILES, Tracked
 from zyre.files.wire import CHANGED, ENDED, PAGE, Message, encode_entries, encode_news, encode_share
 from zyre.identity import PeerId
 from zyre.roster import Peer
-from zyre.support.plain_text import safe
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Outgoing"]
@@ -149,7 +148,7 @@ class Outgoing(Tracked):
         self._is_stopped = True
         for receiver in self._receivers:
             self._end(receiver, "gone", _STOPPED)
-        if missing := [safe(receiver.name) for receiver in self._receivers if receiver.why == _STOPPED]:
+        if missing := [receiver.name for receiver in self._receivers if receiver.why == _STOPPED]:
             _log.warning(
                 "files for %s were not sent, because the node was stopped: call transfer.wait() first",
                 ", ".join(missing),

@@ -12,11 +12,11 @@ import secrets
 import socket
 import threading
 from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler
 from typing import Any, Final, Protocol
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
-from zyre.support.http_server import LocalHttpServer
+from zyre.support.http_server import LocalHandler, LocalHttpServer
+from zyre.support.markup import url_part
 
 __all__ = ["PlayServer", "Playable"]
 
@@ -56,7 +56,7 @@ class PlayServer:
         token = secrets.token_urlsafe(16)
         self._server.files[token] = file
         port = self._server.server_address[1]
-        return f"http://127.0.0.1:{port}/{token}/{quote(file.name.rpartition('/')[2], errors='replace')}"
+        return f"http://127.0.0.1:{port}/{token}/{url_part(file.name.rpartition('/')[2])}"
 
     def close(self) -> None:
         """Stop the server, and close the connections of players."""
@@ -84,9 +84,8 @@ class _Server(LocalHttpServer):
                 pass
 
 
-class _Handler(BaseHTTPRequestHandler):
+class _Handler(LocalHandler):
     server: _Server
-    protocol_version = "HTTP/1.1"
 
     def setup(self) -> None:
         super().setup()
@@ -134,9 +133,6 @@ class _Handler(BaseHTTPRequestHandler):
                 raise OSError("the file has ended early")
             self.wfile.write(data)
             begin += len(data)
-
-    def log_message(self, format: str, *args: Any) -> None:
-        """Print nothing: the base class writes a line for each request."""
 
 
 def _range(first: str, last: str, size: int) -> tuple[int, int] | None:

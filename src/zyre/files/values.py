@@ -12,6 +12,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker
 from zyre.support.deadline import deadline_of
+from zyre.support.plain_text import safe
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
 
@@ -206,7 +207,7 @@ class Tracked:
 
     def __repr__(self) -> str:
         done, state, why, _ = self._state()
-        return f"<{type(self).__name__} {state}, {done:,} of {self._total:,} bytes{why and f': {why}'}>"
+        return f"<{type(self).__name__} {state}, {done:,} of {self._total:,} bytes{why and f': {safe(why)}'}>"
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait for the end, up to ``timeout`` seconds. Returns whether the transfer has ended."""

@@ -10,6 +10,7 @@ from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.roster import Roster
 from zyre.support.frozen_dict import FrozenDict
+from zyre.support.plain_text import safe
 from zyre.valid_names import check_group, check_header
 
 if TYPE_CHECKING:
@@ -83,4 +84,4 @@ class Guest:
         self._guests.remove(self)
 
     def __repr__(self) -> str:
-        return f"<Guest {self.name} {self.uuid.short}>"
+        return f"<Guest {safe(self.name)} {self.uuid.short}>"

@@ -138,7 +138,7 @@ def begin_job(group: GroupJobs, task: Task | None) -> Job | None:
         return None if task is None else Job(group, task)
     except DecodeError as error:
         assert task is not None
-        _log.warning("a job of %s is damaged: %s", safe(task.name), error)
+        _log.warning("a job of %s is damaged: %s", task.name, error)
         group.finish(task, Outcome.FINAL, f"the stored job is damaged: {error}".encode())
         return None
 

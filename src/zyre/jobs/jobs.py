@@ -22,7 +22,6 @@ from zyre.jobs.worker import Task
 from zyre.node.waiting import checkpoint
 from zyre.payload import Codec, encode_content, encode_frames, encode_objects
 from zyre.services.feed import Feed
-from zyre.support.plain_text import safe
 from zyre.support.signals import ends_program
 
 __all__ = ["Jobs"]
@@ -301,7 +300,7 @@ def _do(function: Callable[[Job], Any], codec: str | Codec | None, job: Job) -> 
             raise
         job.fail(error)
         with suppress(Exception):  # ``logging`` raises ValueError if the function has closed standard error
-            _log.warning("the job %s has failed: %s", job.id, safe(reason_of(error)))
+            _log.warning("the job %s has failed: %s", job.id, reason_of(error))
 
 
 def _encode_result(result: Any, codec: str | Codec | None) -> tuple[bytes, ...]:

@@ -10,13 +10,12 @@ import ssl
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler
 from io import BufferedIOBase
 from typing import Any, Final, TypeAlias
 from urllib.parse import parse_qsl, urlsplit
 
 from zyre.errors import DecodeError
-from zyre.support.http_server import LocalHttpServer
+from zyre.support.http_server import LocalHandler, LocalHttpServer
 
 __all__ = ["Body", "HttpServer", "Refusal", "Reply", "Request", "Route"]
 
@@ -247,8 +246,7 @@ class HttpServer(LocalHttpServer):
                 pass
 
 
-class _Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+class _Handler(LocalHandler):
     server: HttpServer
 
     def do_GET(self) -> None:
@@ -291,9 +289,3 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
         for block in blocks:
             self.wfile.write(block)
-
-    def version_string(self) -> str:
-        return "zyre"
-
-    def log_message(self, format: str, *args: object) -> None:
-        """Print nothing: the base class writes a line for each request."""

@@ -24,7 +24,6 @@ from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
 from zyre.support.disk.drives import DriveFolder
-from zyre.support.plain_text import safe
 
 __all__ = ["Accept", "Inbox", "Incoming", "Offer", "PinGuard"]
 
@@ -294,7 +293,7 @@ class Inbox(Begun[Incoming]):
         try:
             free = shutil.disk_usage(self.folder).free if self._drive.is_here else None
         except OSError as error:  # the folder was deleted
-            _log.warning("an offer of %s was refused: %s", safe(offer.device.name), error)
+            _log.warning("an offer of %s was refused: %s", offer.device.name, error)
             free = None
         if free is None:
             raise Refusal(500, "the folder for received files is missing: is its drive connected?")

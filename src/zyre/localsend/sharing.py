@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Iterator
-from html import escape
 from typing import Final
-from urllib.parse import quote, urlencode
+from urllib.parse import urlencode
 
 from zyre.errors import DecodeError
 from zyre.files.source import BLOCK, Changed, Source
 from zyre.localsend.http_server import Refusal, Reply, Request
 from zyre.localsend.wire import API, File, RemoteDevice
+from zyre.support.markup import html, url_part
 
 __all__ = ["Sharing"]
 
@@ -24,6 +24,7 @@ _PAGE: Final = """<!doctype html>
 li {{ margin: .6rem 0 }} small {{ color: #666 }}</style>
 <h1>{title}</h1>{content}</html>
 """
+_ITEM: Final = '<li><a href="{link}">{name}</a> <small>{size} bytes</small>'
 _FORM: Final = '<p>{why}</p><form><label>PIN <input name="pin" autofocus></label> <button>Show files</button></form>'
 
 
@@ -44,19 +45,18 @@ class Sharing:
 
     def page(self, request: Request) -> Reply:
         """Return an HTML page with links to all files, or with a form for the PIN."""
-        title = escape(self._own().name)
         try:
             session = self._begin(request)
         except Refusal as refusal:
-            content, status = _FORM.format(why=escape(refusal.why)), refusal.status
+            content, status = html(_FORM, why=refusal.why), refusal.status
         else:
-            content, status = f"<ul>{''.join(self._links(session))}</ul>", 200
-        return Reply(status, _PAGE.format(title=title, content=content).encode(), "text/html; charset=utf-8")
+            content, status = html("<ul>{links}</ul>", links=self._links(session)), 200
+        return Reply(status, html(_PAGE, title=self._own().name, content=content).encode(), "text/html; charset=utf-8")
 
     def _links(self, session: str) -> Iterator[str]:
         for file in self._files.values():
             link = f"{API}download?{urlencode({'sessionId': session, 'fileId': file.id})}"
-            yield f'<li><a href="{escape(link)}">{escape(file.name)}</a> <small>{file.size:,} bytes</small>'
+            yield html(_ITEM, link=link, name=file.name, size=f"{file.size:,}")
 
     def prepare(self, request: Request) -> Reply:
         """Answer the request ``prepare-download``: return a session and the list of files."""
@@ -79,7 +79,7 @@ class Sharing:
         file = self._files.get(request.query.get("fileId", ""))
         if request.query.get("sessionId") not in self._sessions or file is None:
             raise Refusal(403, "there is no such session or file")
-        name = quote(file.name.rpartition("/")[2], safe="")
+        name = url_part(file.name.rpartition("/")[2])
         headers = {"Content-Disposition": f"attachment; filename*=UTF-8''{name}"}
         return Reply(200, self._read(file), file.type, file.size, headers)
 

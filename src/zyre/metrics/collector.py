@@ -37,12 +37,16 @@ def collect(nodes: Iterable[BaseNode]) -> Report:
     targets: dict[str, str] = {}
     for node in nodes:
         with suppress(ZyreError):  # the node stops at this moment
-            samples += _samples(node)
+            samples += map(_escaped, _samples(node))
         for peer in node.peers:
             address = address_of(peer.address, peer.headers.get(PORT_HEADER, ""))
             if address is not None:
                 targets.setdefault(address, safe(peer.name))
     return Report(tuple(samples), tuple(targets.items()))
+
+
+def _escaped(sample: Sample) -> Sample:
+    return sample._replace(row=Row(sample.row.family, tuple(map(safe, sample.row.labels))))
 
 
 def address_of(endpoint: str, port: str) -> str | None:
@@ -61,7 +65,7 @@ def address_of(endpoint: str, port: str) -> str | None:
 
 def _samples(node: BaseNode) -> Iterator[Sample]:
     counted = node.statistics()
-    origin, name = str(node.uuid), safe(node.name)
+    origin, name = str(node.uuid), node.name
     numbers = {
         "nodes": 1,
         "peers": counted.peers,
@@ -101,13 +105,13 @@ def _groups(node: BaseNode, origin: str) -> Iterator[Sample]:
         sizes.update(peer.groups)
     ranked = sorted(sizes, key=lambda group: (group not in own, -sizes[group], group))
     for group in ranked[: FAMILIES["zyre_group_members"].busiest]:
-        yield Sample(origin, Row("zyre_group_members", (safe(group),)), sizes[group])
+        yield Sample(origin, Row("zyre_group_members", (group,)), sizes[group])
 
 
 def _traffic(machine: NodeMachine) -> list[tuple[str, str, int, int]]:
     """Messages of the program to and from each peer, if there were any."""
     return [
-        (str(record.peer), safe(record.name), record.books.offered, record.books.heard)
+        (str(record.peer), record.name, record.books.offered, record.books.heard)
         for record in machine.directory.ready()
         if record.books is not None and (record.books.offered or record.books.heard)
     ]

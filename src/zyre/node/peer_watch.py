@@ -11,7 +11,6 @@ from zyre.groups.waiting import Attention
 from zyre.identity import PeerId
 from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Peer
-from zyre.support.plain_text import safe
 
 __all__ = ["wait_in_task", "wait_in_thread"]
 
@@ -62,7 +61,7 @@ class _PeerWatch(Attention):
     def timeout(self, seconds: float | None) -> PeerTimeout:
         """The exception for a peer that did not appear."""
         wanted = self._peer if isinstance(self._peer, str) else str(PeerId.parse(self._peer))
-        names = sorted({safe(peer.name) for peer in self._host.roster})
+        names = sorted({peer.name for peer in self._host.roster})
         return PeerTimeout(wanted, seconds or 0.0, tuple(names[:_NAMES]))
 
 

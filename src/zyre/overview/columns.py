@@ -82,7 +82,7 @@ NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column("MEMORY", 6, _counter(lambda vitals: vitals.memory, short), 6),
     Column("CLOCK", 8, _clock, 7),
     Column("LINK", 6, _link, 8),
-    Column("ADDRESS", 25, lambda entry: entry.clean(entry.peer.address), 9, is_text=True),
+    Column("ADDRESS", 25, lambda entry: entry.peer.address, 9, is_text=True),
 )
 
 GROUP_COLUMNS: Final[tuple[Column[GroupEntry], ...]] = (

@@ -10,6 +10,7 @@ from rich.cells import cell_len
 from zyre.identity import PeerId
 from zyre.overview.entries import UNKNOWN, Entry, duration, short, size
 from zyre.overview.lines import Column, Line, Piece, fit, heading, layout, row, sentence
+from zyre.support.plain_text import safe
 from zyre.vitals import PeerLink, Vitals
 
 __all__ = ["details"]
@@ -35,7 +36,7 @@ def _wrapped(label: Piece, text: str, width: int) -> Iterator[Line]:
     """Divide a long text at its spaces, so that all groups and headers can be read."""
     room = max(1, width - len(label.text) - 1)
     line = ""
-    for word in text.split(" "):
+    for word in safe(text).split(" "):
         if line and cell_len(line) + 1 + cell_len(word) > room:
             yield label, Piece(fit(line, room))
             label, line = Piece(" " * len(label.text)), word
@@ -58,21 +59,21 @@ def _facts(entry: Entry, names: Mapping[PeerId, str]) -> Iterator[tuple[str, str
     way = f"found by {peer.found_by}, {peer.link} link"
     if peer.via is not None:
         way = f"guest of {names.get(peer.via, peer.via.short)}"
-    yield "address", f"{entry.clean(peer.address)}, {way}"
+    yield "address", f"{peer.address}, {way}"
     yield "groups", " ".join(entry.groups) or UNKNOWN
     yield "headers", " ".join(entry.headers) or UNKNOWN
     if vitals is None:
         return
-    yield "process", _process(vitals, entry)
+    yield "process", _process(vitals)
     yield "clock", _clock(vitals)
     yield "messages", f"{short(vitals.received_rate)}/s in, {short(vitals.sent_rate)}/s out, {vitals.unread:,} unread"
     yield "bytes", f"{size(vitals.bytes_received_rate)}/s in, {size(vitals.bytes_sent_rate)}/s out"
     losses = sorted(vitals.losses.items(), key=lambda loss: -loss[1])
-    yield "losses", ", ".join(f"{count:,} {entry.clean(reason)}" for reason, count in losses) or "none"
+    yield "losses", ", ".join(f"{count:,} {reason}" for reason, count in losses) or "none"
 
 
-def _process(vitals: Vitals, entry: Entry) -> str:
-    parts = [f"zyre {entry.clean(vitals.version)}"]
+def _process(vitals: Vitals) -> str:
+    parts = [f"zyre {vitals.version}"]
     if vitals.pid is not None:
         parts.append(f"process {vitals.pid}")
     if vitals.cpu is not None:

@@ -13,6 +13,7 @@ from rich.segment import ControlType, Segment, Segments
 from rich.style import Style
 
 from zyre.overview.lines import Line
+from zyre.support.plain_text import safe
 
 __all__ = ["Screen"]
 
@@ -45,7 +46,7 @@ class Screen:
             if line == before:
                 continue
             segments.append(Control.move_to(0, number).segment)
-            segments += (Segment(piece.text, _style(piece.style)) for piece in line)
+            segments += (Segment(safe(piece.text), _style(piece.style)) for piece in line)
             if sum(cell_len(piece.text) for piece in line) < width:
                 segments.append(_ERASE_REST)
         self._shown = list(lines)

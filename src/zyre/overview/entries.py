@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -18,11 +17,10 @@ UNKNOWN = "-"
 
 @dataclass(frozen=True)
 class Entry:
-    """A node as it is shown. ``clean`` escapes characters that a terminal would execute."""
+    """A node as it is shown."""
 
     peer: Peer
     vitals: Vitals | None
-    clean: Callable[[str], str]
     is_silent: bool = False
     """Whether the node does not answer at the moment."""
     is_losing: bool = False
@@ -38,17 +36,17 @@ class Entry:
         package, which cannot."""
         return self.peer.via is None and "services" in self.peer.extensions
 
-    @cached_property
+    @property
     def name(self) -> str:
-        return self.clean(self.peer.name)
+        return self.peer.name
 
     @cached_property
     def led_groups(self) -> list[str]:
-        return [self.clean(group) for group in sorted(self.peer.groups.intersection(self._leads))]
+        return sorted(self.peer.groups.intersection(self._leads))
 
     @cached_property
     def other_groups(self) -> list[str]:
-        return [self.clean(group) for group in sorted(self.peer.groups.difference(self._leads))]
+        return sorted(self.peer.groups.difference(self._leads))
 
     @property
     def _leads(self) -> tuple[str, ...]:
@@ -63,7 +61,7 @@ class Entry:
 
     @cached_property
     def headers(self) -> list[str]:
-        return [f"{self.clean(name)}={self.clean(value)}" for name, value in sorted(self.peer.headers.items())]
+        return [f"{name}={value}" for name, value in sorted(self.peer.headers.items())]
 
     @property
     def bytes_rate(self) -> float | None:

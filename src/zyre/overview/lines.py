@@ -8,6 +8,8 @@ from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from rich.cells import cell_len, set_cell_size
 
+from zyre.support.plain_text import safe
+
 __all__ = ["Column", "Line", "Piece", "fit", "heading", "layout", "natural", "pad", "paragraph", "row", "sentence"]
 
 T = TypeVar("T")
@@ -36,7 +38,8 @@ class Column(NamedTuple, Generic[T]):
 
 
 def fit(text: str, width: int) -> str:
-    """Cut a text that needs more than ``width`` cells. Some characters need two."""
+    """Escape a text, and cut it if it needs more than ``width`` cells. Some characters need two."""
+    text = safe(text)
     if cell_len(text) <= width:
         return text
     return "" if width < 1 else set_cell_size(text, width - 1).rstrip() + "…"
@@ -77,7 +80,7 @@ def layout(columns: Sequence[Column[T]], width: int) -> list[Column[T]]:
 def natural(columns: Sequence[Column[T]], items: Sequence[T]) -> list[Column[T]]:
     """Make all columns so wide that nothing is cut, for output that does not go to a terminal."""
     return [
-        column._replace(width=max(len(column.title), *(cell_len(column.text(item)) for item in items)))
+        column._replace(width=max(len(column.title), *(cell_len(safe(column.text(item))) for item in items)))
         for column in columns
     ]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import Final
 
 from zyre.errors import RecvTimeout, WouldBlock
@@ -20,10 +19,10 @@ _RECENT: Final = 10.0
 
 
 class Observer:
-    """Observes the peers of ``node`` through ``watch``. ``clean`` escapes characters that a terminal would execute."""
+    """Observes the peers of ``node`` through ``watch``."""
 
-    def __init__(self, node: Node, watch: Watch, clean: Callable[[str], str]) -> None:
-        self._node, self._watch, self._clean = node, watch, clean
+    def __init__(self, node: Node, watch: Watch) -> None:
+        self._node, self._watch = node, watch
         self._silent: set[PeerId] = set()
         self._losses: dict[PeerId, tuple[int, float]] = {}
         """For each node, the number of lost messages, and when it last increased."""
@@ -52,7 +51,7 @@ class Observer:
                 before, at = self._losses.get(peer.uuid, (vitals.lost, -_RECENT))
                 losses[peer.uuid] = vitals.lost, now if vitals.lost > before else at
                 is_losing = now < losses[peer.uuid][1] + _RECENT
-            found.append(Entry(peer, vitals, self._clean, peer.uuid in self._silent, is_losing))
+            found.append(Entry(peer, vitals, peer.uuid in self._silent, is_losing))
         self._losses = losses
         return found
 
@@ -71,9 +70,9 @@ class Observer:
         elif isinstance(event, (Returned, Exit)):
             self._silent.discard(event.peer)
         if isinstance(event, Refused):
-            self.refusal = f"{self._clean(event.address)} was refused: {event.explanation}"
+            self.refusal = f"{event.address} was refused: {event.explanation}"
         elif isinstance(event, Enter):
             self._news = ""
         elif isinstance(event, Exit):
-            self._news = f"{self._clean(event.name)} is gone: {event.reason}"
+            self._news = f"{event.name} is gone: {event.reason}"
             self._news_at = time.monotonic()

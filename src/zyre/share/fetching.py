@@ -30,7 +30,6 @@ from zyre.share.fetching_pieces import Pieces
 from zyre.share.own_node import Members
 from zyre.share.versions import Version
 from zyre.share.wire import PIECE, SMALL, Question, digest_of, piece_digest
-from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from zyre.files.own_node import OwnNode
@@ -312,7 +311,7 @@ class Fetcher:
                 raise
             self._arrived.pop(version.digest, None)
         except Disturbed as reason:  # the next attempt keeps the pieces before the changed one
-            _log.warning("%s: the rest is fetched again", safe(str(reason)))
+            _log.warning("%s: the rest is fetched again", reason)
             is_interrupted = True
         except OSError:
             is_interrupted = True

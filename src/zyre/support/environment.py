@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import logging
 import os
+from collections.abc import Mapping
 from typing import Final
 
-__all__ = ["from_environment", "misspelt_variables", "warn_of_misspelt_variables"]
+__all__ = ["environment_with", "from_environment", "misspelt_variables", "warn_of_misspelt_variables"]
 
 _PREFIX: Final = "ZYRE_"
 #: The settings that environment variables can have, without the prefix.
@@ -28,6 +29,8 @@ _SETTINGS: Final = (
 #: A name counts as misspelt if its similarity to a setting is at least this number. Other variables that begin with
 #: ``ZYRE_`` must stay below it. Those that ``zyre on`` and ``zyre jobs`` pass to programs reach 0.62.
 _SIMILARITY: Final = 0.7
+#: Longest value of a variable, in bytes. With a value of 128 KiB, Linux refuses to start a program.
+_LONGEST: Final = 128_000
 
 _log = logging.getLogger("zyre")
 _reported: set[str] = set()
@@ -43,6 +46,20 @@ def from_environment(name: str) -> str:
     if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
         value = value[1:-1].strip()
     return value
+
+
+def environment_with(texts: Mapping[str, str | None], nul: str = "\ufffd") -> dict[str, str]:
+    """The guard for the environment of a command: the own variables, and ``texts`` with ``ZYRE_`` before their names.
+
+    Values are UTF-8, whatever the locale is. NUL, which no variable can contain, becomes ``nul``. A variable is unset
+    if its text is None or too long.
+    """
+    environment = dict(os.environ)
+    for name, text in texts.items():
+        environment.pop(_PREFIX + name, None)
+        if text is not None and len(value := text.replace("\0", nul).encode("utf-8", "replace")) <= _LONGEST:
+            environment[_PREFIX + name] = os.fsdecode(value)
+    return environment
 
 
 def misspelt_variables() -> dict[str, str]:

@@ -17,6 +17,7 @@ from typing import Any
 
 from zyre.events import Collision, Event, Leader, Leaderless, NetworkChanged, Refused, Shout, Whisper
 from zyre.roster import Peer
+from zyre.support.plain_text import safe_json
 
 __all__ = ["Record", "content_record", "event_record", "json_line", "peer_record", "read_json", "timestamp"]
 
@@ -74,9 +75,9 @@ def content_record(frames: Iterable[bytes]) -> Record:
         return {"content_base64": [base64.b64encode(frame).decode() for frame in frames]}
 
 
-def json_line(record: Mapping[str, Any], indent: int | None = None) -> bytes:
-    """A JSON object and a line feed in UTF-8, as RFC 8259 requires, whatever the locale is."""
-    return json.dumps(record, ensure_ascii=False, indent=indent).encode("utf-8", "replace") + b"\n"
+def json_line(record: object, indent: int | None = None) -> bytes:
+    """A value as JSON and a line feed, in UTF-8, whatever the locale is."""
+    return safe_json(json.dumps(record, ensure_ascii=False, indent=indent)) + b"\n"
 
 
 def read_json(text: str | bytes) -> Any:

@@ -20,10 +20,11 @@ from typing import IO, Any, Final
 
 from zyre.errors import InvalidConfig
 from zyre.events import Refused
+from zyre.support.environment import environment_with
 from zyre.triggers.machine import Batch
 from zyre.triggers.rule import KINDS
 
-__all__ = ["Program", "Run"]
+__all__ = ["Program", "Run", "runnable", "signal_name"]
 
 #: Seconds between SIGTERM and SIGKILL, for a program that takes too long.
 _GRACE: Final = 2.0
@@ -71,7 +72,7 @@ class Program:
                     self._command,
                     stdin=lines,
                     stdout=self._stdout,
-                    env=os.environ | _variables(batch),
+                    env=environment_with(_variables(batch), nul=""),  # C programs end their messages with NUL
                     # A new process group, so that the program can be ended together with its children. A new session
                     # would delay the start on a busy computer: Linux schedules each session like one program, and a new
                     # session comes last.
@@ -87,7 +88,7 @@ class Program:
             _end(process)
         code = process.wait()
         if code and not trouble:
-            trouble = f"failed with exit code {code}" if code > 0 else f"was ended by {_signal_name(-code)}"
+            trouble = f"failed with exit code {code}" if code > 0 else f"was ended by {signal_name(-code)}"
         return Run(len(batch.items), batch.dropped, time.monotonic() - began, code, trouble)
 
     def _wait(self, process: subprocess.Popen[bytes], deadline: float) -> bool:
@@ -150,11 +151,13 @@ def _input_file() -> IO[bytes]:
     return tempfile.TemporaryFile()
 
 
-def _variables(batch: Batch) -> dict[str, str]:
+def _variables(batch: Batch) -> dict[str, str | None]:
     """The first event, as variables of the environment."""
     first = batch.items[0]
     event = first.event
-    texts = {
+    content: tuple[bytes, ...] = getattr(event, "content", ())
+    is_short = len(content) == 1 and len(content[0]) <= _LONGEST_CONTENT
+    return {
         "EVENT": next(name for name, kind in KINDS.items() if isinstance(event, kind)),
         "NAME": event.name,
         "PEER": str(event.peer),
@@ -164,17 +167,12 @@ def _variables(batch: Batch) -> dict[str, str]:
         "REASON": event.code if isinstance(event, Refused) else getattr(event, "reason", ""),
         "COUNT": str(len(batch.items)),
         "DROPPED": str(batch.dropped),
-    }
-    content: tuple[bytes, ...] = getattr(event, "content", ())
-    if len(content) == 1 and len(content[0]) <= _LONGEST_CONTENT:
-        texts["CONTENT"] = content[0].decode("utf-8", "replace")
-    # The bytes are UTF-8, whatever the locale is. No variable can contain a NUL.
-    return {
-        f"ZYRE_{name}": os.fsdecode(text.replace("\0", "").encode("utf-8", "replace")) for name, text in texts.items()
+        "CONTENT": content[0].decode("utf-8", "replace") if is_short else None,
     }
 
 
-def _signal_name(number: int) -> str:
+def signal_name(number: int) -> str:
+    """The name of a signal. Most real-time signals have none."""
     try:
         return signal.Signals(number).name
     except ValueError:

@@ -4,8 +4,6 @@ import logging
 
 import pytest
 
-from zyre.support.log_shield import shield_loggers
-
 
 class _Broken(logging.Handler):
     error: type[BaseException] = SystemExit
@@ -16,7 +14,6 @@ class _Broken(logging.Handler):
 
 @pytest.fixture
 def broken():
-    shield_loggers()
     handler = _Broken()
     logging.getLogger("zyre").addHandler(handler)
     yield handler

@@ -2,7 +2,7 @@
 
 import pytest
 
-from zyre.support.plain_text import safe, safe_lines
+from zyre.support.plain_text import safe, safe_join
 
 
 @pytest.mark.parametrize(
@@ -28,4 +28,4 @@ def test_controls_become_codes(character):
 
 
 def test_a_text_of_several_lines_keeps_them():
-    assert safe_lines("one\x1b\ntwo") == "one\\x1b\ntwo"
+    assert safe(safe_join(["one\x1b\n", "two"])) == "one\\x1b\\n\ntwo"

@@ -28,7 +28,7 @@ import click
 
 import zyre
 from zyre.cli.common.line_wrapping import fit
-from zyre.support.plain_text import safe_lines
+from zyre.cli.common.terminal import say, warn
 
 __all__ = ["EPILOG", "ExitCode", "NoResult", "SystemFailure", "exit_codes"]
 
@@ -63,8 +63,8 @@ class NoResult(click.ClickException):
     exit_code = ExitCode.NO_RESULT
 
     def show(self, file: IO[Any] | None = None) -> None:
-        message = fit(f"zyre: {safe_lines(self.format_message())}", file or sys.stderr)
-        click.echo(message, file=file, err=file is None)
+        file = file or sys.stderr
+        say(fit(f"zyre: {self.format_message()}", file), file)
 
 
 class SystemFailure(NoResult):
@@ -78,7 +78,7 @@ class WrongUsage(click.UsageError):
 
     def format_message(self) -> str:
         """The message, as click prints it after "Error: "."""
-        return fit(f"Error: {safe_lines(self.message)}", sys.stderr).removeprefix("Error: ")
+        return fit(f"Error: {self.message}", sys.stderr).removeprefix("Error: ")
 
 
 @contextmanager
@@ -88,7 +88,7 @@ def exit_codes() -> Iterator[None]:
         yield
     except (KeyboardInterrupt, click.Abort):  # click raises Abort if Ctrl-C ends a question
         if sys.stderr.isatty():
-            click.echo(err=True)  # start a new line after the ^C that the terminal shows
+            warn("")  # start a new line after the ^C that the terminal shows
         raise click.exceptions.Exit(ExitCode.INTERRUPTED) from None
     except click.NoSuchOption as error:
         message = error.format_message()
@@ -98,7 +98,8 @@ def exit_codes() -> Iterator[None]:
     except click.UsageError as error:
         if type(error).show is not click.UsageError.show:  # prints the help instead of a message
             raise
-        raise WrongUsage(error.format_message(), error.ctx) from None
+        # click lists the choices of a missing argument on several lines
+        raise WrongUsage(error.format_message().replace("\n\t", " "), error.ctx) from None
     except BrokenPipeError:
         _be_silent()
         raise click.exceptions.Exit(ExitCode.SUCCESS) from None

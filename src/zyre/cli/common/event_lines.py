@@ -49,36 +49,36 @@ def _shown_frame(frame: bytes) -> str:
 def header_texts(headers: Mapping[str, str]) -> list[str]:
     """The headers of a peer as texts for people. The header with the peer's route through bridges is left out, because
     it is long."""
-    return [f"{safe(name)}={safe(value)}" for name, value in sorted(headers.items()) if name != ROUTE_HEADER]
+    return [f"{name}={value}" for name, value in sorted(headers.items()) if name != ROUTE_HEADER]
 
 
 def details(event: zyre.Event) -> str:
     """The details of an event that people need, besides its type and the name of the node."""
     match event:
         case zyre.Enter():
-            return "  ".join((safe(event.address), *header_texts(event.headers)))
+            return "  ".join((event.address, *header_texts(event.headers)))
         case zyre.Exit(reason=reason):
             return reason
         case zyre.Join(group=group) | zyre.Leave(group=group) | zyre.Leader(group=group) | zyre.Leaderless(group=group):
-            return safe(group)
+            return group
         case zyre.Updated(changed=changed, removed=removed):
-            return "  ".join((*header_texts(changed), *(f"no {safe(name)}" for name in sorted(removed))))
+            return "  ".join((*header_texts(changed), *(f"no {name}" for name in sorted(removed))))
         case zyre.Whisper(content=content):
             return shown(content)
         case zyre.Shout(group=group, content=content):
-            return f"{safe(group)}: {shown(content)}"
+            return f"{group}: {shown(content)}"
         case zyre.Collision(rival_name=rival, rival_address=address, lost=lost):
             lost_text = "this node lost it" if lost else "that node lost it"
-            return f"{safe(rival)} at {safe(address)} had the same identity; {lost_text}"
+            return f"{rival} at {address} had the same identity; {lost_text}"
         case zyre.Gap(missed=missed):
             return f"{missed} of its messages were lost"
         case zyre.NetworkChanged(appeared=appeared, vanished=vanished):
             return "  ".join([*(f"+{address}" for address in appeared), *(f"-{address}" for address in vanished)])
         case zyre.Away(site=site, peers=peers):
-            return f"{safe(site)} with {peers} peer{'s' * (peers != 1)} cannot be reached now; messages wait"
+            return f"{site} with {peers} peer{'s' * (peers != 1)} cannot be reached now; messages wait"
         case zyre.Back(site=site):
-            return f"{safe(site)} can be reached again"
+            return f"{site} can be reached again"
         case zyre.Refused(code=code, address=source):
-            return f"{code}  {safe(source)}".rstrip()
+            return f"{code}  {source}".rstrip()
         case _:
             return _REMARKS[type(event).__name__.lower()]

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from typing import Final, cast
 
-import click
+from zyre.cli.common.terminal import warn
 
 __all__ = ["input_lines", "input_lines_and_pauses"]
 
@@ -66,10 +66,9 @@ class _Splitter:
                 line.decode()
             except UnicodeDecodeError:
                 self._is_warned = True
-                click.echo(
+                warn(
                     f"line {self._count} of the input is not text in UTF-8, and is sent as bytes; "
-                    "'iconv -f WINDOWS-1252 -t UTF-8' converts texts of old Windows programs",
-                    err=True,
+                    "'iconv -f WINDOWS-1252 -t UTF-8' converts texts of old Windows programs"
                 )
                 return
 
@@ -102,4 +101,4 @@ def input_lines_and_pauses() -> Iterator[bytes | None]:
 def _explain_terminal() -> None:
     """Tell a person at a terminal that the command waits for input."""
     if sys.stdin.isatty():
-        click.echo(f"each line that you type is sent; {'Ctrl-Z' if os.name == 'nt' else 'Ctrl-D'} ends", err=True)
+        warn(f"each line that you type is sent; {'Ctrl-Z' if os.name == 'nt' else 'Ctrl-D'} ends")

@@ -16,6 +16,7 @@ from click.core import ParameterSource
 
 import zyre
 from zyre.cli.common.output import make_output
+from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
 from zyre.support.disk.textfiles import user_path
 from zyre.support.sizes import read_size
@@ -183,10 +184,9 @@ def _warn_of_short_secrets() -> None:
     given = secret_of_environment()
     secrets = given.secrets if isinstance(given, SecretFile) else (given or "",)
     if any(0 < len(secret.strip()) < _SHORTEST_SECRET for secret in secrets):
-        click.echo(
+        warn(
             f"zyre: the cluster's secret has fewer than {_SHORTEST_SECRET} characters, so others can guess it; "
-            "'zyre keys secret' makes a better one",
-            err=True,
+            "'zyre keys secret' makes a better one"
         )
 
 

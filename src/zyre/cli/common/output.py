@@ -1,27 +1,23 @@
 """Output of the commands: lines and tables for people, or one JSON object per line.
 
-Names, groups and contents come from other machines, and terminals execute escape sequences. So ``safe`` replaces all
-characters that are not printable. A terminal gets colours, unless NO_COLOR is set. In a pipe, lines are plain and never
-wrapped.
+A terminal gets colours, unless NO_COLOR is set. In a pipe, lines are plain and never wrapped.
 """
 
 from __future__ import annotations
 
-import os
 import sys
 from abc import ABC, abstractmethod
 from datetime import datetime
 from typing import Any
 
-import click
-
 import zyre
 from zyre.cli.common.event_lines import STYLES, details
 from zyre.cli.common.line_wrapping import fit
+from zyre.cli.common.terminal import styled, warn, write_data
 from zyre.support.event_json import event_record, json_line, timestamp
-from zyre.support.plain_text import counted, safe
+from zyre.support.plain_text import counted
 
-__all__ = ["JsonOutput", "Output", "PeopleOutput", "counted", "make_output", "safe"]
+__all__ = ["JsonOutput", "Output", "PeopleOutput", "counted", "make_output"]
 
 
 class Output(ABC):
@@ -57,9 +53,8 @@ class JsonOutput(Output):
         """Do nothing: programs need no advice."""
 
     def write(self, record: dict[str, Any]) -> None:
-        """Print an object without buffering, because a program may wait for it."""
-        sys.stdout.buffer.write(json_line(record))
-        sys.stdout.buffer.flush()
+        """Print an object."""
+        write_data(json_line(record))
 
 
 class PeopleOutput(Output):
@@ -72,16 +67,16 @@ class PeopleOutput(Output):
 
     def event(self, event: zyre.Event, address: str = "") -> None:
         """Print an event as one line. It is never wrapped, so that ``grep`` finds all of it."""
-        from rich.text import Text
+        from zyre.cli.common.tables import styled_line
 
         kind = type(event).__name__.lower()
-        line = Text()
-        line.append(f"{datetime.now():%H:%M:%S.%f}"[:12], style="dim")
-        line.append(f"  {kind:<8}", style=STYLES.get(kind, "dim"))
-        line.append(f"  {safe(event.name):<12}", style="bold")
-        line.append(f"  {details(event)}".rstrip())
-        if address:
-            line.append(f"  {safe(address)}", style="dim")
+        line = styled_line(
+            (f"{datetime.now():%H:%M:%S.%f}"[:12], "dim"),
+            (f"  {kind:<8}", STYLES.get(kind, "dim")),
+            (f"  {event.name:<12}", "bold"),
+            (f"  {details(event)}".rstrip(" "), ""),
+            (address and f"  {address}", "dim"),
+        )
         self.line(line)
 
     def result(self, kind: str, sentence: str, **fields: Any) -> None:
@@ -90,8 +85,7 @@ class PeopleOutput(Output):
     def hint(self, sentence: str) -> None:
         """Print advice to standard error, so that a pipe gets only results."""
         if sys.stderr.isatty():
-            sentence = fit(sentence, sys.stderr)
-            click.echo(sentence if "NO_COLOR" in os.environ else click.style(sentence, dim=True), err=True)
+            warn(styled(fit(sentence, sys.stderr), dim=True))
 
     def line(self, text: object) -> None:
         """Print a line without wrapping it."""

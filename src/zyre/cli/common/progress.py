@@ -7,9 +7,8 @@ import threading
 from collections.abc import Iterable
 from typing import Final
 
-import click
-
-from zyre.cli.common.output import JsonOutput, safe
+from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.terminal import warn
 from zyre.files.values import Progress
 
 __all__ = ["asking", "follow", "readable"]
@@ -62,13 +61,12 @@ def _with_pause(transfer: Iterable[Progress]) -> Progress | None:
     for last in transfer:
         if last.state == "paused" and not is_told:
             is_told = True
-            click.echo(f"paused: {safe(last.why)}; the transfer continues by itself", err=True)
+            warn(f"paused: {last.why}; the transfer continues by itself")
     return last
 
 
 def _with_bar(transfer: Iterable[Progress], title: str) -> Progress | None:
     """Show a bar while data arrive, and the reason for the pause while none arrive."""
-    from rich.console import Console
     from rich.live import Live
     from rich.progress import (
         BarColumn,
@@ -80,11 +78,12 @@ def _with_bar(transfer: Iterable[Progress], title: str) -> Progress | None:
         TransferSpeedColumn,
     )
     from rich.progress import Progress as Bar
-    from rich.text import Text
+
+    from zyre.cli.common.tables import make_console, styled_line
 
     last = None
-    console = Console(stderr=True, markup=False, highlight=False)  # questions about other transfers go through it
-    name = Text(safe(title))
+    console = make_console(stderr=True)  # questions about other transfers go through it
+    name = styled_line((title, ""))
     name.truncate(max(12, console.width // 4), overflow="ellipsis")
     columns: list[ProgressColumn] = [TextColumn("{task.description}", markup=False), BarColumn()]
     columns += [DownloadColumn(), TransferSpeedColumn()] if console.width >= _WIDE else [TaskProgressColumn()]
@@ -96,5 +95,5 @@ def _with_bar(transfer: Iterable[Progress], title: str) -> Progress | None:
         for last in transfer:
             bar.update(task, total=last.total or None, completed=last.bytes)
             is_idle = last.state in ("waiting", "paused")
-            live.update(Text(f"{name}  {last.state}: {safe(last.why)}") if is_idle else bar)
+            live.update(f"{name}  {last.state}: {last.why}" if is_idle else bar)
     return last

@@ -7,10 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-import click
-
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.terminal import warn
 from zyre.services.absence import why_absent
 
 __all__ = ["refusals_explained", "refusals_reported", "with_refusal"]
@@ -54,5 +53,5 @@ def _watch(node: zyre.Node, over: threading.Event) -> None:
         if node.peers:
             return
         if why := why_absent(node.statistics().violations):
-            click.echo(f"zyre: no other node is here; {why}", err=True)
+            warn(f"zyre: no other node is here; {why}")
             return

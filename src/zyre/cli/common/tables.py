@@ -12,26 +12,31 @@ from rich import box
 from rich.console import Console
 from rich.measure import Measurement
 from rich.table import Table
+from rich.text import Text
 
-from zyre.support.plain_text import safe_lines
+from zyre.support.plain_text import safe
 
-__all__ = ["make_console", "make_table", "print_rows"]
+__all__ = ["make_console", "make_table", "print_rows", "styled_line"]
 
 #: Line width in a pipe, in characters. It is so large that lines are never wrapped.
 _ENDLESS = 100_000
 
 
 class _Console(Console):
+    def render_str(self, text: str, **options: Any) -> Text:
+        """Escape each text that is printed or measured, also in the cells of tables."""
+        return super().render_str(safe(text), **options)
+
     def on_broken_pipe(self) -> NoReturn:
         """Raise the exception again, because ``exit_codes`` treats a closed pipe as a success. rich
         would exit with code 1."""
         raise BrokenPipeError
 
 
-def make_console() -> Console:
-    """A console on standard output. It is as wide as the terminal; in a pipe, its width is unlimited."""
-    in_pipe = not sys.stdout.isatty() and "COLUMNS" not in os.environ
-    return _Console(highlight=False, markup=False, emoji=False, width=_ENDLESS if in_pipe else None)
+def make_console(stderr: bool = False) -> Console:
+    """A console on standard output or error. It is as wide as the terminal; in a pipe, its width is unlimited."""
+    in_pipe = not stderr and not sys.stdout.isatty() and "COLUMNS" not in os.environ
+    return _Console(stderr=stderr, highlight=False, markup=False, emoji=False, width=_ENDLESS if in_pipe else None)
 
 
 def print_rows(rows: Sequence[Mapping[str, str]], whole: Collection[str], least_needed: Iterable[str]) -> None:
@@ -55,17 +60,14 @@ def print_rows(rows: Sequence[Mapping[str, str]], whole: Collection[str], least_
     console.print(table)
 
 
-class _Table(Table):
-    """A table whose cells can contain names from other machines."""
-
-    def add_row(self, *cells: Any, **options: Any) -> None:
-        """Add a row. Control characters in its texts are replaced."""
-        super().add_row(*(safe_lines(cell) if isinstance(cell, str) else cell for cell in cells), **options)
+def styled_line(*parts: tuple[str, str]) -> Text:
+    """A line of texts, each with a style of rich."""
+    return Text.assemble(*((safe(text), style) for text, style in parts))
 
 
 def make_table(*columns: str) -> Table:
     """Create an empty table with these columns."""
-    table = _Table(box=box.SIMPLE_HEAD, pad_edge=False, show_edge=False, header_style="bold")
+    table = Table(box=box.SIMPLE_HEAD, pad_edge=False, show_edge=False, header_style="bold")
     for column in columns:
         table.add_column(column, overflow="fold")
     return table

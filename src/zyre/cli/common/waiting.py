@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 import zyre
+from zyre.cli.common.terminal import warn
 from zyre.support.signals import ShieldedLock
 
 __all__ = [
@@ -118,7 +119,7 @@ def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None
         wait(_COMPLETE)
         if len(node.peers) <= before:
             return
-    print("zyre: nodes are still appearing, so the list may be incomplete", file=sys.stderr)
+    warn("zyre: nodes are still appearing, so the list may be incomplete")
 
 
 def skip_events(node: zyre.Node, seconds: float) -> None:

@@ -12,7 +12,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
-from zyre.cli.common.output import Output, PeopleOutput, make_output, safe
+from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.waiting import skip_events
 
@@ -56,7 +56,7 @@ def _print(node: zyre.Node, output: Output, with_peers: bool) -> None:
     now, error, reference = cluster.now(), cluster.error, cluster.reference
     names = {peer.uuid: peer.name for peer in node.peers} | {node.uuid: node.name}
     moment = datetime.fromtimestamp(now, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")
-    how_exact = f"within {_ms(error)} of {safe(names.get(reference, ''))} ({reference.short})"
+    how_exact = f"within {_ms(error)} of {names.get(reference, '')} ({reference.short})"
     if not isfinite(error):
         how_exact = "which was not compared with other clocks yet; a longer --wait gives them time"
     peers = sorted(cluster.peers, key=lambda peer: peer.name) if with_peers else []
@@ -75,7 +75,7 @@ def _print_table(peers: list[ClockPeer]) -> None:
 
     rows = [
         {
-            "name": safe(peer.name),
+            "name": peer.name,
             "uuid": peer.peer.short,
             "error": "reference" if peer.reference == peer.peer else _ms(peer.error),
             "round trip": "" if peer.round_trip is None else _ms(peer.round_trip),

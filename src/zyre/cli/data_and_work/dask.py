@@ -7,7 +7,7 @@ from collections.abc import Callable
 import click
 
 from zyre.cli.common.options import NodeSettings, Size, for_option, node_options
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after
 from zyre.compute.announcements import GROUP, Versions, new_identity
 from zyre.compute.authority import Authority, secrets_given
@@ -84,7 +84,7 @@ def dask(
     machine = Machine(node, wanted, Authority.of_secrets(secrets) if secrets else None)
     try:
         for news in machine.run(deadline_after(seconds)):
-            output.result(news.kind, safe(news.sentence), **news.details)
+            output.result(news.kind, news.sentence, **news.details)
         _leave(machine, output.hint)
     except (KeyboardInterrupt, SystemExit):
         _leave(machine, output.hint)

@@ -14,11 +14,12 @@ from typing import IO, Any, Final
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
-from zyre.cli.common.output import Output, safe
+from zyre.cli.common.output import Output
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.waiting import deadline_after
 from zyre.jobs import Job, Jobs
-from zyre.triggers.program import runnable
+from zyre.support.environment import environment_with
+from zyre.triggers.program import runnable, signal_name
 
 __all__ = ["JobPrograms"]
 
@@ -26,7 +27,7 @@ __all__ = ["JobPrograms"]
 _LOOK: Final = 0.5
 #: Seconds that a program has to end after SIGTERM.
 _GRACE: Final = 5.0
-#: Longest first frame, in characters, that is passed in the environment. Linux refuses variables of more than 128 KiB.
+#: Longest first frame, in characters, that is passed in the environment.
 _LONGEST_VARIABLE: Final = 32_000
 #: Number of bytes to keep from the end of a program's standard error. Their last line is the reason of a failure.
 _REASON: Final = 500
@@ -107,12 +108,9 @@ class JobPrograms:
             self._report(job, code, reason, result)
 
     def _start(self, job: Job, given: IO[bytes], result: IO[bytes]) -> subprocess.Popen[bytes]:
-        variables = {"ZYRE_JOB_ID": job.id, "ZYRE_JOB_TRIES": str(job.tries), "ZYRE_JOB_FROM": job.name}
-        if len(job.text) <= _LONGEST_VARIABLE:
-            variables["ZYRE_JOB"] = job.text
-        environment = {name: value for name, value in os.environ.items() if name != "ZYRE_JOB"}
-        for name, text in variables.items():  # the bytes are UTF-8, whatever the locale is
-            environment[name] = os.fsdecode(text.replace("\0", "\ufffd").encode("utf-8", "replace"))
+        text = job.text if len(job.text) <= _LONGEST_VARIABLE else None
+        variables = {"JOB": text, "JOB_ID": job.id, "JOB_TRIES": str(job.tries), "JOB_FROM": job.name}
+        environment = environment_with(variables)
         # In a process group of its own, because a program that Ctrl-C ends would be reported as failed.
         group: dict[str, Any] = {"process_group": 0} if os.name == "posix" else {}
         with self._guard:  # so that ``_end_all`` misses no program
@@ -145,7 +143,7 @@ class JobPrograms:
         if job.cancelled:
             state, reason = "cancelled", ""
         elif code:
-            ending = f"exit code {code}" if code > 0 else f"ended by {_signal_name(-code)}"
+            ending = f"exit code {code}" if code > 0 else f"ended by {signal_name(-code)}"
             state, reason = "failed", f"{ending}: {reason}" if reason else ending
             job.fail(reason)
         else:
@@ -159,7 +157,7 @@ class JobPrograms:
         with self._guard:
             self._output.result(
                 "job",
-                f"{state:<9}  {safe(job.text[:200])}  {safe(reason)}".rstrip(),
+                f"{state:<9}  {job.text[:200]}  {reason}".rstrip(),
                 id=job.id, state=state, text=job.text[:200], reason=reason, peer=str(job.peer), name=job.name,
             )  # fmt: skip
 
@@ -169,13 +167,6 @@ class JobPrograms:
             running = list(self._running)
         for process in running:
             _end(process)
-
-
-def _signal_name(number: int) -> str:
-    try:
-        return signal.Signals(number).name
-    except ValueError:  # most real-time signals have no name
-        return f"signal {number}"
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:

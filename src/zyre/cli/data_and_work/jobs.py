@@ -24,9 +24,10 @@ from zyre.cli.common.options import (
     store_option,
     timeout_option,
 )
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import TURN, forget_events
+from zyre.cli.common.terminal import warn
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
@@ -129,7 +130,8 @@ def put(
             waiting.finish(group, store)
         except KeyboardInterrupt:
             if waiting.open and store is None:
-                output.hint("\nthe other jobs are gone; with --store, they wait for the next run of this command")
+                output.hint("")
+                output.hint("the other jobs are gone; with --store, they wait for the next run of this command")
             raise
         finally:
             if store is None:
@@ -254,7 +256,7 @@ class _Waiting:
         self._missed_at = None
         group = self._queue.group
         if not self._queue._group.has_workers:
-            click.echo(f"no worker is in {group} yet; to start one: zyre jobs work {group} -- PROGRAM", err=True)
+            warn(f"no worker is in {group} yet; to start one: zyre jobs work {group} -- PROGRAM")
 
     def _print(self, info: JobInfo, path: str | None = None) -> None:
         """Print a job that has ended. Save its result at ``path``, by default in a new file."""
@@ -266,17 +268,17 @@ class _Waiting:
         if result is not None and self._files is not None:
             path = path or self._files.path(info)
             self._files.save(path, result)
-            self._output.result("job", _sentence(info, safe(path)), **_record(info), path=path)
+            self._output.result("job", _sentence(info, path), **_record(info), path=path)
         elif result is not None:
             what = shown(result.content) if result.content else ""
             self._output.result("job", _sentence(info, what), **_record(info), **content_record(result.content))
         else:
-            self._output.result("job", _sentence(info, safe(info.reason)), **_record(info))
+            self._output.result("job", _sentence(info, info.reason), **_record(info))
 
 
 def _sentence(info: JobInfo, what: str) -> str:
-    worker = f"  by {safe(info.worker)}" if info.worker else ""
-    return f"{info.state:<9}  {safe(info.text)}{worker}  {what}".rstrip()
+    worker = f"  by {info.worker}" if info.worker else ""
+    return f"{info.state:<9}  {info.text}{worker}  {what}".rstrip()
 
 
 def _record(info: JobInfo) -> dict[str, Any]:
@@ -319,10 +321,10 @@ def list_jobs(
             {
                 "id": info.id,
                 "state": info.state,
-                "job": safe(info.text),
-                "worker": safe(info.worker),
+                "job": info.text,
+                "worker": info.worker,
                 "tries": str(info.tries),
-                "reason": safe(info.reason),
+                "reason": info.reason,
             }
             for info in infos
         ]
@@ -330,9 +332,7 @@ def list_jobs(
     else:
         what = f"{group} has no jobs" if state is None else f"{group} has no jobs that are {state}"
         # Also in a script, because an empty list looks like a failure.
-        click.echo(
-            f"{what}. Each node lists the jobs that it has put, until it ends; with --store, also later", err=True
-        )
+        warn(f"{what}. Each node lists the jobs that it has put, until it ends; with --store, also later")
 
 
 @jobs.command()

@@ -12,7 +12,7 @@ import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.event_lines import shown
 from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
-from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import TURN, forget_events, messages
 from zyre.cli.common.waiting import check_reader, deadline_after
@@ -136,7 +136,7 @@ def _append(
     if receipt is not None:
         _confirm(eventlog, receipt, timeout, has_members, store)
     copies = 1 if receipt is None else receipt.copies
-    stored = "" if store is None else f"; stored beside {safe(store)}"
+    stored = "" if store is None else f"; stored beside {store}"
     output.result(
         "appended",
         f"{counted(appended, 'record')} appended to {eventlog.group}{stored}",
@@ -186,7 +186,7 @@ def _print(entry: Record | Missed, output: Output) -> bool:
         what = f"record {entry.first}" if entry.first == entry.last else f"records {entry.first} to {entry.last}"
         output.result(
             "missed",
-            f"{what} of {safe(entry.name)} have been removed",
+            f"{what} of {entry.name} have been removed",
             peer=str(entry.writer),
             name=entry.name,
             first=entry.first,
@@ -196,7 +196,7 @@ def _print(entry: Record | Missed, output: Output) -> bool:
     moment = datetime.fromtimestamp(entry.time, UTC)
     output.result(
         "record",
-        f"{moment.astimezone():%Y-%m-%d %H:%M:%S}  {safe(entry.name):<12}  {shown(entry.content)}",
+        f"{moment.astimezone():%Y-%m-%d %H:%M:%S}  {entry.name:<12}  {shown(entry.content)}",
         time=timestamp(moment),
         peer=str(entry.writer),
         name=entry.name,

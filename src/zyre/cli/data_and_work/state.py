@@ -16,9 +16,10 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, ending_options, node_options, store_option, timeout_option
-from zyre.cli.common.output import Output, PeopleOutput, make_output, safe
+from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events
+from zyre.cli.common.terminal import write_data
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.services.feed import Feed
 from zyre.state import Change, State
@@ -111,7 +112,7 @@ def _show(shared: State, output: Output, as_json: bool) -> None:
         from zyre.cli.common.tables import print_rows
 
         print_rows(
-            [{"key": safe(key), "value": _shown_value(value), "section": safe(name)} for name, key, value in rows],
+            [{"key": key, "value": _shown_value(value), "section": name} for name, key, value in rows],
             whole=(),
             least_needed=("section",),
         )
@@ -139,7 +140,7 @@ def _get(shared: State, output: Output, key: str) -> None:
     section, value = found[key]
     if isinstance(output, PeopleOutput) and not sys.stdout.isatty():  # a script needs the value as it is
         text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-        click.echo(value if isinstance(value, bytes) else f"{text}\n".encode("utf-8", "replace"), nl=False)
+        write_data(value if isinstance(value, bytes) else f"{text}\n".encode("utf-8", "replace"))
         return
     output.result("value", _shown_value(value), group=shared.group, section=section, key=key, **_value_record(value))
 
@@ -196,10 +197,10 @@ def _new_changes(shared: State, feeds: dict[tuple[str, str], Feed[Change]]) -> I
 
 def _print_change(shared: State, output: Output, section: str, change: Change) -> None:
     what = "deleted" if change.deleted else _shown_value(change.value)
-    writer = f"  by {safe(change.name)}" if change.name else ""
-    place = f"  in {safe(section)}" if section.startswith("map ") else ""
+    writer = f"  by {change.name}" if change.name else ""
+    place = f"  in {section}" if section.startswith("map ") else ""
     record = {"group": shared.group, "section": section, "key": change.key, "name": change.name}
-    sentence = f"{safe(change.key)}  {what}{writer}{place}"
+    sentence = f"{change.key}  {what}{writer}{place}"
     output.result("change", sentence, **record, deleted=change.deleted, **_value_record(change.value))
 
 
@@ -207,7 +208,7 @@ def _shown_value(value: Any) -> str:
     """Return a value for people: text as it is, anything else as JSON."""
     if isinstance(value, bytes):
         return repr(value)[2:-1]
-    return safe(value if isinstance(value, str) else json.dumps(value, ensure_ascii=False))
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
 
 
 def _value_record(value: Any) -> dict[str, Any]:
@@ -241,8 +242,8 @@ def _write(
     verb = "written" if action == "set" else "deleted"
     others = "1 other member knows" if members == 1 else f"{members} other members know"
     if store is not None:
-        others = f"stored in {safe(store)}" + (f", and {others}" if members else "")
-    sentence = f"{verb}: {safe(', '.join(keys))}; {others}"
+        others = f"stored in {store}" + (f", and {others}" if members else "")
+    sentence = f"{verb}: {', '.join(keys)}; {others}"
     output.result(verb, sentence, group=shared.group, keys=keys, members=members)
 
 

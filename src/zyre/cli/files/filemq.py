@@ -9,7 +9,7 @@ import click
 import zyre.filemq
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import ending_options, for_option, json_option
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after, sleep_until
 
 __all__ = ["filemq"]
@@ -68,7 +68,7 @@ def subscribe(
             if change is None:
                 break
             seen += 1
-            sentence = f"{change.kind}: {safe(change.name)}" + (f" ({safe(change.why)})" if change.why else "")
+            sentence = f"{change.kind}: {change.name}" + (f" ({change.why})" if change.why else "")
             output.result(change.kind, sentence, name=change.name, path=str(change.path), why=change.why)
             change = None
         problem = subscriber.problem

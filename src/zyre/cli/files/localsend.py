@@ -11,7 +11,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import combined, ending_options, for_option, json_option, seconds_option
-from zyre.cli.common.output import counted, make_output, safe
+from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.progress import follow, readable
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.receive import ask
@@ -65,8 +65,8 @@ def list_devices(name: str | None, interface: str | None, plain: bool, timeout: 
 
 
 def _line(device: RemoteDevice) -> str:
-    about = ", ".join(safe(text) for text in (device.model, device.kind) if text)
-    return f"{safe(device.name)}  {device.endpoint}  {about}"
+    about = ", ".join(text for text in (device.model, device.kind) if text)
+    return f"{device.name}  {device.endpoint}  {about}"
 
 
 @localsend.command()
@@ -91,7 +91,7 @@ def send(
     The other device asks its user. Exit code 1 if it does not get the files.
     """
     if not paths:
-        raise click.UsageError(f"say what to send, and to which device: zyre localsend send {safe(target)} DEVICE")
+        raise click.UsageError(f"say what to send, and to which device: zyre localsend send {target} DEVICE")
     output = make_output(as_json)
     with _open(name, interface, plain) as device:
         try:
@@ -99,14 +99,12 @@ def send(
         except InvalidPeer as error:
             raise NoResult(str(error)) from None
         transfer = device.send(receiver, *paths, pin=pin)
-        output.hint(f"{safe(receiver.name)} asks its user")
+        output.hint(f"{receiver.name} asks its user")
         last = follow(transfer, ", ".join(os.path.basename(os.path.abspath(path)) for path in paths), as_json)
     if last.state != "done":
-        raise NoResult(f"not sent: {last.state}, {safe(last.why)}")
-    remark = f" ({safe(last.why)})" if last.why else ""
-    output.result(
-        "sent", f"sent {last.total:,} bytes to {safe(receiver.name)}{remark}", bytes=last.total, name=receiver.name
-    )
+        raise NoResult(f"not sent: {last.state}, {last.why}")
+    remark = f" ({last.why})" if last.why else ""
+    output.result("sent", f"sent {last.total:,} bytes to {receiver.name}{remark}", bytes=last.total, name=receiver.name)
 
 
 @localsend.command()
@@ -138,7 +136,7 @@ def receive(
     received = 0
     with _open(name, interface, plain, pin) as device:
         inbox = device.receive(folder, "always" if yes else _ask)
-        output.hint(f"{safe(device.name)} receives files into {inbox.folder}; Ctrl-C ends it")
+        output.hint(f"{device.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while count is None or received < count:
             left = None if deadline is None else deadline - time.monotonic()
             transfer = None if left is not None and left <= 0 else inbox.next(left)
@@ -147,8 +145,8 @@ def receive(
             sender = transfer.offer.device.name
             last = follow(transfer, f"from {sender}", as_json)
             received += last.state == "done"
-            names = ", ".join(safe(path.name) for path in transfer.paths) or "nothing"
-            sentence = f"{last.state}: {names} from {safe(sender)}" + (f" ({safe(last.why)})" if last.why else "")
+            names = ", ".join(path.name for path in transfer.paths) or "nothing"
+            sentence = f"{last.state}: {names} from {sender}" + (f" ({last.why})" if last.why else "")
             paths = [str(path) for path in transfer.paths]
             output.result("received", sentence, state=last.state, why=last.why, name=sender, paths=paths)
     if count is not None and received < count:
@@ -156,9 +154,9 @@ def receive(
 
 
 def _ask(offer: Offer) -> bool:
-    shown = ", ".join(safe(file.name) for file in offer.files[:8]) + (", ..." if len(offer.files) > 8 else "")
+    shown = ", ".join(file.name for file in offer.files[:8]) + (", ..." if len(offer.files) > 8 else "")
     files = counted(len(offer.files), "file")
-    return ask(f"{safe(offer.device.name)} ({offer.device.address}) sends {shown}: {files}, {readable(offer.size)}.")
+    return ask(f"{offer.device.name} ({offer.device.address}) sends {shown}: {files}, {readable(offer.size)}.")
 
 
 @localsend.command()

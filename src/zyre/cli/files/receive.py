@@ -13,10 +13,11 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
-from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import asking, follow, readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.sending import TURN, forget_events
+from zyre.cli.common.terminal import confirm, warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
@@ -100,8 +101,7 @@ class _Reports(Closing):
             last = follow(while_it_runs(transfer, self._deadline), ", ".join(offer.names), self._as_json)
             self._output.result(
                 "received",
-                f"{last.state}: {', '.join(map(safe, offer.names))} from {safe(offer.name)}"
-                + (f" ({safe(last.why)})" if last.why else ""),
+                f"{last.state}: {', '.join(offer.names)} from {offer.name}" + (f" ({last.why})" if last.why else ""),
                 state=last.state,
                 why=last.why,
                 name=offer.name,
@@ -131,17 +131,18 @@ def while_it_runs(transfer: Iterable[Progress], deadline: float | None) -> Itera
 
 
 def _ask(offer: Offer) -> bool:
-    names = ", ".join(map(safe, offer.names))
-    return ask(f"{safe(offer.name)} sends {names}: {counted(offer.files, 'file')}, {readable(offer.size)}.")
+    names = ", ".join(offer.names)
+    return ask(f"{offer.name} sends {names}: {counted(offer.files, 'file')}, {readable(offer.size)}.")
 
 
 def ask(offer: str) -> bool:
     with asking:
         _unbuffer_input()
         try:
-            return click.confirm(f"{offer} Accept?", default=False)
+            return confirm(f"{offer} Accept?")
         except click.Abort:  # the end of standard input, as in a service
-            click.echo("\nrefused: there is no terminal for an answer; to accept all files, add --yes", err=True)
+            warn("")
+            warn("refused: there is no terminal for an answer; to accept all files, add --yes")
             return False
 
 

@@ -10,9 +10,10 @@ import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.common.progress import follow
 from zyre.cli.common.refused_nodes import with_refusal
+from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import let_others_answer, wait_for
 from zyre.files.values import RECEIVES_NO_FILES
 
@@ -40,7 +41,7 @@ def send(
     with settings.node("send") as node:
         receiver = wait_for(node, lambda: _find(node, target), timeout)
         if receiver is None:
-            here = ", ".join(sorted({safe(peer.name) for peer in node.peers})) or "no other nodes"
+            here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"
             why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
             raise NoResult(with_refusal(node, why))
         if isinstance(receiver, str):
@@ -59,22 +60,20 @@ def send(
         without = [name for name in failed if RECEIVES_NO_FILES in transfer.reasons.get(name, "")]
         failed = {name: status for name, status in failed.items() if name not in without}
         for name in without:
-            click.echo(f"{safe(name)} receives no files", err=True)
-    names = ", ".join(map(safe, arrived))
+            warn(f"{name} receives no files")
+    names = ", ".join(arrived)
     if not failed:
         output.result("sent", f"sent {last.total:,} bytes to {names}", bytes=last.total, results=transfer.results)
         return
     if as_json:
         output.result("sent", "", bytes=last.bytes, results=transfer.results, reasons=transfer.reasons)
-    why = "; ".join(
-        f"{safe(name)}: {_reason(status, transfer.reasons.get(name, ''))}" for name, status in failed.items()
-    )
+    why = "; ".join(f"{name}: {_reason(status, transfer.reasons.get(name, ''))}" for name, status in failed.items())
     raise NoResult(f"not sent to {len(failed)} of {len(transfer.results)} receivers: {why}")
 
 
 def _reason(status: str, why: str) -> str:
     """Join status and reason. If the reason already begins with the status, return only the reason."""
-    return safe(why) if why.startswith(status) else f"{status}, {safe(why)}"
+    return why if why.startswith(status) else f"{status}, {why}"
 
 
 def _find(node: zyre.Node, target: str) -> object:

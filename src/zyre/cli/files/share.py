@@ -13,7 +13,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, for_option, node_options
-from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import deadline_after
@@ -21,7 +21,7 @@ from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
 from zyre.support.disk.left_out import LeftOut
-from zyre.support.plain_text import safe_lines
+from zyre.support.plain_text import safe_join
 
 __all__ = ["share"]
 
@@ -82,7 +82,7 @@ def share(
             shared.confirm()
         output.result(
             "sharing",
-            f"{safe(node.name)} shares {shared.path} as {safe(share_name)!r}",
+            f"{node.name} shares {shared.path} as {share_name!r}",
             name=node.name,
             folder=str(shared.path),
             share=share_name,
@@ -105,8 +105,8 @@ class _Partners:
         names = sorted(group[len(GROUP) :] for group in self._node.peer_groups if group.startswith(GROUP))
         if names and time.monotonic() > self._due:
             self._due = float("inf")
-            others = ", ".join(repr(safe(name)) for name in names)
-            sentence = f"no other node shares {safe(self._shared.name)!r}; they share {others}"
+            others = ", ".join(repr(name) for name in names)
+            sentence = f"no other node shares {self._shared.name!r}; they share {others}"
             self._output.result("alone", sentence, others=names)
 
 
@@ -130,7 +130,7 @@ def _follow(
                 output.result("change", f"  … and {len(changes) - _MOST_LINES:,} more files")
             if film is not None and shared.knows(film):
                 url = shared.url(film)
-                output.result("play", f"play {safe(film)} at {url}", path=film, url=url)
+                output.result("play", f"play {film} at {url}", path=film, url=url)
                 film = None
             status = shared.status
             said.tell(status)
@@ -138,7 +138,7 @@ def _follow(
             check(status)
             show(status)
     if film is not None:
-        raise NoResult(f"no node here has shared a file {safe(film)!r}")
+        raise NoResult(f"no node here has shared a file {film!r}")
 
 
 def _of_a_moment(shared: SharedFolder) -> Iterator[Change]:
@@ -150,10 +150,10 @@ def _of_a_moment(shared: SharedFolder) -> Iterator[Change]:
 
 
 def _line(change: Change) -> str:
-    by = f"  ({safe(change.name)})" if change.name and not change.here else ""
+    by = f"  ({change.name})" if change.name and not change.here else ""
     if change.kind == "conflict":
-        return f"! {safe(change.path)}  is the version that lost a conflict: two nodes changed the file"
-    return f"{_SIGNS[change.kind]} {safe(change.path)}{by}"
+        return f"! {change.path}  is the version that lost a conflict: two nodes changed the file"
+    return f"{_SIGNS[change.kind]} {change.path}{by}"
 
 
 class _Said:
@@ -165,17 +165,17 @@ class _Said:
         self._problems: dict[str, str] = {}
 
     def tell(self, status: Status) -> None:
-        names = ", ".join(map(safe, status.peers))
+        names = ", ".join(status.peers)
         size = f"{status.files:,} files, {readable(status.size)}"
         self._say("with", status.peers, f"in touch with {names}" if names else "no other node shares this folder now")
-        self._say("held", status.held, f"held: {safe_lines(status.held)}" if status.held else f"goes on: {size}")
+        self._say("held", status.held, f"held: {status.held}" if status.held else f"goes on: {size}")
         lacking = "nothing is lacking any more"
         if status.lacking:
-            lacking = f"{len(status.lacking)} files are on nodes that are away, such as {safe(status.lacking[0])}"
+            lacking = f"{len(status.lacking)} files are on nodes that are away, such as {status.lacking[0]}"
         self._say("lacking", status.lacking, lacking)
         before, self._problems = self._problems, status.problems
         new = [(path, why) for path, why in status.problems.items() if before.get(path) != why]
-        lines = "\n".join(safe(why if path == "." else f"{path} {why}") for path, why in new)
+        lines = safe_join(why if path == "." else f"{path} {why}" for path, why in new)
         rest = f"{counted(len(status.problems), 'problem')} left" if status.problems else "all problems are solved"
         self._say("problems", status.problems, lines or rest)
 
@@ -191,11 +191,12 @@ def _progress(as_json: bool) -> Iterator[Any]:
     if as_json or not sys.stderr.isatty():
         yield lambda status: None
         return
-    from rich.console import Console
     from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TransferSpeedColumn
 
+    from zyre.cli.common.tables import make_console
+
     columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TransferSpeedColumn())
-    with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
+    with Progress(*columns, console=make_console(stderr=True), transient=True) as bar:
         task = bar.add_task("", total=None, visible=False)
 
         def show(status: Status) -> None:

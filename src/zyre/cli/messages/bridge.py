@@ -14,7 +14,7 @@ from zyre.bridge import PORT, SiteStatus, Trunk, trunk
 from zyre.bridge.keys import BridgeKeys
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import NodeSettings, Size, for_option, node_options
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.waiting import deadline_after
@@ -22,6 +22,7 @@ from zyre.core.own_addresses import is_address
 from zyre.errors import InvalidConfig
 from zyre.security.invitation_codes import read_code
 from zyre.support.environment import from_environment
+from zyre.support.plain_text import safe_join
 
 __all__ = ["bridge", "default_keys", "read_place"]
 
@@ -166,14 +167,14 @@ def _checked(code: str) -> str:
 
 def _introduce(made: Trunk, host: str | None, options: str, output: Output) -> None:
     if host is not None:
-        output.result("connecting", f"connecting to {safe(host)} at TCP port {made.port}", host=host, port=made.port)
+        output.result("connecting", f"connecting to {host} at TCP port {made.port}", host=host, port=made.port)
         return
-    sentence = (
-        f"listening at TCP port {made.port}, which this machine's firewall and router must admit\n"
-        f"on the other side, run: zyre bridge HOST {safe(options)}\n"
-        f"code: {made.code}"
+    lines = (
+        f"listening at TCP port {made.port}, which this machine's firewall and router must admit",
+        f"on the other side, run: zyre bridge HOST {options}",
+        f"code: {made.code}",
     )
-    output.result("listening", sentence, port=made.port, code=made.code)
+    output.result("listening", safe_join(lines), port=made.port, code=made.code)
 
 
 def _follow(node: zyre.Node, made: Trunk, output: Output, deadline: float | None) -> None:
@@ -195,24 +196,24 @@ def _follow(node: zyre.Node, made: Trunk, output: Output, deadline: float | None
             silent_since, said_problem = time.monotonic(), ""
         elif made.problem != said_problem and time.monotonic() > silent_since + _PATIENCE:
             said_problem = made.problem
-            output.result("problem", safe(said_problem), reason=said_problem)
+            output.result("problem", said_problem, reason=said_problem)
         with suppress(zyre.NodeStopped):
             forget_events(node)
         time.sleep(_LOOK)
 
 
 def _tell(before: SiteStatus | None, site: SiteStatus, output: Output) -> None:
-    name = safe(site.name)
+    name = site.name
     fields = {"name": site.name, "peers": site.peers, "groups": list(site.groups)}
     if not site.is_up:
         if before is None or before.is_up:
             consequence = "; messages for its peers wait" if site.peers else ""  # no peers: the other bridge has ended
             output.result("away", f"{name} is away{consequence}", **fields)
     elif before is None or (before.is_up, before.peers, before.groups) != (True, site.peers, site.groups):
-        shown = " ".join(map(safe, site.groups[:_MOST_GROUPS])) + (" …" if len(site.groups) > _MOST_GROUPS else "")
+        shown = " ".join(site.groups[:_MOST_GROUPS]) + (" …" if len(site.groups) > _MOST_GROUPS else "")
         crossing = f"{_number(len(site.groups), 'group')} cross: {shown}"
         if not site.groups:
-            patterns = " ".join(map(safe, site.patterns[:_MOST_GROUPS]))
+            patterns = " ".join(site.patterns[:_MOST_GROUPS])
             crossing = f"no group that both sides let cross has members; the other side lets {patterns} cross"
         output.result("site", f"{name}: {_number(site.peers, 'peer')}, {crossing}", **fields)
     if before is not None and site.dropped > before.dropped:

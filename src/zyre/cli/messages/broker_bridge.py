@@ -10,6 +10,7 @@ import zyre
 from zyre.bridge.broker import CONNECTING, BrokerBridge
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import Output
+from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after, skip_events
 
 __all__ = ["ca_option", "groups_option", "run_bridge"]
@@ -45,9 +46,9 @@ def _follow(node: zyre.Node, link: BrokerBridge, output: Output, deadline: float
         if link.problem != shown:
             said, shown = shown, link.problem
             if shown:
-                click.echo(f"zyre: {shown}; trying again", err=True)
+                warn(f"zyre: {shown}; trying again")
             elif said == CONNECTING:
                 output.hint("connected to the broker; press Ctrl-C to stop")
             else:
-                click.echo("zyre: connected to the broker", err=True)
+                warn("zyre: connected to the broker")
         skip_events(node, 0.5)

@@ -11,7 +11,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, seconds_option, split_pairs
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.triggers import Rule, Run, Trigger
@@ -72,12 +72,12 @@ def on(
         quiet=quiet or 0.0,
     )
     output = make_output(as_json)
-    reporter = _Reporter(output, safe(command[0]) if command else "", count)
+    reporter = _Reporter(output, command[0] if command else "", count)
     # With --json, standard output is for objects only, so the output of the program goes to standard error.
     trigger = Trigger(command, rule, timeout=timeout, on_run=reporter.take, stdout=sys.stderr if as_json else None)
     with trigger, settings.node("on", rule.groups_to_join) as node, refusals_reported(node):
         reporter.node = node
-        output.hint(f"{node.name} waits for {events}, to run {safe(shlex.join(command))}; press Ctrl-C to stop")
+        output.hint(f"{node.name} waits for {events}, to run {shlex.join(command)}; press Ctrl-C to stop")
         with suppress(zyre.NodeStopped):
             for event in events_until(node, None):
                 trigger.take(event)

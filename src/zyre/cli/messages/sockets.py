@@ -21,9 +21,11 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import EPILOG, NoResult, exit_codes
 from zyre.cli.common.input_lines import input_lines
+from zyre.cli.common.terminal import say, warn, write_data
 from zyre.sockets import TYPES, Fault, InvalidOption, Kind, Message, OptionValue, Socket, SocketTimeout, proxy, version
 from zyre.sockets.option_types import find
-from zyre.support.plain_text import safe
+from zyre.support.event_json import json_line
+from zyre.support.plain_text import safe_join
 
 __all__ = ["sockets"]
 
@@ -84,11 +86,11 @@ class Setup:
     def show(self, message: Message) -> None:
         if self.as_json:
             frames = [_to_json(frame) for frame in message]
-            click.echo(json.dumps(frames[0] if len(frames) == 1 else frames, ensure_ascii=False))
-        elif sys.stdout.isatty():  # control characters in a message must not control the terminal
-            click.echo("\t".join(safe(frame.decode(errors="replace")) for frame in message))
+            write_data(json_line(frames[0] if len(frames) == 1 else frames))
+        elif sys.stdout.isatty():
+            say(safe_join((frame.decode(errors="replace") for frame in message), "\t"))
         else:
-            click.echo(b"\t".join(message))
+            write_data(b"\t".join(message) + b"\n")
 
 
 def _from_json(line: str | bytes) -> Message:
@@ -235,7 +237,7 @@ def rep(setup: Setup, reply: str | None, program: str | None) -> None:
                     shlex.split(program), input=b"\t".join(message), stdout=subprocess.PIPE, check=False
                 )
                 if done.returncode:
-                    click.echo(f"zyre: {program} has ended with exit code {done.returncode}", err=True)
+                    warn(f"zyre: {program} has ended with exit code {done.returncode}")
                 socket.send(done.stdout)
             else:
                 socket.send(message if reply is None else reply)

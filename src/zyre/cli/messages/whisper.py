@@ -9,7 +9,7 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import let_it_leave, send_all, sending_config
 from zyre.cli.common.waiting import wait_for
@@ -42,7 +42,7 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
     what = "1 message" if sent == 1 else f"{sent} messages"
     output.result(
         "sent",
-        f"{what} to {safe(target.name)} at {safe(target.address)}",
+        f"{what} to {target.name} at {target.address}",
         verb="whisper",
         peer=str(target.uuid),
         name=target.name,

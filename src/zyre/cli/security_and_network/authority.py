@@ -14,10 +14,12 @@ import click
 import zyre
 from zyre.cli.common.options import UserPath, combined, json_option, setting_of
 from zyre.cli.common.output import make_output
+from zyre.cli.common.terminal import warn
 from zyre.engine.security.authority import AUTHORITY, DAYS, NODE, REVOKED, Authority, join_cluster, new_request
 from zyre.security.credential import NAME, SIGNING_KEY
 from zyre.support.environment import from_environment
 from zyre.support.installation import how_to_install
+from zyre.support.plain_text import safe_join
 
 __all__ = [
     "authority",
@@ -101,13 +103,13 @@ def authority(directory: str, name: str | None, node: str | None, as_json: bool)
     certificate = founded.issue(request)
     mine = zyre.Certificate(request.public_key, request.secret_key, certificate.metadata)
     join_cluster(directory, cluster, founded.public, mine)
-    sentence = (
-        f"this machine is the authority of the cluster {cluster!r}, and its member {certificate.metadata[NAME]!r}\n"
-        f"to secure the nodes on this machine: {setting_of('ZYRE_MEMBERSHIP', directory)}\n"
-        "to add another machine: zyre invite"
+    lines = (
+        f"this machine is the authority of the cluster {cluster!r}, and its member {certificate.metadata[NAME]!r}",
+        f"to secure the nodes on this machine: {setting_of('ZYRE_MEMBERSHIP', directory)}",
+        "to add another machine: zyre invite",
     )
     make_output(as_json).result(
-        "authority", sentence, cluster=cluster, directory=directory, member=certificate.metadata[NAME]
+        "authority", safe_join(lines), cluster=cluster, directory=directory, member=certificate.metadata[NAME]
     )
 
 
@@ -157,10 +159,9 @@ def renew(directory: str, days: float, as_json: bool) -> None:
     mine = zyre.Certificate(request.public_key, request.secret_key, certificate.metadata)
     join_cluster(directory, founded.cluster, founded.public, mine)
     if is_bare:
-        click.echo(
+        warn(
             f"zyre: if keys were revoked before, copy the file {REVOKED!r} from another member into {directory}: "
-            "the next 'zyre keys revoke' replaces the list of all members",
-            err=True,
+            "the next 'zyre keys revoke' replaces the list of all members"
         )
     sentence = f"{name} has a new key: {mine.public_key}"
     make_output(as_json).result("renewed", sentence, name=name, public_key=mine.public_key)

@@ -13,7 +13,8 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import UserPath, ending_options, json_option, split_pairs, timeout_option
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
+from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.core.gossip.settings import Bind, Connect, read_steps
 from zyre.endpoint import Endpoint
@@ -116,13 +117,13 @@ def gossip(
             _withdraw(service, withdraw)
             if only_list:
                 for key, value in sorted(service.tuples.items()):
-                    output.result("tuple", f"{safe(key)} = {safe(value)}", key=key, value=value)
+                    output.result("tuple", f"{key} = {value}", key=key, value=value)
             return
         if hubs and not is_short and not binds:  # a hub does not wait: it prints changes of its clients at once
             try:
                 _wait_for_hub(service, hubs, timeout)
             except NoResult as silence:
-                click.echo(f"zyre: {silence}; still trying", err=True)
+                warn(f"zyre: {silence}; still trying")
         told = _watch(service, output, count, deadline)
     if count is not None and told < count:
         raise NoResult(f"timeout: only {told} of {count} changes arrived within {seconds:g} s")
@@ -142,10 +143,9 @@ def _require_place(config: str, told: tuple[str, ...]) -> None:
 def _warn_of_open_hub() -> None:
     """Print a warning if environment variables secure the nodes on this machine: they do not secure a hub."""
     if any(map(from_environment, (SECRET_VARIABLE, SECRET_FILE_VARIABLE, MEMBERSHIP_VARIABLE))):
-        click.echo(
+        warn(
             "zyre: this hub does not encrypt, so secured nodes use it only with gossip_connect(..., encrypted=False). "
-            "To encrypt, add --certificate, and pass the hub's public key to gossip_connect",
-            err=True,
+            "To encrypt, add --certificate, and pass the hub's public key to gossip_connect"
         )
 
 
@@ -172,7 +172,7 @@ def _settle(service: zyre.Gossip, timeout: float) -> None:
 def _withdraw(service: zyre.Gossip, keys: tuple[str, ...]) -> None:
     missing = [key for key in keys if not service.unpublish(key)]
     if missing:
-        raise NoResult(f"there is no tuple with the key {', '.join(map(safe, missing))}")
+        raise NoResult(f"there is no tuple with the key {', '.join(missing)}")
 
 
 def _watch(service: zyre.Gossip, output: Output, count: int | None, deadline: float | None) -> int:
@@ -180,9 +180,9 @@ def _watch(service: zyre.Gossip, output: Output, count: int | None, deadline: fl
     told = 0
     for delivery in _deliveries(service, deadline):
         if delivery.value is None:
-            output.result(delivery.reason, f"{safe(delivery.key)} was removed: {delivery.reason}", key=delivery.key)
+            output.result(delivery.reason, f"{delivery.key} was removed: {delivery.reason}", key=delivery.key)
         else:
-            sentence = f"{safe(delivery.key)} = {safe(delivery.value)}"
+            sentence = f"{delivery.key} = {delivery.value}"
             output.result(delivery.reason, sentence, key=delivery.key, value=delivery.value)
         told += 1
         if told == count:

@@ -10,7 +10,7 @@ import click
 
 import zyre
 from zyre.cli.common.options import json_option, seconds_option, setting_of
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.security_and_network.authority import (
     default_name,
     membership_option,
@@ -29,6 +29,7 @@ from zyre.engine.security.inviting import Invitation
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
+from zyre.support.plain_text import safe_join
 
 __all__ = ["enroll", "invite"]
 
@@ -68,7 +69,7 @@ def invite(
     member = certificate.metadata[NAME]
     output.result(
         "enrolled",
-        f"{safe(member)} is now a member of {authority.cluster}",
+        f"{member} is now a member of {authority.cluster}",
         name=member,
         cluster=authority.cluster,
         public_key=certificate.public_key,
@@ -81,13 +82,12 @@ async def _invite(
     tcp = await invitation.listen(port)
     addresses = [face.address for face in interfaces if not face.address.startswith("fe80")]
     address = min(addresses, key=lambda address: address.startswith("127."), default="HOST")  # loopback comes last
-    output.result(
-        "invitation",
-        f"code: {invitation.code}\non the other machine, run 'zyre enroll' and enter the code; if it does not "
+    lines = (
+        f"code: {invitation.code}",
+        "on the other machine, run 'zyre enroll' and enter the code; if it does not "
         f"find this machine, run 'zyre enroll --host {address}:{tcp}'",
-        code=invitation.code,
-        host=f"{address}:{tcp}",
     )
+    output.result("invitation", safe_join(lines), code=invitation.code, host=f"{address}:{tcp}")
     return await invitation.wait(interfaces, port, timeout)
 
 
@@ -131,12 +131,14 @@ def enroll(
     except zyre.NetworkError as error:
         raise zyre.NetworkError(f"{error}. A code works once, while 'zyre invite' waits for it.") from None
     made = zyre.load_certificate(folder / "node.cert")
-    sentence = (
-        f"this machine is now the member {made.metadata[NAME]!r}\n"
-        f"to secure the nodes on this machine: {setting_of('ZYRE_MEMBERSHIP', folder)}"
+    lines = (
+        f"this machine is now the member {made.metadata[NAME]!r}",
+        f"to secure the nodes on this machine: {setting_of('ZYRE_MEMBERSHIP', folder)}",
     )
     output = make_output(as_json)
-    output.result("membership", sentence, name=made.metadata[NAME], directory=str(folder), public_key=made.public_key)
+    output.result(
+        "membership", safe_join(lines), name=made.metadata[NAME], directory=str(folder), public_key=made.public_key
+    )
 
 
 async def _enroll(

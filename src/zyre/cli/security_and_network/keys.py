@@ -14,7 +14,8 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import json_option, setting_of, split_pairs
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
+from zyre.cli.common.terminal import warn
 from zyre.cli.security_and_network.authority import authority, renew, revoke, sign
 from zyre.engine.security.secret_text import new_secret
 from zyre.engine.security.signing import signing_key_of
@@ -22,6 +23,7 @@ from zyre.security.certificate import SECRET_SUFFIX, Certificate
 from zyre.security.credential import EXPIRES, ISSUED, SIGNING_KEY
 from zyre.security.keys import encode_key
 from zyre.support.disk.syncing import write_file
+from zyre.support.plain_text import safe_join
 
 __all__ = ["keys"]
 
@@ -61,8 +63,8 @@ def init(path: str, name: str | None, metadata: dict[str, str], as_json: bool) -
     about = {"name": name or Path(path).stem, "created": datetime.now(UTC).strftime("%Y-%m-%d %H:%M UTC")}
     certificate = _ready_to_be_signed(zyre.new_certificate(**about | metadata))
     zyre.save_certificate(certificate, path)
-    sentence = f"{certificate.public_key}\ncopy {path} to other machines; keep {path}{SECRET_SUFFIX} on this one"
-    make_output(as_json).result("certificate", sentence, path=path, public_key=certificate.public_key)
+    lines = certificate.public_key, f"copy {path} to other machines; keep {path}{SECRET_SUFFIX} on this one"
+    make_output(as_json).result("certificate", safe_join(lines), path=path, public_key=certificate.public_key)
 
 
 @keys.command()
@@ -80,7 +82,7 @@ def show(paths: tuple[str, ...], as_json: bool) -> None:
             secret += ", readable by other users: run chmod 600"
         output.result(
             "certificate",
-            f"{certificate.public_key}  {safe(path)}  {secret}  {about}".rstrip(),
+            f"{certificate.public_key}  {path}  {secret}  {about}".rstrip(),
             path=path,
             public_key=certificate.public_key,
             secret=certificate.secret_key is not None,
@@ -108,7 +110,7 @@ def secret(path: str | None, as_json: bool) -> None:
     if as_json:
         make_output(as_json).result("secret", "", path=path)
     else:
-        click.echo(f"to secure the nodes on this machine: {setting_of('ZYRE_SECRET_FILE', path)}", err=True)
+        warn(f"to secure the nodes on this machine: {setting_of('ZYRE_SECRET_FILE', path)}")
 
 
 def _protect_output() -> None:
@@ -135,7 +137,7 @@ def _item(name: str, value: str) -> str:
     if name in (ISSUED, EXPIRES):
         with suppress(ValueError, OverflowError, OSError):
             value = f"{datetime.fromtimestamp(int(value), UTC):%Y-%m-%d}"
-    return f"{safe(name)}={safe(value)}"
+    return f"{name}={value}"
 
 
 def _is_open(path: str) -> bool:

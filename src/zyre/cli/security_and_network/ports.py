@@ -11,6 +11,7 @@ import click
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import make_output
 from zyre.config import DISCOVERY_PORT, peer_ports
+from zyre.support.plain_text import safe_join
 
 __all__ = ["Opening", "firewall_commands", "openings", "ports"]
 
@@ -108,6 +109,6 @@ def ports(port: int, tcp_port: int | None, firewall: str | None, as_json: bool) 
     names = list(_FIREWALLS) if firewall == "all" else [firewall] if firewall else _present()
     for name in names:
         commands = firewall_commands(name, wanted)
-        lines = "\n".join(f"    {command}" for command in commands)
-        output.result("firewall", f"\n{name}:\n{lines}", firewall=name, commands=commands)
-    output.hint("\nIf the firewall blocks outgoing traffic, allow it to the same ports, too.")
+        lines = ["", f"{name}:", *(f"    {command}" for command in commands)]
+        output.result("firewall", safe_join(lines), firewall=name, commands=commands)
+    output.hint(safe_join(["", "If the firewall blocks outgoing traffic, allow it to the same ports, too."]))

@@ -9,7 +9,8 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
-from zyre.cli.common.output import JsonOutput, safe
+from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.terminal import say, warn
 from zyre.diagnosis import Diagnosis, Finding
 from zyre.errors import AddressInUse
 from zyre.support.event_json import timestamp
@@ -34,7 +35,7 @@ def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str
     errors or warnings.
     """
     if peer is not None and sys.stderr.isatty():
-        click.echo(f"Examining the path to {safe(peer)}; this can take ten seconds.", err=True)
+        warn(f"Examining the path to {peer}; this can take ten seconds.")
     try:
         with settings.node("doctor") as node:
             diagnosis = node.diagnose(seconds, peer=peer)
@@ -75,25 +76,23 @@ def _print_json(diagnosis: Diagnosis) -> None:
 
 
 def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
-    from rich.text import Text
 
     from zyre.cli.common.tables import make_console, make_table
 
     console = make_console()
     table = make_table("interface", "address", "")
     for name, address, why in diagnosis.interfaces:
-        table.add_row(safe(name), safe(address), why)
+        table.add_row(name, address, why)
     if diagnosis.interfaces:
         console.print(table)
     if peer is None:
         nodes = "node" if diagnosis.heard == 1 else "nodes"
-        console.print(f"{diagnosis.heard} other {nodes} heard, {diagnosis.peers} connected", highlight=False)
+        console.print(f"{diagnosis.heard} other {nodes} heard, {diagnosis.peers} connected")
     for finding in diagnosis:
         console.print()
-        title = Text(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity])
-        console.print(title, soft_wrap=True)
-        console.print(Text(f"    {safe(finding.sentence)}"), soft_wrap=True)
+        console.print(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity], soft_wrap=True)
+        say(f"    {finding.sentence}")
         if finding.remedy:
-            console.print(Text(f"    try:  {safe(finding.remedy)}"), soft_wrap=True)
+            say(f"    try:  {finding.remedy}")
     if diagnosis.healthy and not diagnosis.codes & {"loopback-only", "scope-host"}:
-        console.print("\nNo problems found.", highlight=False)
+        console.print("", "No problems found.", sep="\n")

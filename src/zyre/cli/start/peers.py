@@ -11,9 +11,11 @@ import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.event_lines import header_texts
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
-from zyre.cli.common.output import JsonOutput, safe
+from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers
 from zyre.support.event_json import peer_record
+from zyre.support.plain_text import safe, safe_join
 
 __all__ = ["peers"]
 
@@ -47,14 +49,14 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, a
     elif here:
         _print_table(here)
         if total > _MOST_WRAPPED:
-            click.echo(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes", err=True)
+            warn(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes")
     if members and not here:
         raise NoResult(f"no node has {wanted!r} in its name, address, groups or headers")
     if not here:
         everywhere = f"on UDP port {settings.port}" if settings.port else "without beacons"
         place = f"in group {group!r}" if group is not None else everywhere
         if refused:
-            raise NoResult(f"all nodes were refused; {safe(refused[0].address)}: {refused[0].explanation}")
+            raise NoResult(f"all nodes were refused; {refused[0].address}: {refused[0].explanation}")
         raise NoResult(f"no nodes found {place} within {wait:g} s; `zyre doctor` finds out why")
 
 
@@ -67,10 +69,10 @@ def _print_table(here: list[zyre.Peer]) -> None:
 
     rows = [
         {
-            "name": safe(peer.name),
+            "name": peer.name,
             "uuid": peer.uuid.short,
-            "address": safe(peer.address),
-            "groups": safe(", ".join(sorted(peer.groups))),
+            "address": peer.address,
+            "groups": ", ".join(sorted(peer.groups)),
             "headers": ", ".join(header_texts(peer.headers)),
             "found by": peer.found_by,
             "link": peer.link,
@@ -92,7 +94,7 @@ def _print_lines(rows: list[dict[str, str]]) -> None:
 
     room = make_console().width + 2  # the last column has no gap
     rows = [{title: title for title in rows[0]}, *rows]
-    full = {title: max(cell_len(row[title]) for row in rows) for title in rows[0]}
+    full = {title: max(cell_len(safe(row[title])) for row in rows) for title in rows[0]}
     widths = {title: width if title == "address" else min(width, _NARROWEST) for title, width in full.items()}
     for title in _LEAST_NEEDED:
         if sum(widths.values()) + 2 * len(widths) > room:
@@ -102,4 +104,4 @@ def _print_lines(rows: list[dict[str, str]]) -> None:
         widths[title] = min(full[title], widths[title] + max(0, spare))
     lines = ["  ".join(pad(row[title], width) for title, width in widths.items()).rstrip() for row in rows]
     rule = "-" * (sum(widths.values()) + 2 * len(widths) - 2)
-    click.echo("\n".join([lines[0], rule, *lines[1:]]))
+    say(safe_join([lines[0], rule, *lines[1:]]))

@@ -8,7 +8,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.waiting import skip_events, wait_for
 from zyre.recording import Collected
@@ -62,7 +62,7 @@ def collect(
         found = collect_all(node, path, last=last, following=following, timeout=timeout, include_self=False)
     if all(one.error is None for one in found.nodes):
         found.path.unlink()
-        why = ", ".join(f"{safe(one.name)}: {one.problem}" for one in found.nodes)
+        why = ", ".join(f"{one.name}: {one.problem}" for one in found.nodes)
         raise NoResult(f"no node has given its history ({why}), so there is no file")
     _tell(output, found)
     if len(found.missing) == len(found.nodes):
@@ -73,11 +73,11 @@ def _tell(output: Output, found: Collected) -> None:
     for one in found.nodes:
         error = "" if one.error is None else f"times within {one.error * 1000:.1f} ms"
         notes = "; ".join(filter(None, (one.problem, error, "private: no text" if one.private else "")))
-        output.result("node", f"{safe(one.name)}: {notes}", **one._asdict())
+        output.result("node", f"{one.name}: {notes}", **one._asdict())
     nodes = len(found.nodes) - len(found.missing)
     output.result(
         "collected",
-        f"{found.lines:,} lines of {nodes} node{'' if nodes == 1 else 's'}: {safe(str(found.path))}",
+        f"{found.lines:,} lines of {nodes} node{'' if nodes == 1 else 's'}: {found.path}",
         file=str(found.path),
         lines=found.lines,
     )

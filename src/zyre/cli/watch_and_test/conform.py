@@ -6,7 +6,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import json_option
-from zyre.cli.common.output import JsonOutput, safe
+from zyre.cli.common.output import JsonOutput
 from zyre.conformance import PROBES, Kit, Outcome, Result
 from zyre.identity import PeerId
 
@@ -97,15 +97,14 @@ def _print_json(kit: Kit) -> list[Result]:
 
 
 def _print_table(results: list[Result]) -> None:
-    from rich.text import Text
 
-    from zyre.cli.common.tables import make_console, make_table
+    from zyre.cli.common.tables import make_console, make_table, styled_line
 
     table = make_table("probe", "36/ZRE", "sent", "expected", "outcome", "what it does")
     for probe, outcome, detail in results:
         style = _STYLES[outcome]
         table.add_row(
-            probe.name, probe.section, probe.sent, probe.expected, Text(outcome.value, style=style), safe(detail)
+            probe.name, probe.section, probe.sent, probe.expected, styled_line((outcome.value, style)), detail
         )
     make_console().print(table)
 

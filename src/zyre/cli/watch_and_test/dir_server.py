@@ -10,20 +10,19 @@ import re
 import socket
 import threading
 from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler
-from typing import Any, ClassVar, Self
+from typing import ClassVar, Self
 
 import zyre
 from zyre.cli.watch_and_test.dir_files import NodeFiles
-from zyre.support.http_server import LocalHttpServer
+from zyre.support.event_json import json_line
+from zyre.support.http_server import LocalHandler, LocalHttpServer
 
 __all__ = ["NodeServer"]
 
 _FILE = re.compile(r"/([0-9A-Fa-f]{32})\.json\Z")
 
 
-class _Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
+class _Handler(LocalHandler):
     #: Seconds without data after which a client is disconnected.
     timeout: ClassVar[float] = 10.0
     server: _Server
@@ -43,7 +42,7 @@ class _Handler(BaseHTTPRequestHandler):
         if path == "/":
             records = [json.loads(text) for text in current.values()]
             records.sort(key=lambda record: (record["name"], record["uuid"]))
-            return json.dumps(records, ensure_ascii=False, indent=2).encode() + b"\n"
+            return json_line(records, indent=2)
         wanted = _FILE.match(path)
         return current.get(wanted[1].upper()) if wanted else None
 
@@ -56,13 +55,6 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
         if self.command != "HEAD":
             self.wfile.write(body)
-
-    def version_string(self) -> str:
-        """The ``Server`` header. Python's default would tell clients the version of Python."""
-        return "zyre"
-
-    def log_message(self, format: str, *args: Any) -> None:
-        """Do nothing: by default, Python would print every request."""
 
 
 class _Server(LocalHttpServer):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import math
-import os
 import sys
 import time
 from collections.abc import Callable
@@ -18,14 +17,16 @@ import zyre
 import zyre.logs
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
-from zyre.cli.common.output import Output, make_output, safe
+from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported
 from zyre.cli.common.sending import forget_events
+from zyre.cli.common.terminal import say, styled, write_data
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.logs.levels import level_number
 from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
 from zyre.logs.sender import LOWERED
 from zyre.support.event_json import json_line, timestamp
+from zyre.support.plain_text import safe_join, safe_json
 
 __all__ = ["logs"]
 
@@ -104,7 +105,7 @@ def logs(
         wanted = nodes + names
         view = zyre.logs.watch(node, *wanted, level=level, logger=logger, text=text, last=last, follow=not no_follow)
         with view:
-            asked = ", ".join(map(safe, wanted)) or "all nodes"
+            asked = ", ".join(wanted) or "all nodes"
             output.hint(f"{node.name} asks {asked} for log lines; press Ctrl-C to stop")
             printed = _print_all(node, view, printer, output, count, deadline_after(seconds), bool(level))
         _explain(node, view, printed, count, is_over=no_follow)
@@ -171,7 +172,7 @@ def _explain(node: zyre.Node, view: zyre.logs.View, printed: int, count: int | N
 
 
 def _why_no_answer(node: zyre.Node, view: zyre.logs.View) -> str:
-    here = sorted({safe(peer.name) for peer in node.peers.nodes})
+    here = sorted({peer.name for peer in node.peers.nodes})
     if not here:
         return "no nodes found; `zyre doctor` finds out why"
     if not view.asked:
@@ -202,42 +203,38 @@ class _Printer:
 
     def __init__(self) -> None:
         self._clock = _Clock("%H:%M:%S", is_utc=False)
-        self._has_colours = sys.stdout.isatty() and "NO_COLOR" not in os.environ
+        self._has_colours = sys.stdout.isatty()
         self._widths = [4, 4]
 
     def write(self, entries: list[Entry]) -> None:
         if entries:
-            click.echo("\n".join(map(self._shown, entries)))
+            say(safe_join(map(self._shown, entries)))
 
     def _shown(self, entry: Entry) -> str:
         if not isinstance(entry, Line):
-            return self._style(f"... {_remark(entry)}", "cyan")
+            return styled(f"... {_remark(entry)}", fg="cyan")
         text, microseconds = self._clock.parts(entry.local_time)
-        level = f"{safe(entry.level_name or str(entry.level)):<8}"
+        level = f"{entry.level_name or str(entry.level):<8}"
         if self._has_colours:
-            level = self._style(level, next(colour for least, colour in _COLOURS if entry.level >= least))
+            level = styled(level, fg=next(colour for least, colour in _COLOURS if entry.level >= least))
         first, *more = _lines(entry.text) or [""]
         more += _lines(entry.traceback)
         name, logger = self._column(0, entry.name), self._column(1, entry.logger)
-        line = f"{text}.{microseconds // 1000:03d}{_MARKS[entry.order]} {name}  {level}  {logger}  {first}"
+        line = safe_join((f"{text}.{microseconds // 1000:03d}{_MARKS[entry.order]} {name}", level, logger, first), "  ")
         # Further lines are indented, so that a program cannot print one that seems to come from another node.
-        return "\n".join((line, *(f"    {one}" for one in more))) if more else line
+        return safe_join((line, *(f"    {one}" for one in more))) if more else line
 
     def _column(self, number: int, text: str) -> str:
-        shown = safe(text)
-        width = self._widths[number] = max(self._widths[number], min(len(shown), _MOST_WIDTH))
-        return f"{shown:<{width}}"
-
-    def _style(self, text: str, colour: str) -> str:
-        return click.style(text, fg=colour) if self._has_colours else text
+        width = self._widths[number] = max(self._widths[number], min(len(text), _MOST_WIDTH))
+        return f"{text:<{width}}"
 
 
 def _lines(text: str) -> list[str]:
-    return [safe(line.replace("\t", "    ")) for line in text.splitlines()]
+    return text.replace("\t", "    ").splitlines()
 
 
 def _remark(entry: Missing | Private | ClockOff) -> str:
-    name = safe(entry.name)
+    name = entry.name
     match entry:
         case Missing(lines=lines, is_exact=is_exact):
             noun, verb = ("line", "is") if lines == 1 else ("lines", "are")
@@ -261,8 +258,7 @@ class _JsonPrinter(_Printer):
     def write(self, entries: list[Entry]) -> None:
         if entries:
             text = "".join([self._line(entry) if type(entry) is Line else self._remark(entry) for entry in entries])
-            sys.stdout.buffer.write(text.encode("utf-8", "replace"))
-            sys.stdout.buffer.flush()
+            write_data(safe_json(text))
 
     def _line(self, entry: Line) -> str:
         """A log line as a JSON object. The module json would take four times as long for each."""

@@ -9,6 +9,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.metrics import PORT, serve
+from zyre.support.plain_text import safe_join
 
 __all__ = ["metrics"]
 
@@ -39,7 +40,8 @@ def metrics(settings: NodeSettings, http: int, host: str, as_json: bool) -> None
     output = make_output(as_json)
     with settings.node("metrics") as node, refusals_reported(node), serve(node, port=http, host=host) as served:
         targets = served.url.replace("/metrics", "/targets")
-        output.result("metrics", f"metrics: {served.url}\ntargets: {targets}", url=served.url, targets=targets)
+        lines = safe_join([f"metrics: {served.url}", f"targets: {targets}"])
+        output.result("metrics", lines, url=served.url, targets=targets)
         output.hint(f"in prometheus.yml: http_sd_configs: [{{url: {targets}}}]; press Ctrl-C to stop")
         for _ in events_until(node, None):
             pass

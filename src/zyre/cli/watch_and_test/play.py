@@ -17,13 +17,14 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option, timeout_option
-from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events, let_it_leave, sending_config
 from zyre.cli.common.waiting import events_until, skip_events, wait_for
 from zyre.recording.playing import REPLAYED, Due, schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
 from zyre.recording.writing import free_path
+from zyre.support.plain_text import safe
 
 __all__ = ["play"]
 
@@ -99,7 +100,7 @@ def play(
             first = next(messages, None)
             if first is None:
                 such = "such " if groups or names else ""
-                raise NoResult(f"{safe(name)} has no {such}messages{damage_of(readers)}")
+                raise NoResult(f"{name} has no {such}messages{damage_of(readers)}")
             with settings.node("play", config=sending_config(timeout)) as node, refusals_explained(node):
                 receiver = _meet(node, first, to, timeout)
                 _send(node, chain([first], messages), receiver, tally, show)
@@ -178,9 +179,7 @@ def _write(readers: list[Reader], target: str, output: Output) -> None:
     if path.suffix.lower() != ".mcap":
         raise click.UsageError(f"{target} does not end in .mcap")
     number = write_mcap(chain.from_iterable(readers), path)
-    output.result(
-        "written", f"{number:,} records in {safe(str(path))}{damage_of(readers)}", file=str(path), records=number
-    )
+    output.result("written", f"{number:,} records in {path}{damage_of(readers)}", file=str(path), records=number)
 
 
 @contextmanager
@@ -190,12 +189,13 @@ def _progress(readers: list[Reader]) -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty():
         yield lambda moment: None
         return
-    from rich.console import Console
     from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn
+
+    from zyre.cli.common.tables import make_console
 
     total = sum(Path(reader.path).stat().st_size for reader in readers)
     columns = (TextColumn("{task.description}", markup=False), BarColumn(), TaskProgressColumn())
-    with Progress(*columns, console=Console(stderr=True), transient=True, refresh_per_second=4) as bar:
+    with Progress(*columns, console=make_console(stderr=True), transient=True, refresh_per_second=4) as bar:
         task = bar.add_task("", total=total)
         shown_at = 0.0
 

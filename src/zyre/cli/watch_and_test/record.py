@@ -12,7 +12,7 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, Size, ending_options, node_options
-from zyre.cli.common.output import Output, counted, make_output, safe
+from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.waiting import deadline_after
 from zyre.recording.capture import Capture
@@ -95,7 +95,7 @@ def record(
     with settings.node("record", plain, config=zyre.NodeConfig(when_full="drop_newest")) as node:
         capture = Capture(node, groups or ("*",))
         files = RecordingFiles(path, capture.begin, resume=append, split=split, keep=keep)
-        output.hint(f"{node.name} records {safe(', '.join(groups)) or 'all groups'}; press Ctrl-C to stop")
+        output.hint(f"{node.name} records {', '.join(groups) or 'all groups'}; press Ctrl-C to stop")
         try:
             _record(node, capture, files, count, seconds, limit)
         finally:
@@ -159,7 +159,7 @@ def _tell(output: Output, capture: Capture, files: RecordingFiles, mcap: Path | 
     missed = f"; not recorded, because a node can be in 1024 groups: {len(capture.unrecorded)} groups"
     output.result(
         "recorded",
-        f"recorded {messages} and {capture.events:,} other events: {safe(names)} ({readable(size)}){lost}"
+        f"recorded {messages} and {capture.events:,} other events: {names} ({readable(size)}){lost}"
         + (missed if capture.unrecorded else ""),
         files=[str(path) for path in paths],
         bytes=size,

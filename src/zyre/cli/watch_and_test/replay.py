@@ -9,7 +9,8 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.event_lines import details
 from zyre.cli.common.options import json_option
-from zyre.cli.common.output import JsonOutput, Output, PeopleOutput, make_output, safe
+from zyre.cli.common.output import JsonOutput, Output, PeopleOutput, make_output
+from zyre.cli.common.terminal import warn
 from zyre.errors import DecodeError, ZyreError
 from zyre.events import Event
 from zyre.sim.replay import Moment, Replay
@@ -65,7 +66,7 @@ def _show(output: Output, moment: Moment, event: Event) -> None:
         output.write(event_record(event) | {"time": timestamp(moment.time), "at": round(moment.at, 6)})
     elif isinstance(output, PeopleOutput):
         kind = type(event).__name__.lower()
-        output.line(f"{moment.at:12.6f}  {kind:<8}  {safe(event.name):<12}  {details(event)}".rstrip())
+        output.line(f"{moment.at:12.6f}  {kind:<8}  {event.name:<12}  {details(event)}".rstrip())
 
 
 def _sum_up(output: Output, recording: Replay) -> None:
@@ -83,8 +84,7 @@ def _sum_up(output: Output, recording: Replay) -> None:
             stopped=recording.stopped,
         )
     elif isinstance(output, PeopleOutput):
-        click.echo(
-            f"{safe(name)}: {recording.events:,} events from {recording.inputs:,} inputs in {recording.seconds:.3f} s, "
-            f"identical to the recording; {end}",
-            err=True,
+        warn(
+            f"{name}: {recording.events:,} events from {recording.inputs:,} inputs in {recording.seconds:.3f} s, "
+            f"identical to the recording; {end}"
         )

@@ -13,6 +13,7 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult, SystemFailure
 from zyre.cli.common.options import json_option
 from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.terminal import say
 from zyre.sim.node_names import expand
 from zyre.sim.reports.chart import Chart
 from zyre.sim.reports.metrics import spread
@@ -20,7 +21,7 @@ from zyre.sim.reports.plots import require_pictures, save_pictures
 from zyre.sim.scenarios.scenario import Scenario, load
 from zyre.sim.scenarios.scenario_run import Result, run_scenario
 from zyre.sim.world import World
-from zyre.support.plain_text import safe_lines
+from zyre.support.plain_text import safe_join
 
 if TYPE_CHECKING:
     from rich.table import Table
@@ -98,7 +99,7 @@ def sim(
             JsonOutput().result("simulation", "", **result.summary, **verdict)
     if not as_json:
         if chart is not None:
-            click.echo(safe_lines(results[0].world.chart.text(lanes, last=chart)) + "\n")
+            say(safe_join([results[0].world.chart.text(lanes, last=chart), ""]))
         _print(wanted, results)
     if pictures is not None:
         _draw(wanted, results[0], pictures, kind, as_json)
@@ -127,8 +128,9 @@ def _progress(total: float, seed: int, quiet: bool) -> Iterator[Callable[[World]
     if quiet:
         yield lambda world: None
         return
-    from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
+
+    from zyre.cli.common.tables import make_console
 
     columns = (
         TextColumn(f"seed {seed}"),
@@ -136,7 +138,7 @@ def _progress(total: float, seed: int, quiet: bool) -> Iterator[Callable[[World]
         TextColumn("{task.completed:.0f} of {task.total:.0f} virtual s"),
         TimeRemainingColumn(),
     )
-    with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
+    with Progress(*columns, console=make_console(stderr=True), transient=True) as progress:
         task = progress.add_task("", total=total)
         yield lambda world: progress.update(task, completed=world.now())
 
@@ -161,7 +163,7 @@ def _draw(scenario: Scenario, result: Result, folder: Path, kind: str, quiet: bo
     except OSError as error:
         raise SystemFailure(f"cannot write pictures to {folder}: {error.strerror or error}") from None
     if not quiet:
-        click.echo("pictures: " + ", ".join(map(str, paths)))
+        say("pictures: " + ", ".join(map(str, paths)))
 
 
 # -- tables --------------------------------------------------------------------------------------------------------
@@ -174,7 +176,7 @@ def _print(scenario: Scenario, results: list[Result]) -> None:
     summaries = [result.summary for result in results]
     seeds = f"seed {summaries[0]['seed']}" if len(results) == 1 else f"{len(results)} seeds"
     if scenario.about:
-        console.print(safe_lines(scenario.about))
+        console.print(safe_join(scenario.about.split("\n")))
     count = len(scenario.history.members)
     nodes = "1 node" if count == 1 else f"{count} nodes"
     console.print(f"{nodes}, {summaries[0]['seconds']:g} virtual seconds, {seeds}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import time
@@ -17,9 +18,10 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import ExitCode, NoResult
 from zyre.cli.common.options import NodeSettings, node_options
-from zyre.cli.common.output import JsonOutput, make_output, safe
+from zyre.cli.common.output import JsonOutput, make_output
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.tables import make_console
+from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
 from zyre.overview.columns import NODE_COLUMNS, SORTS
@@ -71,8 +73,8 @@ def top(settings: NodeSettings, once: bool, count: int | None, wanted: str, sort
         refusals_reported(node) if is_endless else nullcontext(),
         Watch(node) as watch,
     ):
-        observer = Observer(node, watch, safe)
-        overview = Overview((node.uuid, safe(node.name)))
+        observer = Observer(node, watch)
+        overview = Overview((node.uuid, node.name))
         overview.filter, overview.sort = wanted, sort.upper()
         if is_screen:
             _run_screen(overview, observer, watch, settings)
@@ -125,10 +127,12 @@ def _run_screen(overview: Overview, observer: Observer, watch: Watch, settings: 
 
 def _run_command(command: str, entry: Entry, settings: NodeSettings) -> None:
     """Run ``zyre logs`` or ``zyre doctor`` for one node, with the options of this command."""
-    about = [f"--from={escape(entry.peer.name)}"] if command == "logs" else ["--", str(entry.uuid)]
+    # No argument can contain NUL, or a character that the locale lacks. The wildcard "?" stands for them.
+    pattern = os.fsdecode(escape(entry.name).replace("\0", "?").encode(sys.getfilesystemencoding(), "replace"))
+    about = [f"--from={pattern}"] if command == "logs" else ["--", str(entry.uuid)]
     done = subprocess.run([sys.executable, "-m", "zyre", command, *_node_arguments(settings), *about], check=False)
     if done.returncode != ExitCode.INTERRUPTED:
-        click.echo("Press Enter to return to the table.", err=True)
+        warn("Press Enter to return to the table.")
         sys.stdin.readline()
 
 
@@ -156,7 +160,7 @@ def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: i
         if watch.is_partial and len(entries) > MOST_WATCHED and not was_partial:
             was_partial = True
             note = f"only the first {MOST_WATCHED} of {len(entries):,} nodes by name have counters"
-            click.echo(f"zyre: {note}; choose others with --filter", err=True)
+            warn(f"zyre: {note}; choose others with --filter")
         if isinstance(output, JsonOutput):
             for entry in entries:
                 output.write(_record(entry))
@@ -164,7 +168,7 @@ def _print_tables(overview: Overview, observer: Observer, watch: Watch, limit: i
             _print_lines(entries, with_heading=not printed or limit is not None, with_time=limit != 1)
         if limit is None and not entries and observer.refusal != refusal:
             refusal = observer.refusal
-            click.echo(f"zyre: {refusal}", err=True)
+            warn(f"zyre: {refusal}")
         printed += len(entries)
         tables += 1
         if tables == limit:
@@ -198,7 +202,7 @@ def _print_lines(entries: Sequence[Entry], with_heading: bool, with_time: bool) 
     lines += [(moment, row(columns, entry)) for entry in entries]
     for begin, line in lines:
         text = "".join(piece.text for piece in line).rstrip()
-        click.echo(begin + text if with_time else text[1:])
+        say(begin + text if with_time else text[1:])
 
 
 def _record(entry: Entry) -> dict[str, Any]:

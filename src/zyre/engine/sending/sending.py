@@ -21,7 +21,6 @@ from zyre.engine.sending.batching import Batches, PeerBatch
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.identity import PeerId
 from zyre.large_content import LARGE_FROM
-from zyre.support.plain_text import safe
 from zyre.wire.bundle import Content
 
 __all__ = ["Calling", "Sending"]
@@ -322,7 +321,7 @@ class Sending:
                 # check regularly, because libzmq does not report that a queue is empty
                 self.full_links.wait(min(left, _LOOK))
         if receivers:
-            names = ", ".join(map(safe, receivers))
+            names = ", ".join(receivers)
             _log.warning("messages to %s were cut off: stop(timeout=60) gives them more time", names)
 
     def has_unsent(self) -> bool:

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.events import Enter, Event, Exit, Gap, Join, Leader, Leave, Shout, Updated
+from zyre.support.plain_text import safe_join
 from zyre.wire import (
     batch,
     bundle,
@@ -195,7 +196,7 @@ class Chart:
         if left_out:
             lines.append(f"{'...':>{_TIME_WIDTH}}   {left_out} earlier entries are left out")
         lines.extend(lanes.line(happening) for happening in shown[-last:])
-        return "\n".join(line.rstrip() for line in lines)
+        return safe_join(line.rstrip() for line in lines)
 
     def _choose(self, last: int) -> tuple[list[str], int]:
         """Choose the nodes that get a column: the most recently active ones. Also return how many other nodes were

@@ -9,8 +9,6 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Final
 
-from zyre.support.plain_text import safe
-
 __all__ = ["HIDDEN", "LONG_WRITE", "NOT_UTF8", "STILL_WRITTEN", "LeftOut", "is_own_file", "is_utf8", "special_kind"]
 
 HIDDEN: Final = "the name begins with a dot"
@@ -58,7 +56,7 @@ class LeftOut:
         for name, reason in sorted(reasons.items() - before.items()):
             names[reason].append(name)
         for reason, group in names.items():
-            _log.warning("%s", safe(f"{self._outcome}: {', '.join(group)} ({reason})"))
+            _log.warning("%s", f"{self._outcome}: {', '.join(group)} ({reason})")
 
     def add(self, name: str, reason: str) -> None:
         """Log one more file, unless it was logged for this reason before."""

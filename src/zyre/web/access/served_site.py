@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from zyre.identity import PeerId
-from zyre.support.plain_text import safe
 from zyre.web.access.invitation import PASS, Invitation, hidden, link_id, steady_time
 from zyre.web.access.link_history import LinkHistory, seal_of
 from zyre.web.access.received_links import MOST, Neighbour, Offer, ReceivedLinks, Right
@@ -173,9 +172,9 @@ class ServedSite:
 
     def _introduce(self, neighbour: Neighbour) -> None:
         """Tell the host once what another computer shares with this one."""
-        ties, name, standing = self.ties, safe(neighbour.name), neighbour.own_standing
+        ties, name, standing = self.ties, neighbour.name, neighbour.own_standing
         if common := sorted(self._common(neighbour)):
-            self._report("partner", f"{name} takes part in {safe(', '.join(common))}.", neighbour)
+            self._report("partner", f"{name} takes part in {', '.join(common)}.", neighbour)
         if neighbour.peer not in self.others:
             return
         if not standing.is_tied and (ties.has_files or not all(map(standing.has, ties.personal))):

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from html import escape
 from typing import Final
 from urllib.parse import quote
 
 from starlette.responses import HTMLResponse, Response
+
+from zyre.support.markup import html
 
 __all__ = ["folder_index"]
 
@@ -35,20 +36,18 @@ def folder_index(folder: str, depth: int, is_listed: Callable[[str], bool]) -> R
     names = sorted(os.listdir(folder), key=str.casefold)
     items = [_item(folder, name) for name in names[:_MOST_LISTED] if is_listed(name)]
     if len(names) > _MOST_LISTED:
-        items.append(f"<li>The list ends here: this folder has over {_MOST_LISTED:,} files.")
-    title = escape(_readable(os.path.basename(folder)))
-    body = "\n".join(items) or "<li>There are no files here."
-    return HTMLResponse(
-        _LIST.format(title=title, root="../" * depth, items=body), headers={"Cache-Control": "no-store"}
-    )
+        items.append(html("<li>The list ends here: this folder has over {most} files.", most=f"{_MOST_LISTED:,}"))
+    items = items or [html("<li>There are no files here.")]
+    page = html(_LIST, title=_readable(os.path.basename(folder)), root="../" * depth, items=items)
+    return HTMLResponse(page, headers={"Cache-Control": "no-store"})
 
 
 def _item(folder: str, name: str) -> str:
     end = "/" if os.path.isdir(os.path.join(folder, name)) else ""
     try:
-        return f'<li dir="auto"><a href="./{quote(name)}{end}">{escape(name)}{end}</a>'
+        return html('<li dir="auto"><a href="./{link}">{name}</a>', link=quote(name) + end, name=name + end)
     except UnicodeEncodeError:  # a browser cannot ask for a name that is not valid text
-        return f'<li dir="auto">{escape(_readable(name))}'
+        return html('<li dir="auto">{name}', name=_readable(name))
 
 
 def _readable(name: str) -> str:

@@ -8,7 +8,6 @@ import os
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
 
 from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
@@ -17,6 +16,7 @@ from starlette.staticfiles import NotModifiedResponse, StaticFiles
 from starlette.types import Scope
 
 from zyre.support.disk.left_out import LeftOut, is_own_file
+from zyre.support.markup import url_part
 from zyre.web.files.folder_index import folder_index
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.files.private_files import has_private_content, has_private_name
@@ -117,7 +117,7 @@ class SiteFiles(StaticFiles):
         if about is None or not os.path.isdir(folder) or os.path.exists(os.path.join(self._folder, "index.html")):
             raise HTTPException(404)
         if not scope["path"].endswith("/"):
-            return RedirectResponse(f"{quote(os.path.basename(path))}/")
+            return RedirectResponse(f"{url_part(os.path.basename(path))}/")
         return folder_index(folder, len(Path(path).parts), lambda name: self._is_listed(os.path.join(path, name)))
 
     def _is_listed(self, path: str) -> bool:

@@ -14,6 +14,7 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from zyre.errors import NetworkError
+from zyre.support.log_shield import escape_record
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.tls_files import CertificateWatch
 
@@ -113,7 +114,9 @@ def _is_for_program(record: logging.LogRecord) -> bool:
     """Whether a log line of uvicorn may reach the program's log. Lines about connections of pages may not: their logger
     is called ``uvicorn.error``, so they look like errors. A warning may appear once, because any program in the network
     can cause it again and again. Other uvicorn servers in this process are not affected."""
-    if record.threadName != _THREAD or record.exc_info:
+    if record.threadName != _THREAD:
+        return True
+    if escape_record(record) and record.exc_text:
         return True
     if record.levelno < logging.WARNING or record.msg in _warnings or record.msg == _CUT:
         return False

@@ -14,7 +14,6 @@ from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import user_path
-from zyre.support.plain_text import safe
 from zyre.web.site.page import Page
 
 __all__ = ["Rows", "as_csv", "home_folder", "replace_file", "save_results"]
@@ -86,7 +85,7 @@ def save_results(page: Page, given: Path | None, head: Sequence[str], rows: Call
         except OSError as error:
             _log.warning("the result cannot be saved as %s: %s", wanted, error.strerror)
         if path is not None and saved:
-            page.report("saved", f"Saved: {safe(str(path))}", page=page.name, path=str(path))
+            page.report("saved", f"Saved: {path}", page=page.name, path=str(path))
 
     page.on_end(finish)
     page.every(_PAUSE, save)

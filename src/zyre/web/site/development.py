@@ -22,7 +22,7 @@ from urllib.parse import unquote
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
-from zyre.support.plain_text import safe
+from zyre.support.plain_text import safe_join
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.token_bucket import TokenBucket
@@ -130,7 +130,7 @@ class Development:
         address, line = text_field(error, "file"), int(number_field(error, "line", 0))
         path = self._file(address) if address else page
         place = f"{path.relative_to(self._sources.folder)}"[:_LONGEST_MESSAGE] + (f":{line}" if line else "")
-        text = safe(f"{place}: {text_field(error, 'message')[:_LONGEST_MESSAGE]}")
+        text = f"{place}: {text_field(error, 'message')[:_LONGEST_MESSAGE]}"
         key = version, text
         if key in self._logged or self._bucket.pause(time.monotonic()):
             return
@@ -138,9 +138,9 @@ class Development:
         if len(self._logged) >= _MOST_ERRORS:
             self._logged.clear()
         self._logged.add(key)
-        code = safe(self._sources.line(path, line).strip())
+        code = self._sources.line(path, line).strip()
         code = code if len(code) <= _LONGEST_LINE else f"{code[: _LONGEST_LINE - 1]}…"
-        _log.warning("%s", f"{text}\n    {code}" if code else text)
+        _log.warning(safe_join([text, f"    {code}"] if code else [text]))
 
 
 async def _send(websocket: WebSocket, version: str) -> None:

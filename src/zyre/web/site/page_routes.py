@@ -10,12 +10,12 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
-from urllib.parse import quote
 
 from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from zyre.support.markup import url_part
 from zyre.web.access.gate import Public, entry_of
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_history import LinkHistory
@@ -116,7 +116,7 @@ def serve_pages(
     for page in others:
         prefix = f"/{page.name}"
         routes = _Mounted(page, prefix, app, bool(listening.household)).routes
-        app.routes.append(Route(prefix, RedirectResponse(f"{quote(page.name)}/")))  # people type it without the "/"
+        app.routes.append(Route(prefix, RedirectResponse(f"{url_part(page.name)}/")))  # people type it without the "/"
         app.routes.append(Mount(prefix, routes=[*app.common_routes(prefix), *routes]))
     app.routes.extend(_Mounted(first, "", app, bool(listening.household)).routes)
     site = start_site(app, guests, f"{first.name} {first.group}", listening, first.ties, history)

@@ -88,7 +88,7 @@ class LiveScreen(Screen):
         if measurements:
             self._console.print(summary_table(measurements))
         if not failure:
-            self._console.print("\nEvery node saw every step.")
+            self._console.print("", "Every node saw every step.", sep="\n")
 
     def _draw(self) -> None:
         self._live.update(self._picture(), refresh=True)

@@ -8,8 +8,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Self
 
-from zyre.cli.common.output import JsonOutput, safe
+from zyre.cli.common.output import JsonOutput
 from zyre.cli.start.demo.chronicle import Measurement, Report
+from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from rich.table import Table
@@ -97,7 +98,7 @@ class PlainScreen(Screen):
         self._line(f"         processes {ids}; loopback only, UDP port {port}")
 
     def act(self, title: str) -> None:
-        self._line(f"\n{title}")
+        self._line("", title)
 
     def show(self, report: Report) -> None:
         if words := sentence(report):
@@ -111,10 +112,10 @@ class PlainScreen(Screen):
             self._line("")
             self.console.print(summary_table(measurements))
         if not failure:
-            self._line("\nEvery node saw every step.")
+            self._line("", "Every node saw every step.")
 
-    def _line(self, text: str) -> None:
-        self.console.print(text, soft_wrap=True)
+    def _line(self, *lines: str) -> None:
+        self.console.print(*lines, sep="\n", soft_wrap=True)
         self.console.file.flush()
 
 

@@ -17,8 +17,7 @@ from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import click
-
+from zyre.cli.common.terminal import warn
 from zyre.errors import StoreError
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
@@ -73,7 +72,7 @@ def open_site_store(
         except OSError as error:
             if given is not None:
                 raise StoreError(f"the store {given} cannot be used: {error.strerror}") from None
-            click.echo(f"zyre: {_HOME} cannot be used ({error.strerror}), so the shared state is not stored", err=True)
+            warn(f"zyre: {_HOME} cannot be used ({error.strerror}), so the shared state is not stored")
             store = SiteStore(None, new_key(), new_key())
         yield store
 
@@ -85,7 +84,7 @@ def _lock_default(name: str, content: str, stack: ExitStack, has_new_keys: bool)
         with suppress(BlockingIOError):
             return _lock(Path(user_path(_HOME), name if number == 1 else f"{name}-{number}"), stack)
         if has_new_keys and number == 1:
-            click.echo("zyre: this site runs here already, and its link stays valid. End it first.", err=True)
+            warn("zyre: this site runs here already, and its link stays valid. End it first.")
     raise AssertionError("the numbers have no end")
 
 

@@ -10,7 +10,7 @@ import click
 from click.core import ParameterSource
 
 from zyre.cli.command_list import READY_PAGES
-from zyre.cli.common.output import make_output, safe
+from zyre.cli.common.output import make_output
 from zyre.cli.start.web.options import SiteSettings, site_options
 from zyre.support.disk.textfiles import user_path
 
@@ -26,7 +26,7 @@ class _Place(click.Path):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
         path = Path(str(super().convert(user_path(value), param, ctx)))
         if not self.file_okay and not path.exists() and not (ctx and ctx.resilient_parsing):  # perhaps it is misspelt
-            make_output(False).hint(f"There is no folder {safe(str(path))} yet, so it is made.")
+            make_output(False).hint(f"There is no folder {path} yet, so it is made.")
         return path
 
 
@@ -212,7 +212,7 @@ def vote(site: SiteSettings, question: str, options: tuple[str, ...], out: Path 
     Each guest has one vote, and may change it. Without a QUESTION, it is typed on the page.
     """
     if " " not in question and not question.endswith("?") and any(option.endswith("?") for option in options[:-2]):
-        make_output(False).hint(f"The question is only {safe(question)!r}. Put one of several words in quotes.")
+        make_output(False).hint(f"The question is only {question!r}. Put one of several words in quotes.")
     _run(site, {"vote": {"question": question, "options": options, "out": out}})
 
 

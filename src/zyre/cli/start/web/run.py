@@ -18,7 +18,7 @@ from zyre.cli.common.waiting import deadline_after, handled_events
 from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
-from zyre.support.plain_text import counted, safe
+from zyre.support.plain_text import counted, safe_join
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
 from zyre.web.access.ties import ties_of
@@ -73,12 +73,12 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
     lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
     fields: dict[str, Any] = {"url": urls[0], "urls": urls}
     if wifi:
-        lines += [f"Wi-Fi {safe(wifi.name)}, password {safe(wifi.password)}"] * bool(wifi.address)
+        lines += [f"Wi-Fi {wifi.name}, password {wifi.password}"] * bool(wifi.address)
         fields["wifi"] = wifi.name
     if site.setup:
         lines += [f"Once: {site.setup.url}  Fingerprint: {site.fingerprint[:29]} ..."]
         fields |= {"setup": site.setup.url, "fingerprint": site.fingerprint}
-    screen.result("serving", "\n".join(lines), **fields)
+    screen.result("serving", safe_join(lines), **fields)
     if host:
         screen.result("host", f"{host.words}: {host.url}", url=host.url)
 

@@ -15,7 +15,9 @@ from typing import Any, Final, NamedTuple, Self
 from rich.cells import cell_len, set_cell_size
 
 import zyre
-from zyre.cli.common.output import JsonOutput, make_output, safe
+from zyre.cli.common.output import JsonOutput, make_output
+from zyre.overview.lines import fit
+from zyre.support.plain_text import safe, safe_join
 from zyre.web.frames import is_internal
 from zyre.web.site.qr import qr_text
 
@@ -46,7 +48,7 @@ def side_by_side(codes: Sequence[Code], columns: int) -> str:
         for parts in zip_longest(*row, fillvalue=""):
             cells = (set_cell_size(part, cell_len(block[0])) for part, block in zip(parts, row, strict=True))
             result.append(_GAP.join(cells))
-    return "\n".join(result)
+    return safe_join(result)
 
 
 class Screen:
@@ -76,8 +78,7 @@ class Screen:
 
     def live(self, text: str) -> None:
         """Replace the live line. It is never wrapped, because only its last part could be replaced then."""
-        room = shutil.get_terminal_size().columns - 1
-        text = safe(text) if cell_len(safe(text)) <= room else set_cell_size(safe(text), room - 1) + "…"
+        text = fit(text, shutil.get_terminal_size().columns - 1)
         with self._guard:
             if self._is_live and text != self._line:
                 self._line = text

@@ -22,7 +22,6 @@ from starlette.responses import Response
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
-from zyre.support.plain_text import safe
 from zyre.web.access.new_links import new_key
 from zyre.web.files.media.ffmpeg import MISSING, has_ffmpeg
 from zyre.web.pages.camera.source import Source, default_webcam, inputs_of
@@ -114,7 +113,7 @@ class _Camera:
         """Tell the host why there is no picture, once."""
         if not self._problem:
             self._problem = problem
-            _log.warning("the camera has no picture, and is tried again: %s", safe(problem))
+            _log.warning("the camera has no picture, and is tried again: %s", problem)
 
     async def put(self, guest: Caller, kind: str, body: bytes) -> None:
         """Add a piece from a page, which has encrypted it."""

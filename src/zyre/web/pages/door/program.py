@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from zyre.support.disk.checked_text import read_records, write_records
-from zyre.support.plain_text import counted, safe
+from zyre.support.environment import environment_with
+from zyre.support.plain_text import counted
 from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.results import save_results
 from zyre.web.site.page import Caller, Page, Refusal
@@ -97,7 +98,7 @@ class _Door:
         # cmd.exe reads the value of %NAME% as part of the command.
         name = "".join(char for char in guest.name if os.name != "nt" or char not in '&|<>^%"!()')
         about = {"NAME": name, "UUID": guest.uuid, "ADDRESS": guest.address, "MAC": _hardware_address(guest.address)}
-        environment = os.environ | {f"ZYRE_GUEST_{field}": value for field, value in about.items()}
+        environment = environment_with({f"GUEST_{field}": value for field, value in about.items()})
         # Files, not pipes: the command may leave a program behind, such as one that locks the door again.
         with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
             process = subprocess.Popen(
@@ -117,7 +118,7 @@ class _Door:
                 problem = f"did not end within {_PATIENCE:.0f} s"
             said, complaint = (_beginning(file) for file in (output, errors))
         if problem:
-            _log.warning("the command of the door %s for %s: %s", problem, safe(guest.name), safe(complaint or said))
+            _log.warning("the command of the door %s for %s: %s", problem, guest.name, complaint or said)
             raise Refusal("The door did not open. Try again, or ask the host.")
         return said
 

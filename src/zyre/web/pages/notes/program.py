@@ -207,4 +207,4 @@ class _Notes:
         """Save the last changes, and name the file."""
         self.compare(is_last=True)
         if self._has_written:
-            self._page.report("saved", f"Saved: {safe(str(self._path))}", page=self._page.name, path=str(self._path))
+            self._page.report("saved", f"Saved: {self._path}", page=self._page.name, path=str(self._path))

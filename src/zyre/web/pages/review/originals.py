@@ -26,7 +26,6 @@ from zyre.files.names import free_name
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.syncing import sync_folder, write_file
-from zyre.support.plain_text import safe
 from zyre.web.pages.review.edits import is_readable
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.pages.review.stars import sidecar_of
@@ -102,7 +101,7 @@ class Originals:
         _, *edits = self._require_original(name, current := read_settled(path))
         if not edits:
             text = f"the original of {name} was kept without a checksum; until Confirm, the replaced photo is"
-            _log.warning("%s", safe(f"{text} {self._keep_replaced(name)}"))
+            _log.warning("%s", f"{text} {self._keep_replaced(name)}")
         replace_unchanged(path, current, original.read_bytes())
         original.unlink()
         self._check_of(original).unlink(missing_ok=True)
@@ -165,7 +164,7 @@ class Originals:
             raise Refusal("This photo has no earlier version.")
         check = self._verified(original, loss)
         if len(check) == 1 and not is_readable(original.read_bytes()):
-            give_up(original, "it is no whole picture", loss=safe(loss), remedy=_REMEDY)
+            give_up(original, "it is no whole picture", loss=loss, remedy=_REMEDY)
             check = []
         if not check:
             raise Refusal(f"The original of {name} is damaged, so the photo stays as it is. {_REMEDY}.")
@@ -176,9 +175,7 @@ class Originals:
     def _release(self, name: str) -> str:
         """Put an original beside the photo that has taken its name, because it may be the only copy."""
         new = self._bring_back(self._edited / name, self._folder / name)
-        _log.warning(
-            "%s", safe(f"{name} was changed or replaced outside the review; its earlier original is now {new}")
-        )
+        _log.warning("%s", f"{name} was changed or replaced outside the review; its earlier original is now {new}")
         return new
 
     def _verified(self, kept: Path, loss: str) -> list[str]:
@@ -188,7 +185,7 @@ class Originals:
         digest = _digest(kept.read_bytes())
         check = self._read_check(kept) or [digest]
         if check[0] != digest:
-            give_up(kept, "its checksum is wrong", loss=safe(loss), remedy=_REMEDY)
+            give_up(kept, "its checksum is wrong", loss=loss, remedy=_REMEDY)
             return []
         return check
 
@@ -218,7 +215,7 @@ class Originals:
         return self.root / "checks" / _digest(os.fsencode(kept.relative_to(self.root).as_posix()))[:32]
 
     def _read_check(self, kept: Path) -> list[str]:
-        loss, remedy = safe(f"{kept} cannot be checked"), "Look at this photo before you confirm the changes"
+        loss, remedy = f"{kept} cannot be checked", "Look at this photo before you confirm the changes"
         return (read_or_give_up(self._check_of(kept), _TITLE, loss=loss, remedy=remedy) or "").split()
 
     def _write_check(self, kept: Path, digests: list[str]) -> None:

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from zyre.support.plain_text import counted, safe
+from zyre.support.plain_text import counted
 from zyre.web.files.media.previews import PICTURES
 from zyre.web.files.shared_folder import Sharing
 from zyre.web.pages.preview_call import serve_previews
@@ -130,5 +130,5 @@ class _Review:
         """Say where originals still wait."""
         if count := len(self._originals.edited + self._originals.deleted):
             place = str(self._originals.root)
-            sentence = f"Not confirmed: {counted(count, 'original')} kept in {safe(place)}"
+            sentence = f"Not confirmed: {counted(count, 'original')} kept in {place}"
             self._page.report("originals", sentence, count=count, path=place)

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from zyre.errors import InvalidConfig, PayloadError
 from zyre.events import Event, Shout
-from zyre.support.plain_text import counted, safe
+from zyre.support.plain_text import counted
 from zyre.web.pages.questions import answers_name, count_answers, new_question
 from zyre.web.pages.results import Rows, save_results
 from zyre.web.site.page import Caller, Page, Refusal
@@ -120,4 +120,4 @@ class _Vote:
         for text, votes in results:
             sentence = ", ".join(f"{option}: {count}" for option, count in votes.items())
             is_known = len(results) == 1 and "first" in self._state
-            self._page.report("votes", safe(sentence if is_known else f"{text} {sentence}"), question=text, votes=votes)
+            self._page.report("votes", sentence if is_known else f"{text} {sentence}", question=text, votes=votes)

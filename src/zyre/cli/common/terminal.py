@@ -1,0 +1,64 @@
+"""The guard for standard output and standard error. Commands print only with these functions, or with the console of
+``tables``, so no text of a peer can control the terminal or forge a line."""
+
+from __future__ import annotations
+
+import io
+import logging
+import os
+import sys
+import threading
+from typing import IO, Any
+
+import click
+
+from zyre.support.log_shield import escape_record, safe_traceback
+from zyre.support.plain_text import SafeText, safe
+
+__all__ = ["confirm", "guard_streams", "say", "styled", "warn", "write_data"]
+
+
+def say(text: str, file: IO[Any] | None = None) -> None:
+    """Print one line, or the lines of ``safe_join``."""
+    click.echo(safe(text), file or sys.stdout)  # without a file, click would write UTF-8 to an ASCII terminal
+
+
+def warn(text: str) -> None:
+    """Like ``say``, on standard error."""
+    say(text, sys.stderr)
+
+
+def styled(text: str, **style: Any) -> str:
+    """A text in a style of click. ``say`` removes the style in a pipe."""
+    return text if "NO_COLOR" in os.environ else SafeText(click.style(safe(text), **style))
+
+
+def confirm(question: str) -> bool:
+    """Ask for yes or no. Raises click.Abort."""
+    return click.confirm(safe(question), default=False)
+
+
+def write_data(data: bytes) -> None:
+    """Write bytes at once, because a program may wait for them. A pipe gets them unchanged, a terminal as text."""
+    if sys.stdout.isatty():
+        for line in data.decode("utf-8", "replace").removesuffix("\n").split("\n"):
+            say(line)
+    else:
+        sys.stdout.buffer.write(data)
+        sys.stdout.buffer.flush()
+
+
+def guard_streams() -> None:
+    """Guard the output of Python itself: uncaught exceptions, and the log lines of other packages."""
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):  # its encoding may lack characters of a peer's name
+            stream.reconfigure(errors="backslashreplace")
+    sys.excepthook = lambda kind, error, traceback: _print_uncaught(error)
+    threading.excepthook = lambda uncaught: _print_uncaught(uncaught.exc_value)
+    if logging.lastResort is not None:
+        logging.lastResort.addFilter(escape_record)
+
+
+def _print_uncaught(error: BaseException | None) -> None:
+    if error is not None and not isinstance(error, SystemExit):
+        warn(safe_traceback(error))
