@@ -58,7 +58,15 @@ def _requirement(extra: str) -> list[str]:
     if url and (path := Path(url2pathname(urlsplit(url).path))).exists():
         place = "." if os.path.samefile(path, os.curdir) else path
         return [*["-e"] * origin.get("dir_info", {}).get("editable", False), f"{place}[{extra}]"]
-    return [f"zyre[{extra}]"]  # the origin is gone or unknown: pip keeps the installed copy, and adds what it lacks
+    return _packages_of(extra)
+
+
+def _packages_of(extra: str) -> list[str]:
+    """The requirements of an extra, for a copy without an origin. Under the name zyre, an index may have anything."""
+    from importlib.metadata import requires
+
+    lines = (line.partition(";") for line in requires("zyre") or ())
+    return [package for package, _, marker in lines if f"extra == '{extra}'" in marker.replace('"', "'")]
 
 
 def _origin() -> dict[str, Any]:
@@ -73,5 +81,5 @@ def _origin() -> dict[str, Any]:
 
 def _command_line(words: list[str]) -> str:
     if sys.platform == "win32":  # its shells know no single quotes
-        return " ".join(f'"{word}"' if {*word} & {*" [&"} else word for word in words)
+        return " ".join(f'"{word}"' if {*word} & {*" [&<>"} else word for word in words)
     return shlex.join(words)

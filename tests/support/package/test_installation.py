@@ -1,9 +1,12 @@
 """The command in a "needs ..." message fits the way in which zyre was installed. ``make install-check`` runs them."""
 
+import shlex
 import shutil
 import sys
+from importlib.metadata import metadata
 
 import pytest
+from packaging.requirements import Requirement
 
 from zyre.cli.common.line_wrapping import fit
 from zyre.support import installation
@@ -18,9 +21,9 @@ def command(monkeypatch, tmp_path):
     monkeypatch.setattr(shutil, "which", lambda name: str(tmp_path / "env" / "bin" / name))
     monkeypatch.setattr("importlib.util.find_spec", lambda name: object())
 
-    def command(**origin):
+    def command(extra="web", **origin):
         monkeypatch.setattr(installation, "_origin", lambda: origin)
-        return how_to_install("web").splitlines()[-1].strip()
+        return how_to_install(extra).splitlines()[-1].strip()
 
     return command
 
@@ -35,9 +38,21 @@ def test_a_clone_is_named_from_where_the_user_is(command, tmp_path, monkeypatch)
 
 def test_a_wheel_is_named_while_it_exists(command, tmp_path):
     wheel = tmp_path / "zyre-0.1.0-py3-none-any.whl"
-    assert command(url=wheel.as_uri(), archive_info={}) == "pip install 'zyre[web]'"
+    assert command(url=wheel.as_uri(), archive_info={}) == command()
     wheel.touch()
     assert command(url=wheel.as_uri(), archive_info={}) == f"pip install '{wheel}[web]'"
+
+
+@pytest.mark.parametrize("extra", metadata("zyre").get_all("Provides-Extra"))
+def test_without_an_origin_no_index_is_asked_for_zyre(command, extra):
+    _, _, *packages = shlex.split(command(extra))
+    assert packages
+    assert "zyre" not in [Requirement(package).name for package in packages]
+
+
+def test_without_an_origin_the_packages_of_included_extras_are_named(command):
+    assert command("share") == "pip install 'pathspec>=1.0' 'watchfiles>=0.22'"
+    assert "pycrdt" in command("web")
 
 
 def test_addresses_name_the_same_version(command):
@@ -61,7 +76,7 @@ def test_the_installer_is_that_of_this_environment(command, monkeypatch, tmp_pat
 
 def test_windows_gets_its_own_quotes(command, monkeypatch):
     monkeypatch.setattr(sys, "platform", "win32")
-    assert command() == 'pip install "zyre[web]"'
+    assert ' "starlette>=1.0" ' in command()  # without quotes, > would write a file
 
 
 def test_the_one_file_has_no_pip(command, monkeypatch):
