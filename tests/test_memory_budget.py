@@ -63,6 +63,20 @@ def test_the_smallest_budget_carries_its_largest_message_both_ways(port, mode):
             assert (len(event.content[0]), event.mode) == (3_990_000, mode)
 
 
+@pytest.mark.parametrize("mode", ["best_effort", "reliable"])
+def test_both_nodes_warn_once_of_messages_above_a_quarter_of_the_budget(port, mode, caplog):
+    config = zyre.NodeConfig(limits=Limits.within("16 MB"))
+    with zyre.Node("a", port=port, interface="lo", config=config) as a, zyre.Node("b", port=port, interface="lo") as b:
+        for size in (4_100_000, 4_200_000, 2_000_000):
+            b.whisper(b.wait_for("a", timeout=PATIENCE), bytes(size), mode=mode)
+        while not isinstance(event := a.recv(timeout=PATIENCE), zyre.Whisper):
+            pass
+        assert len(event.content[0]) == 2_000_000
+    of_sender, of_receiver = sorted(text for text in caplog.messages if "Limits.within" in text)
+    assert of_sender.startswith("'a' has refused a message of 4,100,000 bytes: it is too large")
+    assert of_receiver.startswith("a message of 4,100,000 bytes from 'b' was refused")
+
+
 def growth(port, budget):
     command = [sys.executable, "-c", SMALL_NODE, str(port), budget]
     with ExitStack() as stack:

@@ -41,6 +41,7 @@ from zyre.core.effects import (
     Report,
     Send,
     SwitchToDirect,
+    Warn,
 )
 from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links, Store, Transport
 from zyre.core.messaging.bundles import expand
@@ -95,7 +96,7 @@ class Driver:
         "_alarm", "_alarm_at", "_bundles", "_clock", "_deliver", "_direct_links", "_directory", "_dispatch",
         "_durable", "_effects", "_group_users", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
         "_outgoing", "_reliable", "_roster", "_sinks", "_store", "_take_events", "_tap", "_tickets", "_traffic",
-        "_transport", "machine", "now", "subscriptions",
+        "_transport", "_warn", "machine", "now", "subscriptions",
     )  # fmt: skip
 
     def __init__(
@@ -112,6 +113,7 @@ class Driver:
         store: Store | None = None,
         on_settled: Callable[[], None] | None = None,
         direct_links: DirectLinks | None = None,
+        warn: Callable[[str], object] = lambda text: None,
     ) -> None:
         self.machine = machine
         # Components of the state machine that are used for every message. Storing them here saves one attribute lookup
@@ -137,6 +139,7 @@ class Driver:
         """The time to which the alarm was last set."""
         self._deliver = deliver
         self._tap = tap
+        self._warn = warn
         self._is_observed = not bursts or store is not None
         """Whether every event must go through ``deliver``. Then ``on_whisper`` handles no messages."""
         self._on_settled = on_settled
@@ -694,6 +697,8 @@ class Driver:
             self._store.write(effect)
         elif isinstance(effect, Rebind):
             self._transport.listen_anew()
+        elif isinstance(effect, Warn):
+            self._warn(effect.text)
         elif isinstance(effect, DeliverEvents):
             self._deliver_events()
         elif isinstance(effect, (OfferDirect, CloseDirect, ReclaimDirect)):

@@ -45,6 +45,7 @@ __all__ = [
     "KeysComing",
     "ListProven",
     "Rebind",
+    "Warn",
     "LocalityChanged",
     "Mark",
     "NameResolved",
@@ -157,6 +158,12 @@ class DeliverEvents(NamedTuple):
     create one. An example is a message to a guest."""
 
 
+class Warn(NamedTuple):
+    """Log a warning about a fault that a person can mend."""
+
+    text: str
+
+
 class Rebind(NamedTuple):
     """Reopen the listening socket with new keys. Requested when all peers have stopped sending, so that no message is
     lost, or after a timeout. The I/O layer then reports KeysChanged."""
@@ -236,6 +243,7 @@ Effect: TypeAlias = (
     | Discard
     | Mark
     | Rebind
+    | Warn
     | DeliverEvents
     | OfferDirect
     | DialDirect

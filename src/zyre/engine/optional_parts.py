@@ -13,6 +13,7 @@ from zyre.core.driver import Driver
 from zyre.core.effects import Report, Restored
 from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links
 from zyre.core.node import NodeMachine
+from zyre.engine.background_thread import shared_engine
 from zyre.engine.clock import MonotonicClock
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.transport.transport import ZmqTransport
@@ -107,7 +108,12 @@ def new_driver(
         store=store_link.store,
         on_settled=on_settled,
         direct_links=direct_links,
+        warn=_warn,
     )
+
+
+def _warn(text: str) -> None:
+    shared_engine().call_soon(partial(_log.warning, "%s", text))  # without the node's lock: a log handler may send
 
 
 def _warn_of_collisions(put: Callable[[list[Any]], None], events: list[Event]) -> None:

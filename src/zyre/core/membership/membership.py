@@ -14,6 +14,7 @@ from zyre.core.admission.hello import HelloFields, ReceivedHello
 from zyre.core.beacon import FoundPeer, beacon_of
 from zyre.core.effects import NameResolved, Probe
 from zyre.core.membership.dialling import Dial, Dialling
+from zyre.core.membership.firewalled import FirewalledPeers
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
 from zyre.core.own_addresses import Locality, is_link_local
 from zyre.core.part import Part, ReportHandler, Shared
@@ -115,7 +116,7 @@ class Membership(Part):
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_repeats_at",
         "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "large", "peer_updates",
-        "_leaving", "_unlisting_listeners", "watch",
+        "_firewalled", "_leaving", "_unlisting_listeners", "watch",
     )  # fmt: skip
 
     def __init__(self, shared: Shared, *, access_control: AccessControl) -> None:
@@ -123,6 +124,7 @@ class Membership(Part):
         profile = shared.profile
         self.access_control = access_control
         self.dialling = Dialling()
+        self._firewalled = FirewalledPeers(shared)
         self.large = LargeCluster()
         self._parts: tuple[Part, ...] = ()
         self._entry_listeners: tuple[Callable[[PeerRecord, float], None], ...] = ()
@@ -283,6 +285,9 @@ class Membership(Part):
             previous = None
         state = ABSENT if previous is None else previous.state
         life = hello_fields.incarnation if self._uses_incarnations else 0
+        if self._firewalled.lacks_proof(greeting) and state is not READY:
+            self._challenge(greeting, previous, source, now)
+            return
         if previous is None:
             self.large.on_stranger(now)
         elif state is READY:
@@ -308,6 +313,16 @@ class Membership(Part):
                 self.large.hold(previous)
                 self._resume(previous, hello_fields, now)
                 self.large.on_resumed(previous, now)
+
+    def _challenge(self, greeting: ReceivedHello, previous: PeerRecord | None, source: str, now: float) -> None:
+        said = greeting.hello_fields
+        if previous is None:
+            self._greet(greeting.peer, said.endpoint, "hello", now, said.dialled, source)
+        elif previous.is_challenged and not said.is_answer:
+            self._firewalled.warn(previous, said.name)
+        if (record := self._directory.by_id.get(greeting.peer)) is not None:
+            self.failure_detector.heard(record, now)
+            self._firewalled.challenge(record, now)
 
     def _was_refused(self, record: PeerRecord, now: float) -> bool:
         """Whether a peer has probably refused this node's first connection, although it accepts this node now. Then a
@@ -349,7 +364,8 @@ class Membership(Part):
 
     def _on_process_ended(self, record: PeerRecord, why: Input) -> None:
         if record not in self._leaving:  # otherwise it is no crash, and its last messages may still be unread
-            self.depart(record, why)
+            self._firewalled.add(record)
+            self.depart(record, Input.BEYOND if record.only_greets else why)
 
     def dial(self, dial: Dial, now: float) -> None:
         """Send HELLO to an endpoint to which the application wants to connect, unless the node there is connected or
@@ -491,6 +507,8 @@ class Membership(Part):
         the peer counts the messages on it.
         """
         if not hello_fields.is_answer:
+            if record.only_greets:
+                self._firewalled.warn(record, record.name)
             self.reopen(record, hello_fields.endpoint, hello_fields.dialled)
         dialled = self.dialling.claim_answer(record.peer, hello_fields.answered) if hello_fields.answered else None
         if dialled is not None:

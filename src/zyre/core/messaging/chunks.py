@@ -164,6 +164,9 @@ class ChunkedTransfers(Part):
         else:
             outgoing_transfer.acked = max(outgoing_transfer.acked, progress.octets)
             outgoing_transfer.sent = max(outgoing_transfer.sent, outgoing_transfer.acked)
+        if progress.flags & REFUSED:
+            refusal = f"{record.name!r} has refused a message of {outgoing_transfer.total:,} bytes"
+            self._warn(record, refusal, "that node", outgoing_transfer.head, progress.flags)
         if progress.flags & NEVER and outgoing_transfer.kept:
             stream = self._reliable if outgoing_transfer.head[0] == BATCH else self._durable
             stream.on_never_accepted(record, outgoing_transfer.head[1:], now)
@@ -230,10 +233,19 @@ class ChunkedTransfers(Part):
             self._counters.dropped["too_large"] += 1
             flags = REFUSED | NEVER if incoming.total > self._limits.unfinished_bytes else REFUSED
             self._report_progress(record, Chunked(flags, piece.transfer, 0))
+            refusal = f"a message of {incoming.total:,} bytes from {record.name!r} was refused"
+            self._warn(record, refusal, "this node", incoming.head, flags)
             return None
         self._incoming[record.peer] = incoming
         self._expected += incoming.total
         return incoming
+
+    def _warn(self, record: PeerRecord, refusal: str, receiver: str, head: bytes, flags: int) -> None:
+        """Warn of a refused message, unless it is sent again when the receiver has room."""
+        if flags & NEVER or head[0] not in (BATCH, LETTERS):
+            cause = "it is too large" if flags & NEVER else "other large messages are arriving"
+            remedy = f"Raise Limits.unfinished_bytes of {receiver} (a quarter of Limits.within), or send a file"
+            self._delivery.warn(record, f"refused by {receiver}", f"{refusal}: {cause}. {remedy}")
 
     def _discard(self, peer: PeerId) -> None:
         incoming = self._incoming.pop(peer, None)

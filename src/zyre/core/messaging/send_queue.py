@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from zyre.config import Limits
-from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send
+from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send, Warn
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.counters import Counters
 from zyre.core.peers.outqueue import (
@@ -200,6 +200,12 @@ class Delivery:
         """Tell the services of this node that messages from or to a peer may be lost."""
         if (loss := MessagesLost(peer)) not in self.asides:
             self.asides.append(loss)
+
+    def warn(self, record: PeerRecord, subject: str, text: str) -> None:
+        """Log a warning, once for each peer and subject."""
+        if subject not in record.warned:
+            record.warned += (subject,)
+            self.effects.append(Warn(text))
 
     def new_link(self) -> int:
         """The number for a new connection."""

@@ -61,7 +61,11 @@ class _RareAttributes:
     """Whether the peer is told the total of this node's messages as soon as its connection has room."""
     replacements = 0
     """How many times in a row the peer has connected again within a short time."""
+    warned: tuple[str, ...] = ()
+    """The subjects of the warnings that were logged about the peer."""
     # signs of life of the peer
+    is_challenged = False
+    """Whether the peer was asked to prove that it hears this node; see ``membership.firewalled``."""
     presumed_at = NEVER
     """A copy of ``quiet_at`` if that time was only assumed, for example after a sleep of this computer. If ``quiet_at``
     has a different value now, the peer has shown a sign of life."""
@@ -294,6 +298,12 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         """Whether a message out of sequence is dropped, because it belongs to a connection that this node has closed.
         The peer's next total counts it."""
         return self.awaits_hello and "gaps" in self.extensions
+
+    @property
+    def only_greets(self) -> bool:
+        """Whether the peer has repeated its HELLO and sent nothing else, as it does while it gets no answer. In a large
+        cluster that says nothing, because answers can be very late."""
+        return self.received == self.previous_link_received == 1 and self.overlay is None
 
     @property
     def wants_goodbye(self) -> bool:

@@ -1,0 +1,57 @@
+"""Keeps a peer out while its HELLO arrives, but its computer refuses this node's connections.
+
+Such a peer looks like a crashed one, and would enter again with each HELLO that it repeats. So a process that was
+removed after refusals must first prove that it hears this node: by the answer to a second HELLO, the challenge.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from zyre.core.admission.hello import ReceivedHello
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.identity import PeerId
+from zyre.wire import zre
+
+__all__ = ["FirewalledPeers"]
+
+#: Stands in a HELLO in place of a dialled endpoint, which all versions of this package repeat in their answer.
+_CHALLENGE: Final = "challenge"
+
+
+class FirewalledPeers(Component):
+    """The processes that were removed after refused connections."""
+
+    def __init__(self, shared: Shared) -> None:
+        super().__init__(shared)
+        self._incarnations: dict[PeerId, int] = {}
+        self._config = shared.profile.config
+
+    def add(self, record: PeerRecord) -> None:
+        if record.incarnation:
+            self._incarnations[record.peer] = record.incarnation
+        if len(self._incarnations) > self._config.limits.peers:
+            del self._incarnations[next(iter(self._incarnations))]
+
+    def lacks_proof(self, greeting: ReceivedHello) -> bool:
+        """Whether the sender of a HELLO must still prove that it hears this node. Its own challenge is a proof, too."""
+        said = greeting.hello_fields
+        is_proof = said.answered or said.dialled == _CHALLENGE or greeting.peer in self._directory.listed
+        if is_proof or self._incarnations.get(greeting.peer) != said.incarnation:
+            self._incarnations.pop(greeting.peer, None)
+        return greeting.peer in self._incarnations
+
+    def challenge(self, record: PeerRecord, now: float) -> None:
+        """Ask a greeted peer for the proof. The connection keeps the question while the peer repeats its HELLO."""
+        record.greet_again_at = now + 2 * self._config.timing.handshake
+        if not record.is_challenged:
+            record.is_challenged = True
+            self._delivery.send(record, zre.HELLO, self._own_hello.hello(record.told_endpoint, dialled=_CHALLENGE))
+
+    def warn(self, record: PeerRecord, name: str) -> None:
+        text = (
+            f"{name!r} reaches this node, but gets nothing that is sent to {record.endpoint.host}, port "
+            f"{record.endpoint.port}. If its computer has a firewall, 'zyre ports' there shows what to open"
+        )
+        self._delivery.warn(record, "unreachable", text)
