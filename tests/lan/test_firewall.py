@@ -1,0 +1,48 @@
+"""Two real nodes, one of them behind a firewall that refuses connections."""
+
+import subprocess
+import sys
+from contextlib import contextmanager
+
+import pytest
+
+pytestmark = [pytest.mark.slow, pytest.mark.lan]
+
+FIREWALL = "table inet wall { chain in { type filter hook input priority 0; tcp flags == syn reject with tcp reset; };}"
+NODE = """if True:
+    import sys, zyre
+
+    config = zyre.NodeConfig(timing=zyre.Timing(beacon=0.2, handshake=1.0))
+    with zyre.Node(sys.argv[1], config=config) as node:
+        for event in node:
+            print(type(event).__name__, flush=True)
+            if isinstance(event, zyre.Enter) and node.name == "walled":
+                node.whisper(event.peer, "at last", mode="reliable")
+"""
+
+
+@contextmanager
+def lines_of_a_node_on(host):
+    command = [*host.prefix, sys.executable, "-c", NODE, host.name]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        try:
+            yield map(str.strip, process.stdout)
+        finally:
+            process.kill()
+
+
+def lines_before(text, lines):
+    found = []
+    while text not in (line := next(lines)):
+        found.append(line)
+    return found
+
+
+def test_the_peer_stays_out_until_its_firewall_opens(made):
+    free, walled = made.host("free", "lan"), made.host("walled", "lan")
+    walled.run("nft", FIREWALL)
+    with lines_of_a_node_on(free) as lines, lines_of_a_node_on(walled):
+        assert "Enter" in lines_before("Exit", lines)
+        assert lines_before("'walled' reaches this node, but gets nothing", lines) == []
+        walled.run("nft", "flush ruleset")
+        assert lines_before("Whisper", lines).count("Enter") == 1
