@@ -6,6 +6,7 @@
     │   ├── InvalidPeer             (ValueError)   a value that does not identify a peer
     │   ├── InvalidEndpoint         (ValueError)   not an endpoint, or not usable for this call
     │   ├── InvalidFrame            (TypeError)    content that is neither bytes nor str
+    │   ├── InvalidType             (TypeError)    an argument of a wrong type, such as a timeout as text
     │   ├── InvalidPayload          (ValueError)   an object that the codec cannot encode
     │   ├── InvalidConfig           (ValueError)   settings that are invalid or contradict each other
     │   ├── InvalidKey              (ValueError)   not a key, or not the required one
@@ -60,6 +61,7 @@ __all__ = [
     "InvalidPeer",
     "InvalidEndpoint",
     "InvalidFrame",
+    "InvalidType",
     "InvalidPayload",
     "InvalidConfig",
     "InvalidKey",
@@ -196,6 +198,10 @@ class InvalidFrame(UsageError, TypeError):
             f"frame {self.index} is {type(self.value).__name__}, but frames must be bytes or str: "
             f"encode it, for instance with {self._remedy}"
         )
+
+
+class InvalidType(UsageError, TypeError):
+    """An argument has a wrong type, or is missing."""
 
 
 class InvalidPayload(UsageError, ValueError):

@@ -43,6 +43,7 @@ from zyre.node.waiting import checkpoint, new_async_parker, take_in_task
 from zyre.security.access_rules import ANYONE, Access
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
+from zyre.support.deadline import require_seconds
 from zyre.support.disk.textfiles import user_path
 from zyre.wire.discovery.zgossip import MOST_KEY
 from zyre.wire.zpl import Setting
@@ -363,6 +364,7 @@ class Gossip(BaseGossip):
 
         If no hub has received the lasting key-value pairs yet, this first waits until one answers.
         """
+        require_seconds(timeout)
         self._finalizer.detach()
         try:
             self._host.flush(timeout)
@@ -408,6 +410,7 @@ class AsyncGossip(BaseGossip):
         If no hub has received the lasting key-value pairs yet, this first waits up to ``timeout`` seconds until one
         answers.
         """
+        require_seconds(timeout)
         self._finalizer.detach()
         deadline = self._host.now() + timeout
         try:

@@ -32,6 +32,7 @@ from zyre.sim.computer import Box
 from zyre.sim.conditions import LAN, LOSSY_WIFI, PERFECT, WIFI, Conditions
 from zyre.sim.tasks import Task
 from zyre.sim.world import SimNode, World
+from zyre.support.deadline import require_seconds
 
 __all__ = ["LAN", "LOSSY_WIFI", "PERFECT", "WIFI", "Conditions", "Lan", "Task"]
 
@@ -129,6 +130,7 @@ class Lan:
         """Let ``seconds`` of virtual time pass. Raises the exceptions of spawned programs, and CheckFailed if nodes
         break a rule of the protocol.
         """
+        require_seconds(seconds, "seconds")
         self.world.run_for(seconds)
 
     def run_until(self, condition: Callable[[], object], within: float = 60.0) -> float:
@@ -139,6 +141,7 @@ class Lan:
 
     def sleep(self, seconds: float) -> None:
         """Wait in a simulated program. It replaces ``time.sleep``."""
+        require_seconds(seconds, "seconds")
         self.world.scheduler.new_parker().park(seconds)
 
     def settle(self, within: float = 120.0) -> None:
@@ -257,17 +260,20 @@ class Lan:
 
     def stall(self, node: Node, seconds: float) -> None:
         """Pause the node's process and its programs for ``seconds``."""
+        require_seconds(seconds, "seconds")
         self.world.note(f"{node.name} stalls for {seconds:g} s")
         self._sim(node).stall(seconds)
 
     def suspend(self, node: Node, seconds: float) -> None:
         """Suspend the node's computer for ``seconds``, like a closed laptop."""
+        require_seconds(seconds, "seconds")
         box = self._sim(node).box
         self.world.note(f"{node.name} is suspended for {seconds:g} s")
         self.world.suspend(box, seconds)
 
     def unplug(self, node: Node, seconds: float) -> None:
         """Unplug all network cables of the node's computer for ``seconds``."""
+        require_seconds(seconds, "seconds")
         ports = self._sim(node).box.ports.values()
         self.world.note(f"{node.name} is unplugged for {seconds:g} s")
         for port in ports:

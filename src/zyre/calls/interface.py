@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar, ov
 
 from zyre.config import NodeConfig
 from zyre.core.host import Host, Life, identify, why_not
-from zyre.errors import RequestTimeout, UsageError, require_function
+from zyre.errors import InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.statistics import Statistics
@@ -52,7 +52,7 @@ def _check_arguments(peer: Any, service: Any, frames: tuple[Any, ...], group: st
             "request(group=...) asks any one member: add one=True. To ask all members, use ask(group, service)"
         )
     if group is None and (peer is ... or service is ...):
-        raise TypeError("request() needs a peer and a service, or a service with group= and one=True")
+        raise InvalidType("request() needs a peer and a service, or a service with group= and one=True")
     if group is None and one:
         raise UsageError("request(one=True) needs group=, the group of which one member is asked")
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from zyre.compute.announcements import Place, missing_extra
 from zyre.compute.find_scheduler import Access
 from zyre.errors import NetworkError
+from zyre.support.deadline import require_seconds
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -45,6 +46,7 @@ def client(
         NetworkError: if there is no scheduler, or it refuses this program. The message says why.
         InvalidConfig: if the extra ``compute`` is not installed, or an argument is invalid.
     """
+    require_seconds(timeout or 0)
     place = Place.parse("" if cluster is None else cluster)
     try:
         import distributed

@@ -17,6 +17,7 @@ from zyre.filemq.server import Read, Send, Server
 from zyre.filemq.wire import MOST_FRAME, encode
 from zyre.filemq.worker import Worker
 from zyre.support import rebind
+from zyre.support.deadline import require_seconds
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.left_out import LONG_WRITE, STILL_WRITTEN, LeftOut
 from zyre.support.disk.textfiles import user_path
@@ -44,6 +45,7 @@ class Publisher(Worker):
     """A published folder; see ``zyre.filemq.publish``."""
 
     def __init__(self, folder: str | os.PathLike[str], endpoint: str, path: str, interval: float) -> None:
+        require_seconds(interval, "interval")
         self.folder = Path(user_path(folder)).absolute()
         if not self.folder.is_dir():
             raise UsageError(f"publish({str(folder)!r}): there is no such folder")

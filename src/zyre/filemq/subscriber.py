@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import queue
-import threading
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -20,6 +19,7 @@ from zyre.filemq.client import Client, Complete, Connect, Delete, Discard, Disco
 from zyre.filemq.inbox import Inbox
 from zyre.filemq.wire import KTHXBAI, MOST_FRAME, Message, encode
 from zyre.filemq.worker import Worker
+from zyre.support.deadline import wait_limit
 from zyre.support.disk.left_out import LeftOut
 from zyre.support.disk.textfiles import user_path
 
@@ -94,9 +94,8 @@ class Subscriber(Worker):
     def next(self, timeout: float | None = None) -> Change | None:
         """Return the next change in the folder. Returns None if there is none within ``timeout`` seconds, or after
         ``close``."""
-        limit = None if timeout is None else max(0.0, min(timeout, threading.TIMEOUT_MAX))
         try:
-            change = self._changes.get(timeout=limit)
+            change = self._changes.get(timeout=wait_limit(timeout))
         except queue.Empty:
             return None
         if change is None:

@@ -11,7 +11,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, wait_limit
 from zyre.support.plain_text import safe
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
@@ -212,8 +212,7 @@ class Tracked:
     def wait(self, timeout: float | None = None) -> bool:
         """Wait for the end, up to ``timeout`` seconds. Returns whether the transfer has ended."""
         with self._changed:
-            limit = None if timeout is None else min(timeout, threading.TIMEOUT_MAX)
-            return self._changed.wait_for(lambda: self._state()[3], limit)
+            return self._changed.wait_for(lambda: self._state()[3], wait_limit(timeout))
 
     async def wait_async(self, timeout: float | None = None) -> bool:
         """Like ``wait``, for a task of asyncio or trio."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.elections.lease_voting import FEATURE, LEADER
 from zyre.core.host import require_own_process
-from zyre.errors import GroupTimeout, InvalidConfig, RecvTimeout
+from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, RecvTimeout
 from zyre.groups.changes import AsyncChanges, Changes
 from zyre.groups.locks import NO_VOTE, AsyncLock, Lock, Requests, leader_watch
 from zyre.identity import PeerId
@@ -114,7 +114,7 @@ def _check_vote(size: int, lease: float) -> None:
 
 def _check_members(members: object) -> None:
     if not isinstance(members, Real):
-        raise TypeError(f"members is {members!r}; it must be a number, as in wait_for(2, timeout=10)")
+        raise InvalidType(f"members is {members!r}; it must be a number, as in wait_for(2, timeout=10)")
 
 
 class Group(BaseGroup):

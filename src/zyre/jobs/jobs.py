@@ -22,6 +22,7 @@ from zyre.jobs.worker import Task
 from zyre.node.waiting import checkpoint
 from zyre.payload import Codec, encode_content, encode_frames, encode_objects
 from zyre.services.feed import Feed
+from zyre.support.deadline import require_seconds
 from zyre.support.signals import ends_program
 
 __all__ = ["Jobs"]
@@ -137,6 +138,7 @@ class Jobs:
     def cancel(self, id: str, timeout: float = 5.0) -> bool:
         """Cancel a job, of this node or of another member. Returns False if it has already finished, or if no member
         with this job answers within ``timeout`` seconds. Raises InvalidConfig, StoreError."""
+        require_seconds(timeout or 0)
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))
@@ -146,6 +148,7 @@ class Jobs:
 
     async def cancel_async(self, id: str, timeout: float = 5.0) -> bool:
         """Like ``cancel``, for a task of asyncio or trio."""
+        require_seconds(timeout or 0)
         queue, number = parse_id(id)
         if queue == self._group.queue:
             return bool(self._group.cancel([number]))

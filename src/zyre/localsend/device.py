@@ -39,6 +39,7 @@ from zyre.localsend.wire import (
     split_address,
 )
 from zyre.support.background import Background
+from zyre.support.deadline import require_seconds
 
 __all__ = ["Device"]
 
@@ -169,6 +170,7 @@ class Device(Background):
 
     def devices(self, timeout: float = 2.0) -> tuple[RemoteDevice, ...]:
         """Ask all devices on the network, and return those that answer within ``timeout`` seconds, sorted by name."""
+        require_seconds(timeout)
         began = time.monotonic()
         for _ in range(2):  # datagrams get lost
             self._multicast.say(self._own, announce=True)
@@ -183,6 +185,7 @@ class Device(Background):
         An address such as ``192.168.1.20``, ``192.168.1.20:53317`` or ``[fe80::1%eth0]:53317`` also works in networks
         without multicast.
         """
+        require_seconds(timeout)
         deadline = time.monotonic() + timeout
         self._multicast.say(self._own, announce=True)
         with self._changed:

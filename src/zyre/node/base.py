@@ -17,7 +17,7 @@ from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
 from zyre.engine.storage.identity import begin_life
-from zyre.errors import NodeNotStarted, UsageError, WouldBlock
+from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
 from zyre.fates import Fates
 from zyre.identity import PeerId
@@ -52,7 +52,7 @@ _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
 
 def _duration(seconds: object) -> float:
     if isinstance(seconds, bool) or not isinstance(seconds, Real):
-        raise TypeError(f"seconds is {seconds!r}; it must be a number, such as 2.0")
+        raise InvalidType(f"seconds is {seconds!r}; it must be a number, such as 2.0")
     if not 0 <= (duration := float(seconds)) < math.inf:
         raise UsageError(f"seconds is {seconds}; it must be 0 or more")
     return duration
@@ -380,7 +380,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         if isinstance(seconds, (str, PeerId)):
             if _NUMBER.fullmatch(text := seconds.strip()):
-                raise TypeError(
+                raise InvalidType(
                     f"{text!r} is text: write diagnose({text}) for {text} seconds, or diagnose(peer={text!r}) for the "
                     f"node with this name"
                 )

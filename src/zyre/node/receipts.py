@@ -170,8 +170,7 @@ class Receipts(int):
         deadline: float | None = None
         for peer, receipt in self.receipts.items():
             host = receipt.host
-            if timeout is not None and host is not None:
-                deadline = host.now() + timeout if deadline is None else deadline
+            if host is not None and (deadline := deadline or deadline_of(host.now, timeout)):
                 fates[peer] = receipt.wait(max(0.0, deadline - host.now()))
             else:
                 fates[peer] = receipt.wait(timeout)

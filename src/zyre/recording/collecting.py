@@ -21,6 +21,7 @@ from zyre.recording.merged_histories import History, is_off, labels_of, merge
 from zyre.recording.records import checked_line, header, iso_time
 from zyre.recording.wire import LONGEST
 from zyre.recording.writing import LinesFile, free_path
+from zyre.support.deadline import require_seconds
 from zyre.support.event_json import Record
 
 if TYPE_CHECKING:
@@ -86,6 +87,7 @@ def collect(
 
     Raises UsageError if the file exists, InvalidConfig, NodeStopped, OSError.
     """
+    require_seconds(timeout)
     for name, value in (("last", last), ("following", following)):
         if not 0 <= value <= LONGEST:
             raise InvalidConfig(f"{name} is {value!r}; it must be a number of seconds, at most {LONGEST:g}")

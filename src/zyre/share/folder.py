@@ -30,6 +30,7 @@ from zyre.share.walk import label
 from zyre.share.watching import Watcher
 from zyre.share.wire import PIECE, Question, decode_page
 from zyre.support.closing import Closing
+from zyre.support.deadline import wait_limit
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -160,9 +161,8 @@ class SharedFolder(Closing):
     def next(self, timeout: float | None = None) -> Change | None:
         """Return the next change. Returns None if there is none within ``timeout`` seconds, or if the folder is
         closed."""
-        limit = None if timeout is None else max(0.0, min(timeout, threading.TIMEOUT_MAX))
         try:
-            change = self._changes.get(timeout=limit)
+            change = self._changes.get(timeout=wait_limit(timeout))
         except queue.Empty:
             return None
         if change is None:

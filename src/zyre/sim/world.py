@@ -29,6 +29,7 @@ from zyre.sim.store import SimStore
 from zyre.sim.tasks import Task, TaskScheduler
 from zyre.sim.timed_faults import TimedFaults
 from zyre.sim.transport import SimTransport
+from zyre.support.deadline import require_seconds
 from zyre.support.garbage_collection import without_collections
 
 if TYPE_CHECKING:
@@ -238,6 +239,7 @@ class World:
         """Simulate until ``condition()`` is true. Returns the virtual seconds that this took. Raises TimeoutError after
         ``within`` virtual seconds.
         """
+        require_seconds(within, "within")
         begin, end = self.now(), self.now() + within
         while not condition():
             if self.agenda.next_at <= end:

@@ -18,6 +18,7 @@ from math import ceil
 from time import monotonic
 from typing import Final, Protocol, TypeAlias
 
+from zyre.support.deadline import deadline_of
 from zyre.support.wakeup import Signal
 
 __all__ = ["TURN", "Deadline", "Source", "ThreadWaiter", "Waiter", "Wants", "enlisted", "poll_now"]
@@ -89,7 +90,7 @@ class Deadline:
 
     def __init__(self, timeout: float | None) -> None:
         self.timeout = timeout
-        self._when = None if timeout is None else monotonic() + timeout
+        self._when = deadline_of(monotonic, timeout)
 
     def left(self) -> float | None:
         """Return the remaining seconds, from 0 up to a day, or None if there is no timeout."""

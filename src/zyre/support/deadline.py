@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from numbers import Real
+from threading import TIMEOUT_MAX
 
-from zyre.errors import InvalidConfig
+from zyre.errors import InvalidConfig, InvalidType
 
-__all__ = ["deadline_of", "require_seconds"]
+__all__ = ["deadline_of", "require_seconds", "wait_limit"]
 
 
 def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None:
-    """The time ``timeout`` seconds from now; None if there is no limit. Raises TypeError, InvalidConfig."""
+    """The time ``timeout`` seconds from now; None if there is no limit. Raises InvalidType, InvalidConfig."""
     if timeout is None:
         return None
     try:
@@ -24,10 +25,18 @@ def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None
     return deadline
 
 
-def require_seconds(timeout: object) -> None:
-    """Raise TypeError if a timeout is not a number, for example a text from the command line. Raise InvalidConfig for
+def wait_limit(timeout: float | None) -> float | None:
+    """The timeout within the range that locks and queues accept. Raises InvalidType, InvalidConfig."""
+    if timeout is None:
+        return None
+    require_seconds(timeout)
+    return max(0.0, min(timeout, TIMEOUT_MAX))
+
+
+def require_seconds(timeout: object, name: str = "timeout") -> None:
+    """Raise InvalidType if a timeout is not a number, for example a text from the command line. Raise InvalidConfig for
     NaN, because the wait would never end."""
     if not isinstance(timeout, (float, int, Real)):
-        raise TypeError(f"timeout is {timeout!r}; it must be a number of seconds, such as 2.0") from None
+        raise InvalidType(f"{name} is {timeout!r}; it must be a number of seconds, such as 2.0") from None
     if timeout != timeout:
-        raise InvalidConfig("timeout is nan; it must be a number of seconds, such as 2.0")
+        raise InvalidConfig(f"{name} is nan; it must be a number of seconds, such as 2.0")

@@ -9,6 +9,7 @@ from zyre.eventlog.log import EventLog
 from zyre.eventlog.reading import Reading, Since
 from zyre.eventlog.receipt import Receipt
 from zyre.payload import Codec
+from zyre.support.deadline import require_seconds
 
 if TYPE_CHECKING:
     from zyre.eventlog.agreed.disk import AgreedDisk
@@ -164,6 +165,7 @@ class AgreedLog(EventLog):
 
         Raises UsageError if no missing voter has this name, or if this node has no store.
         """
+        require_seconds(timeout or 0)
         if self._disk is None:
             raise UsageError("a node with a vote needs store=")
         with self._runner.use():

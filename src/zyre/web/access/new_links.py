@@ -8,6 +8,7 @@ from importlib.util import find_spec
 from typing import Final, get_args
 
 from zyre.errors import InvalidConfig
+from zyre.support.deadline import require_seconds
 from zyre.support.installation import how_to_install
 from zyre.valid_names import check_collection, check_group
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights, steady_time
@@ -38,6 +39,7 @@ def new_invitation(
     """Return an invitation with a new key. With a link that contains this key, up to ``guests`` web pages at a time may
     join ``groups`` and edit ``documents``, for ``seconds`` or without end. With ``read_only`` they may not send, and
     with ``once`` only the first page may join. Raises InvalidName, InvalidConfig."""
+    require_seconds(seconds or 0, "seconds")
     if rights not in get_args(Rights):
         raise InvalidConfig(f"rights= is 'all', 'own' or 'nothing', not {rights!r}")
     if guests < 1 or (seconds is not None and seconds <= 0):

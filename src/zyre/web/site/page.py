@@ -17,6 +17,7 @@ from zyre.errors import ZyreError
 from zyre.events import Event
 from zyre.node.node import Node
 from zyre.services.circles import Circles
+from zyre.support.deadline import require_seconds
 from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.limits import WebLimits
@@ -180,6 +181,7 @@ class Page:
 
     def every(self, seconds: float, function: Callable[[], object]) -> None:
         """Call a function again and again in a thread of its own, with a pause between the calls, until the end."""
+        require_seconds(seconds, "seconds")
         end = threading.Event()
 
         def repeat() -> None:
