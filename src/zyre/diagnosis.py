@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from shlex import quote
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from zyre.refusals import EXPLANATIONS, RefusalCode
+from zyre.support.plain_text import safe
 
 __all__ = ["COMPLAINTS", "Complaint", "Diagnosis", "Finding", "Severity"]
 
@@ -27,6 +29,12 @@ class Complaint(NamedTuple):
     severity: Severity
     sentence: str
     remedy: str = ""
+
+    def fill(self, details: Mapping[str, object]) -> tuple[str, str]:
+        """The sentence and the remedy. People paste the remedy into a shell, so each detail is one word there."""
+        command, mark, comment = self.remedy.partition("#")
+        command = command.format_map({name: quote(str(value)) for name, value in details.items()})
+        return safe(self.sentence.format_map(details)), safe(command + mark + comment.format_map(details))
 
 
 #: These refusals are often intended, so they are reported as notes.
@@ -246,8 +254,7 @@ class Finding:
     def of(cls, code: str, subject: str = "", **details: object) -> Finding:
         """Create the finding for a code. The details are inserted into its sentence and its command."""
         complaint = COMPLAINTS[code]
-        fields = {"subject": subject, **details}
-        sentence, remedy = complaint.sentence.format(**fields), complaint.remedy.format(**fields)
+        sentence, remedy = complaint.fill({"subject": subject, **details})
         return cls(code, complaint.severity, sentence, remedy, subject)
 
 

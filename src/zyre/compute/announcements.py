@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Iterable
 from importlib.metadata import PackageNotFoundError, version
+from shlex import quote
 from typing import Final, NamedTuple
 
 from zyre.config import DISCOVERY_PORT
@@ -83,7 +84,7 @@ class Versions(NamedTuple):
         if self.distributed != other.distributed:
             return (
                 f"it has distributed {self.distributed}, and the scheduler {other.distributed}; run there: "
-                f"pip install 'distributed=={other.distributed}.*'"
+                f"pip install {quote(f'distributed=={other.distributed}.*')}"
             )
         return ""
 

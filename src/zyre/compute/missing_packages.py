@@ -9,6 +9,7 @@ from importlib.util import find_spec
 from typing import Any, Final
 
 from zyre.support.installation import is_one_file
+from zyre.support.plain_text import safe
 
 __all__ = ["ASK_WORKER", "describe", "look_for"]
 
@@ -68,4 +69,5 @@ def describe(error: ImportError, answers: Iterable[Any]) -> ImportError:
         )
     if fixed := sorted({answer["machine"] for answer in replies if answer.get("one_file")} & {*missing}):
         remedy += f". The one-file program takes no packages: first install zyre with pip on {', '.join(fixed)}"
-    return type(error)(f"{error}. The {what} {top!r} is missing on: {', '.join(missing)}. {remedy}", name=error.name)
+    text = f"{error}. The {what} {top!r} is missing on: {', '.join(missing)}. {remedy}"
+    return type(error)(safe(text), name=error.name)

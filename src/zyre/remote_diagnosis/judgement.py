@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from shlex import quote
 from typing import Final, NamedTuple
 
 from zyre.diagnosis import Finding
@@ -137,7 +136,6 @@ def _settings(here: _End, there: _End) -> Iterator[Finding]:
         yield finding_of("other-port", (HERE, THERE), peer, peer=peer, mine=mine.port, theirs=theirs.port)
     if mine.cluster != theirs.cluster:
         names = {"mine": _cluster(mine), "theirs": _cluster(theirs), "wanted": theirs.cluster}
-        names["quoted"] = quote(theirs.cluster)
         yield finding_of("other-cluster", (HERE, THERE), peer, peer=peer, **names)
     if bool(mine.security) != bool(theirs.security):
         code = "secured-peer" if theirs.security else "open-peer"

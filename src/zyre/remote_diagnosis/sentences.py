@@ -1,7 +1,7 @@
 """The findings about the path between two nodes: for each code its severity, sentence and remedy.
 
-``{peer}`` is the other end, ``{end}`` and ``{other}`` are the ends to which a finding applies. ``{quoted}`` is a name
-as a shell needs it. Sentences about lost packets end with a cause that names every possible culprit; see ``cause_of``.
+``{peer}`` is the other end, ``{end}`` and ``{other}`` are the ends to which a finding applies. Sentences about lost
+packets end with a cause that names every possible culprit; see ``cause_of``.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "other-cluster": Complaint(
         "error",
         "{peer} is in {theirs}, and this node in {mine}: nodes meet only in one cluster.",
-        "zyre peers --cluster {quoted}    # or Node(cluster={wanted!r}), ZYRE_CLUSTER",
+        "zyre peers --cluster {wanted}    # or Node(cluster={wanted!r}), ZYRE_CLUSTER",
     ),
     "secured-peer": Complaint(
         "error",
@@ -173,12 +173,12 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "peer-left": Complaint(
         "warning",
         "{peer} has begun to examine the path, but its result did not arrive: it has ended, or the connection broke.",
-        "zyre doctor {quoted}    # once more",
+        "zyre doctor -- {peer}    # once more",
     ),
     "peer-busy": Complaint(
         "warning",
         "{peer} has taken part in too many examinations during the last minute.",
-        "zyre doctor {quoted}    # in a minute",
+        "zyre doctor -- {peer}    # in a minute",
     ),
     "plain-peer": Complaint(
         "note",
@@ -201,7 +201,7 @@ def cause_of(culprits: Collection[str], label: str) -> str:
 def finding_of(code: str, culprits: Collection[str], subject: str, **details: object) -> Finding:
     """Create the finding for a code. The details are inserted into its sentence and its command."""
     complaint = SENTENCES[code]
-    sentence, remedy = complaint.sentence.format(**details), complaint.remedy.format(**details)
+    sentence, remedy = complaint.fill(details)
     if sentence.startswith("this computer"):
         sentence = "T" + sentence[1:]
     order = [culprit for culprit in (HERE, THERE, BETWEEN) if culprit in culprits]

@@ -10,7 +10,6 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from shlex import quote
 from typing import TYPE_CHECKING, Final
 
 import zyre
@@ -259,9 +258,9 @@ def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnos
         if inquiry.theirs is not None and inquiry.has_result:
             findings = judge(mine, inquiry.theirs, inquiry.contact)
         elif inquiry.theirs is not None:
-            findings = (finding_of("peer-left", (), peer, peer=peer, quoted=quote(peer)),)
+            findings = (finding_of("peer-left", (), peer, peer=peer),)
         elif inquiry.is_busy:
-            findings = (finding_of("peer-busy", (), peer, peer=peer, quoted=quote(peer)),)
+            findings = (finding_of("peer-busy", (), peer, peer=peer),)
         else:
             contact, own = inquiry.contact, examine(host, _ALONE)
             findings = _with_own_trouble(judge_alone(mine, contact), own, service.has_network(contact.addresses))

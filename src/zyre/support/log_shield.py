@@ -50,7 +50,8 @@ def escape_record(record: logging.LogRecord) -> bool:
             record.msg, record.args = safe(text), ()
     if record.exc_info and (error := record.exc_info[1]) is not None:
         record.exc_text = str(safe_traceback(error))
-        if not re.sub(r"[\n\t]", "", "".join(traceback.format_exception(error))).isprintable():
+        original = re.sub(r"[\n\t]", "", "".join(traceback.format_exception(error)))
+        if safe(original) != original:
             record.exc_info = None  # some handlers ignore ``exc_text``, and would print the exception themselves
     return True
 

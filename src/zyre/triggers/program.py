@@ -16,6 +16,7 @@ import threading
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from shlex import quote
 from typing import IO, Any, Final
 
 from zyre.errors import InvalidConfig
@@ -140,7 +141,7 @@ def _why_not_found(name: str) -> str:
     if os.path.isfile(name):
         if os.path.basename(name) == name:
             return f"no such command; for the file in this folder, write ./{name}"
-        return f"the file may not be run; allow it with: chmod +x {name}"
+        return f"the file may not be run; allow it with: chmod +x {quote(name)}"
     return "no such program"
 
 

@@ -10,6 +10,7 @@ import tempfile
 import threading
 import time
 from contextlib import suppress
+from subprocess import PIPE
 from typing import IO, Any, Final
 
 import zyre
@@ -110,14 +111,13 @@ class JobPrograms:
     def _start(self, job: Job, given: IO[bytes], result: IO[bytes]) -> subprocess.Popen[bytes]:
         text = job.text if len(job.text) <= _LONGEST_VARIABLE else None
         variables = {"JOB": text, "JOB_ID": job.id, "JOB_TRIES": str(job.tries), "JOB_FROM": job.name}
-        environment = environment_with(variables)
         # In a process group of its own, because a program that Ctrl-C ends would be reported as failed.
         group: dict[str, Any] = {"process_group": 0} if os.name == "posix" else {}
         with self._guard:  # so that ``_end_all`` misses no program
             if self._is_over:
                 raise zyre.NodeStopped("jobs")
             process = subprocess.Popen(
-                self._command, stdin=given, stdout=result, stderr=subprocess.PIPE, env=environment, **group
+                self._command, stdin=given, stdout=result, stderr=PIPE, env=environment_with(variables), **group
             )
             self._running.add(process)
         return process

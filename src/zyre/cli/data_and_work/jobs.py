@@ -205,7 +205,9 @@ class _Waiting:
             self._next()
         if self._failed:
             what = "1 job has" if self._failed == 1 else f"{self._failed:,} jobs have"
-            again = "" if store is None else f"; to try again: zyre jobs put {group} --store {quote(store)} --retry"
+            again = (
+                "" if store is None else f"; to try again: zyre jobs put {quote(group)} --store {quote(store)} --retry"
+            )
             raise NoResult(f"{what} failed{again}")
 
     def cancel(self) -> None:
@@ -219,7 +221,9 @@ class _Waiting:
         if self._deadline is not None and self._node._host.now() > self._deadline:
             what = "1 job has" if len(self.open) == 1 else f"{len(self.open):,} jobs have"
             group = self._queue.group
-            raise NoResult(f"{what} not ended in time; workers of {group} run: zyre jobs work {group} -- PROGRAM")
+            raise NoResult(
+                f"{what} not ended in time; workers of {group} run: zyre jobs work {quote(group)} -- PROGRAM"
+            )
         self.pause()
 
     def pause(self) -> None:
@@ -256,7 +260,7 @@ class _Waiting:
         self._missed_at = None
         group = self._queue.group
         if not self._queue._group.has_workers:
-            warn(f"no worker is in {group} yet; to start one: zyre jobs work {group} -- PROGRAM")
+            warn(f"no worker is in {group} yet; to start one: zyre jobs work {quote(group)} -- PROGRAM")
 
     def _print(self, info: JobInfo, path: str | None = None) -> None:
         """Print a job that has ended. Save its result at ``path``, by default in a new file."""

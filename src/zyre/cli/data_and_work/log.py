@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import time
 from datetime import UTC, datetime
+from shlex import quote
 
 import click
 
@@ -108,7 +109,7 @@ def _find_members(eventlog: EventLog, timeout: float, store: str | None) -> bool
     if not found and store is None:
         raise NoResult(
             f"no other node has an event log of {eventlog.group!r}; nothing was found within {timeout:g} s. "
-            f"Keep one with: zyre log {eventlog.group} --follow"
+            f"Keep one with: zyre log {quote(eventlog.group)} --follow"
         )
     return found
 

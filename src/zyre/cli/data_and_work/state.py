@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from shlex import quote
 from typing import Any
 
 import click
@@ -78,7 +79,7 @@ def state(
         if not members and store is None:
             raise NoResult(
                 f"no program with a shared state is in the group {group!r}; waited {timeout:g} s. "
-                f"Keep one with: zyre state {group} watch --store FILE"
+                f"Keep one with: zyre state {quote(group)} watch --store FILE"
             )
         if action == "show":
             _show(shared, output, as_json)

@@ -6,6 +6,7 @@ import os
 import time
 from functools import partial
 from pathlib import Path
+from shlex import quote
 
 import click
 
@@ -91,7 +92,7 @@ def send(
     The other device asks its user. Exit code 1 if it does not get the files.
     """
     if not paths:
-        raise click.UsageError(f"say what to send, and to which device: zyre localsend send {target} DEVICE")
+        raise click.UsageError(f"say what to send, and to which device: zyre localsend send {quote(target)} DEVICE")
     output = make_output(as_json)
     with _open(name, interface, plain) as device:
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from shlex import quote
 
 import click
 
@@ -36,7 +37,7 @@ def send(
     files, such as 'zyre listen', do not count if another member has got them.
     """
     if not paths:
-        raise click.UsageError(f"name the files and then their receiver: zyre send {target} PEER|GROUP")
+        raise click.UsageError(f"name the files and then their receiver: zyre send {quote(target)} PEER|GROUP")
     output = make_output(as_json)
     with settings.node("send") as node:
         receiver = wait_for(node, lambda: _find(node, target), timeout)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from contextlib import suppress
+from shlex import quote
 from typing import Any
 
 import click
@@ -43,11 +44,11 @@ class _ByAddress(click.Command):
         if any(argument.startswith(("mqtt://", "mqtts://")) for argument in args):
             from zyre.cli.messages.mqtt_bridge import mqtt_bridge
 
-            return mqtt_bridge.make_context(info_name, args, parent, **extra)
+            return mqtt_bridge.make_context(f"{info_name} mqtt://HOST", args, parent, **extra)
         if any(argument.startswith(("nats://", "tls://")) for argument in args):
             from zyre.cli.messages.nats_bridge import nats_bridge
 
-            return nats_bridge.make_context(info_name, args, parent, **extra)
+            return nats_bridge.make_context(f"{info_name} nats://HOST", args, parent, **extra)
         return super().make_context(info_name, args, parent, **extra)
 
 
@@ -120,7 +121,7 @@ def bridge(
         ) as made,
     ):  # fmt: skip
         for_other_side = {"--group": groups, "--out": incoming, "--in": outgoing}
-        options = [f"{option} {pattern!r}" for option, patterns in for_other_side.items() for pattern in patterns]
+        options = [f"{option} {quote(one)}" for option, patterns in for_other_side.items() for one in patterns]
         _introduce(made, place, " ".join(options), output)
         try:
             _follow(node, made, output, deadline_after(seconds))

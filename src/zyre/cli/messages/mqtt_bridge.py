@@ -27,7 +27,7 @@ def _split(context: click.Context, parameter: click.Parameter, values: tuple[str
 
 
 @click.command("bridge")
-@click.argument("broker", metavar="mqtt://HOST")
+@click.argument("broker", metavar="")  # shown as part of the name of the command
 @groups_option
 @click.option(
     "--subscribe", multiple=True, callback=_split, metavar="TOPIC=GROUP", help="Also pass messages of TOPIC to GROUP."

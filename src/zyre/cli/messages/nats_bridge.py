@@ -18,7 +18,7 @@ __all__ = ["nats_bridge"]
 
 
 @click.command("bridge")
-@click.argument("server", metavar="nats://HOST")
+@click.argument("server", metavar="")  # shown as part of the name of the command
 @groups_option
 @click.option("--subject", metavar="SUBJECT", help="Beginning of all subjects.  [default: zyre, or zyre.CLUSTER]")
 @ca_option

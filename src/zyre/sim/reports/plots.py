@@ -5,6 +5,7 @@ matplotlib comes with the extra ``pictures``. The rest of the simulator works wi
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from itertools import dropwhile, islice, pairwise
 from pathlib import Path
@@ -17,6 +18,7 @@ from zyre.sim.reports.metrics import Sample
 from zyre.sim.scenarios.scenario import Scenario
 from zyre.sim.scenarios.scenario_run import Result
 from zyre.support.installation import how_to_install
+from zyre.support.plain_text import safe
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -59,6 +61,8 @@ def save_pictures(scenario: Scenario, result: Result, folder: Path, kind: str = 
     ):
         figure, axes = pyplot.subplots(figsize=size, layout="constrained")
         draw(axes, scenario, result)
+        for label in axes.texts:  # a control character in a name would make the SVG file invalid
+            label.set_text(re.sub("[\ufffe\uffff]", "\ufffd", safe(label.get_text())))
         path = folder / f"{name}.{kind}"
         figure.savefig(path, metadata={"Date": None} if kind == "svg" else None)
         pyplot.close(figure)

@@ -22,6 +22,7 @@ from urllib.parse import unquote
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
+from zyre.support.markup import html
 from zyre.support.plain_text import safe_join
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import NotAdmitted
@@ -69,7 +70,7 @@ class Development:
         text = data.decode(encoding, errors)
         doctype = _DOCTYPE.match(text)
         end = 0 if doctype is None else doctype.end()
-        script = f'<script src="/zyre-develop.js" data-version="{version}"></script>'
+        script = html('<script src="/zyre-develop.js" data-version="{version}"></script>', version=version)
         return f"{text[:end]}{script}{text[end:]}".encode(encoding, errors)
 
     async def serve(self, websocket: WebSocket) -> None:

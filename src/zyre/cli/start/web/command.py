@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from difflib import get_close_matches
 from pathlib import Path
+from shlex import quote
 from typing import Any, Final
 
 import click
@@ -13,6 +14,7 @@ from zyre.cli.common.options import UserPath
 from zyre.cli.common.output import make_output
 from zyre.cli.start.web.options import SiteSettings, site_options
 from zyre.cli.start.web.ready_pages import COMMANDS
+from zyre.support.plain_text import safe
 
 __all__ = ["web"]
 
@@ -47,7 +49,14 @@ class _PagesOrFolder(click.Group):
             raise click.UsageError(
                 f"there is no {'file' if '.' in Path(args[0]).name else 'folder'} {args[0]!r}. {hint}", ctx
             )
-        return _FOLDER, self.commands[_FOLDER], args
+        return safe(quote(args[0])), self.commands[_FOLDER], args  # errors advise "zyre web NAME --help"
+
+
+class _Unnamed(click.Command):
+    """A subcommand whose first argument stands in the place of its name."""
+
+    def format_usage(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        formatter.write_usage("zyre web", "FILE|FOLDER [OPTIONS]")
 
 
 def _is_own_site(args: list[str]) -> bool:
@@ -68,7 +77,7 @@ def web() -> None:
     """
 
 
-@web.command(_FOLDER, hidden=True)
+@web.command(_FOLDER, cls=_Unnamed, hidden=True)
 @click.argument("folder", type=click.Path(exists=True), metavar="FILE|FOLDER")
 @click.option(
     "--group",

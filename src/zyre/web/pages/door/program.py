@@ -98,13 +98,12 @@ class _Door:
         # cmd.exe reads the value of %NAME% as part of the command.
         name = "".join(char for char in guest.name if os.name != "nt" or char not in '&|<>^%"!()')
         about = {"NAME": name, "UUID": guest.uuid, "ADDRESS": guest.address, "MAC": _hardware_address(guest.address)}
-        environment = environment_with({f"GUEST_{field}": value for field, value in about.items()})
         # Files, not pipes: the command may leave a program behind, such as one that locks the door again.
         with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
             process = subprocess.Popen(
                 self._command,
                 shell=True,
-                env=environment,
+                env=environment_with({f"GUEST_{field}": value for field, value in about.items()}),
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=errors,
