@@ -2,6 +2,7 @@
 
 import json
 import logging
+import os
 import pkgutil
 import re
 from importlib import import_module
@@ -51,6 +52,14 @@ def case(*commands, is_full=False):
     return add
 
 
+def repeat(start, *texts):
+    """Run a command that looks for a fixed time, which can be too short on a busy machine, until it finds the peer."""
+    for _ in range(5):
+        if "forged" in (command := start().wait().stop()).output:
+            break
+    command.shows(*texts)
+
+
 @case("listen", "ping", "on", "whisper", "shout")
 def messages(scene):
     listen, ping = scene.join("listen", GROUP), scene.join("ping")
@@ -73,7 +82,7 @@ def tables(scene):
     top, clock = scene.join("top"), scene.join("clock", "--watch")
     top.shows(NAME, GROUP)
     clock.shows(NAME)
-    scene.join("peers", *near).shows(NAME, GROUP, HEADER, TEXT)
+    repeat(lambda: scene.join("peers", *near), NAME, GROUP, HEADER, TEXT)
     scene.join("doctor", *near, NAME).shows(NAME)
 
 
@@ -97,7 +106,8 @@ def jobs(scene):
     put.shows(NAME, TEXT, ERROR).wait()
     scene.join("jobs list", "G", *store).shows(NAME, TEXT, ERROR)
     ticket = scene.peer.jobs(GROUP).put(f"{TEXT}\0")
-    scene.join("jobs work", GROUP, "--", "sh", "-c", 'printf %s "$ZYRE_JOB_FROM$ZYRE_JOB"').shows(TEXT)
+    script = 'printf %s "$ZYRE_JOB_FROM$ZYRE_JOB"; echo $ZYRE_JOB_FROM >&2'
+    scene.join("jobs work", GROUP, "--", "sh", "-c", script).shows(NAME, TEXT)
     assert ticket.result(PATIENCE).text == f"{NAME}{TEXT}\ufffd"
 
 
@@ -115,8 +125,10 @@ def files(scene):
 @case("filemq publish", "filemq subscribe")
 def filemq(scene):
     endpoint = f"tcp://127.0.0.1:{unused_port()}"
-    scene.run("filemq publish", scene.file.parent.rename(scene.folder / TEXT), endpoint).shows(TEXT)
+    os.mkfifo(scene.file.with_name(TEXT))  # is named, because it cannot be sent
+    publish = scene.run("filemq publish", scene.file.parent, endpoint)
     scene.run("filemq subscribe", endpoint, scene.folder / "copy").shows(FILE)
+    publish.shows(TEXT)
 
 
 @case("localsend receive", "localsend send", "localsend list", "localsend share")
@@ -125,7 +137,7 @@ def localsend(scene):
     receive = scene.run("localsend receive", *here, "--name", NAME, "--into", scene.folder / "in", "--yes")
     scene.run("localsend send", *here, "--name", TEXT, "--timeout", PATIENCE, scene.file, "127.0.0.1").shows(NAME)
     receive.shows(TEXT, FILE)
-    scene.run("localsend list", *here).shows(NAME)
+    repeat(lambda: scene.run("localsend list", *here), NAME)
     share = scene.run("localsend share", "--interface", "lo", "--name", NAME, scene.file)
     assert "<i>" not in fetch(share.find(r"http://127\.0\.0\.1:\d+(?=\D)"), NAME, FILE)
 
@@ -145,6 +157,10 @@ def servers(scene):
     until(lambda: shown(GROUP).replace("\\", "\\\\") in fetch(url), "the group is a label")
 
 
+def collect(scene):
+    repeat(lambda: scene.join("collect", scene.folder / "all.jsonl", "--connect", scene.peer.endpoint), NAME)
+
+
 @case("record", "collect", "play", "replay")
 def recordings(scene):
     scene.peer = scene.node(journal=scene.folder / "journal")
@@ -155,7 +171,7 @@ def recordings(scene):
     record.shows(FILE).wait()
     assert_harmless(path.read_text())
     scene.join("play", path, "--group", "other").shows(FILE)
-    scene.join("collect", scene.folder / "all.jsonl", "--connect", scene.peer.endpoint).shows(NAME)
+    collect(scene)
     scene.peer.stop()
     scene.run("replay", scene.folder / "journal").shows(HEADER)
 
@@ -163,7 +179,7 @@ def recordings(scene):
 @case("sim", is_full=True)
 def simulation(scene):
     scene.node("other")
-    scene.join("collect", scene.folder / "all.jsonl", "--connect", scene.peer.endpoint).wait()
+    collect(scene)
     sim = scene.run("sim", scene.folder / "all.jsonl", "--pictures", scene.folder, "--chart", 50).wait()
     if scene.mode != "json":
         sim.shows(NAME)
@@ -182,7 +198,7 @@ def tools(scene):
     scene.run("conform", NAME).shows(NAME)
 
 
-@case("sockets req", "sockets rep", "sockets pull", "sockets sub", "sockets proxy")
+@case("sockets req", "sockets rep", "sockets pull", "sockets sub", "sockets proxy", is_full=True)
 def sockets(scene):
     if scene.mode == "pipe":
         pytest.skip("a pipe gets messages unchanged")

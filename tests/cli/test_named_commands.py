@@ -51,7 +51,12 @@ def texts_in(node):
 
 
 def word_for(value):
-    return "VALUE" if re.fullmatch(r"(shlex\.)?quote\(.*|options|address|tcp", ast.unparse(value)) else "UNQUOTED"
+    """Options that are quoted already, own addresses and names of members need no quotes."""
+    return (
+        "VALUE"
+        if re.fullmatch(r"(shlex\.)?quote\(.*|options|address|tcp|path.stem", ast.unparse(value))
+        else "UNQUOTED"
+    )
 
 
 @pytest.mark.slow
@@ -61,6 +66,7 @@ def test_commands_in_the_source_can_be_typed():
         for name, path in modules().items()
         if "zyre " in (source := path.read_text())
         for text in texts_in(ast.parse(source))
+        if not re.fullmatch(r"zyre \w+ \d", text)  # the title of a stored format
         for found in NAMED.finditer(text)
         if found[0][0] in "'`" or found[1].split()[0] in COMMANDS  # not a sentence such as "zyre needs ..."
     ]

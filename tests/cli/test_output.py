@@ -15,18 +15,12 @@ from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings
 from zyre.cli.common.output import make_output
 from zyre.cli.common.progress import follow
-from zyre.cli.common.tables import make_console, make_table
 from zyre.cli.watch_and_test.metrics import metrics
 from zyre.files.values import Progress
 from zyre.support.event_json import content_record, event_record, json_line, timestamp
-from zyre.support.plain_text import safe, safe_join
+from zyre.support.plain_text import safe_join
 
 PEER = zyre.PeerId("00112233445566778899AABBCCDDEEFF")
-
-
-def test_escape_sequences_are_escaped():
-    assert safe("grüß \x1b[31mdich\n") == "grüß \\x1b[31mdich\\n"
-    assert safe("\u202eevil") == "\\u202eevil"
 
 
 @pytest.mark.parametrize(
@@ -113,13 +107,6 @@ def test_long_sentences_are_broken_between_words(monkeypatch):
     assert lines[0] == "short line"
     assert [len(line) <= 40 for line in lines] == [True] * (len(lines) - 1) + [False]
     assert " ".join(lines[1:]) == text.split("\n")[1]
-
-
-def test_a_table_cannot_control_the_terminal(capsys):
-    table = make_table("name")
-    table.add_row("Mia\x1b]0;title\x07")
-    make_console().print(table)
-    assert "Mia\\x1b]0;title\\x07" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -24,14 +24,13 @@ RULES = {
         (
             *("cli.common.terminal", "support.log_shield"),
             "cli.start.web.screen",  # the live line, which is escaped when it is cut
-            "cli.data_and_work.job_programs",  # passes on the output of the user's program
             "compute.process",  # its peers may run any code in it
             "sim.scenarios.parallel_runs",  # simulated nodes
         ),
     ),
     "use make_console and styled_line": Rule(
-        r"\b(Console|Text|Segment)(\(|\.assemble|\.from_)",
-        "Text(name)",
+        r"\bConsole\(|rich\.(text|segment)|from rich import",
+        "from rich.text import Text",
         ("cli.common.tables", "overview.drawing", "cli.start.demo.live", "cli.start.demo.screen"),
     ),
     "use safe_join, styled or html": Rule(
@@ -85,7 +84,7 @@ def test_no_module_goes_round_a_guard():
         for name, source in sources.items()
         if name not in rule.allowed and (match := re.search(rule.pattern, source))
     ]
-    assert found == []
+    assert not found, "\n".join(found)
 
 
 @pytest.mark.parametrize("rule", RULES.values(), ids=RULES)

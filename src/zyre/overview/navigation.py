@@ -17,6 +17,7 @@ from zyre.overview.columns import GROUP_COLUMNS, NODE_COLUMNS, SORTS, GroupEntry
 from zyre.overview.details import details
 from zyre.overview.entries import Entry, short, size
 from zyre.overview.lines import Column, Line, Piece, fit, heading, layout, paragraph, row, sentence
+from zyre.support.plain_text import counted
 
 __all__ = ["Overview", "View"]
 
@@ -225,7 +226,7 @@ class Overview:
 
     def _coverage(self) -> str:
         """Which rows are visible, and how many nodes the figures cover."""
-        nodes = _number(sum(entry.vitals is not None for entry in self._everything), "node")
+        nodes = counted(sum(entry.vitals is not None for entry in self._everything), "node")
         if self.view is View.GROUPS:
             return f"Totals and leaders cover only {nodes}."
         first, count = self._first[View.NODES], len(self.entries)
@@ -265,13 +266,13 @@ class Overview:
             gone = "" if any(entry.uuid == self.opened for entry in self._everything) else "  (gone)"
             return sentence(self._last_opened.name + gone, width, "bold green")
         known = [entry.vitals for entry in self._everything if entry.vitals is not None]
-        nodes = _number(len(self._everything), "node")
+        nodes = counted(len(self._everything), "node")
         if self.filter:
             nodes = f"{len(self.entries):,} of {nodes}"
         rate = sum(vitals.received_rate or 0 for vitals in known)
         octets = sum(vitals.bytes_received_rate or 0 for vitals in known)
         lost = sum(vitals.lost for vitals in known)
-        groups = _number(len(self._groups), "group")
+        groups = counted(len(self._groups), "group")
         text = f"{nodes}, {groups}, {short(rate)} messages/s, {size(octets)}/s, {short(lost)} lost"
         return Piece(" zyre top  ", "bold green"), Piece(fit(text, width - 11))
 
@@ -282,7 +283,3 @@ class Overview:
             text = f"filter: {self.filter}  Escape removes it  Enter open  l logs  d doctor  q quit"
             return sentence(text, width, "dim")
         return sentence(_KEYS[self.view], width, "dim")
-
-
-def _number(count: int, thing: str) -> str:
-    return f"{count} {thing}" if count == 1 else f"{count:,} {thing}s"

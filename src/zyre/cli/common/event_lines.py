@@ -38,7 +38,7 @@ def shown(content: Sequence[bytes]) -> str:
 def _shown_frame(frame: bytes) -> str:
     piece = frame[: 4 * _SHOWN]
     try:
-        text = safe(frame.decode() if piece is frame else piece.decode("utf-8", "ignore"))
+        text = safe(piece.decode("utf-8", "strict" if piece is frame else "ignore"))
     except UnicodeDecodeError:
         text = repr(piece)[2:-1]
     if len(text) <= _SHOWN and len(piece) == len(frame):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -17,9 +16,11 @@ import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.output import Output
 from zyre.cli.common.sending import forget_events
+from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.jobs import Job, Jobs
 from zyre.support.environment import environment_with
+from zyre.support.plain_text import safe_join
 from zyre.triggers.program import runnable, signal_name
 
 __all__ = ["JobPrograms"]
@@ -199,8 +200,7 @@ class _Errors:
         for line in iter(lambda: self._stream.readline(1 << 16), b""):
             self._tail = (self._tail + line)[-_REASON:]
             with suppress(OSError):  # such as a full disk; continue to read, or the program would block
-                sys.stderr.write(line.decode("utf-8", "replace"))
-                sys.stderr.flush()
+                warn(safe_join(part.decode("utf-8", "replace").expandtabs() for part in line.splitlines()))
         self._stream.close()
 
     def end(self) -> str:

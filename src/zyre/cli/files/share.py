@@ -105,7 +105,7 @@ class _Partners:
         names = sorted(group[len(GROUP) :] for group in self._node.peer_groups if group.startswith(GROUP))
         if names and time.monotonic() > self._due:
             self._due = float("inf")
-            others = ", ".join(repr(name) for name in names)
+            others = ", ".join(map(repr, names))
             sentence = f"no other node shares {self._shared.name!r}; they share {others}"
             self._output.result("alone", sentence, others=names)
 

@@ -23,7 +23,7 @@ from zyre.core.own_addresses import is_address
 from zyre.errors import InvalidConfig
 from zyre.security.invitation_codes import read_code
 from zyre.support.environment import from_environment
-from zyre.support.plain_text import safe_join
+from zyre.support.plain_text import counted, safe_join
 
 __all__ = ["bridge", "default_keys", "read_place"]
 
@@ -212,15 +212,11 @@ def _tell(before: SiteStatus | None, site: SiteStatus, output: Output) -> None:
             output.result("away", f"{name} is away{consequence}", **fields)
     elif before is None or (before.is_up, before.peers, before.groups) != (True, site.peers, site.groups):
         shown = " ".join(site.groups[:_MOST_GROUPS]) + (" …" if len(site.groups) > _MOST_GROUPS else "")
-        crossing = f"{_number(len(site.groups), 'group')} cross: {shown}"
+        crossing = f"{counted(len(site.groups), 'group')} cross: {shown}"
         if not site.groups:
             patterns = " ".join(site.patterns[:_MOST_GROUPS])
             crossing = f"no group that both sides let cross has members; the other side lets {patterns} cross"
-        output.result("site", f"{name}: {_number(site.peers, 'peer')}, {crossing}", **fields)
+        output.result("site", f"{name}: {counted(site.peers, 'peer')}, {crossing}", **fields)
     if before is not None and site.dropped > before.dropped:
         lost = site.dropped - before.dropped
         output.result("dropped", f"{name}: {lost} messages were lost; {readable(site.waiting)} wait", messages=lost)
-
-
-def _number(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"

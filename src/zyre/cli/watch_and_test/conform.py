@@ -97,7 +97,6 @@ def _print_json(kit: Kit) -> list[Result]:
 
 
 def _print_table(results: list[Result]) -> None:
-
     from zyre.cli.common.tables import make_console, make_table, styled_line
 
     table = make_table("probe", "36/ZRE", "sent", "expected", "outcome", "what it does")

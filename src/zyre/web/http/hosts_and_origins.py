@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Collection, Iterable
+from shlex import quote
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -78,7 +79,8 @@ class Guard:
         host, origin = headers.get("host", "").lower(), headers.get("origin")
         name = _host_name(host)
         if name != without_mapping(own_address.lower()) and name not in self._names:
-            return f"This server does not know itself as {name!r}. Start it with --host {name}, or use its address.\n"
+            remedy = f"Start it with --host {quote(name)}, or use its address."
+            return f"This server does not know itself as {name!r}. {remedy}\n"
         if origin is not None and origin.lower().partition("://")[2] != host and origin not in self._origins():
             return "This request comes from a page of another site.\n"
         return ""
