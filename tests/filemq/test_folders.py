@@ -118,14 +118,14 @@ def test_an_unmounted_drive_is_not_a_deletion(tmp_path, monkeypatch, place):
     source, copy = tmp_path / "source", tmp_path / "copy"
     (source / "photos").mkdir(parents=True)
     (source / "photos" / "a").write_text("a")
-    drive, stat = source / place, os.stat
+    drive, stat = source / place, os.lstat
     is_out = False
 
     def stat_on_drive(path, **options):
         about = stat(path, **options)
         return os.stat_result((*about[:2], 77, *about[3:])) if is_out and str(path) == str(drive) else about
 
-    monkeypatch.setattr(os, "stat", stat_on_drive)
+    monkeypatch.setattr(os, "lstat", stat_on_drive)
     monkeypatch.setattr(DriveFolder, "is_here", property(lambda self: not (is_out and self.path == drive)))
     with copying(source, copy) as (publisher, subscriber):
         until_equal(source, copy, subscriber)
@@ -208,16 +208,18 @@ def test_a_listing_takes_steps_and_fails_if_its_drive_goes(tmp_path):
 @pytest.mark.parametrize("error", [PermissionError(13, "no"), FileNotFoundError(2, "deleted")])
 def test_a_listing_names_unreadable_folders_and_files_but_not_deleted_ones(source, monkeypatch, error):
     (source / "locked").touch()
-    entries, lstat, failing = list(os.scandir(source)), os.lstat, Mock(side_effect=error)
+    entries, lstat, failing = os.listdir(source), os.lstat, Mock(side_effect=error)
     monkeypatch.setattr(os, "lstat", lambda path: (failing if path.endswith("locked") else lstat)(path))
-    monkeypatch.setattr(os, "scandir", Mock(side_effect=[entries, error]))
+    monkeypatch.setattr(os, "listdir", Mock(side_effect=[entries, error]))
     scan = Scan(source, "/")
     assert scan.step()
     monkeypatch.undo()
     assert scan.files.keys() == {"/notes.txt", "/empty"}
     names = ["locked", "photos"] if isinstance(error, PermissionError) else []
-    assert sorted(name[1:] for name, why in scan.skipped.items() if why == error.strerror) == names
-    assert scan.unseen == {f"/{name}" for name in ("link", *names)}
+    assert sorted(name for name, why in scan.walk.left_out.items() if why == error.strerror) == names
+    assert {name for name in scan.unseen if "/." not in name and name.isascii()} == {
+        f"/{name}" for name in ("link", *names)
+    }
 
 
 def test_an_inbox_survives_a_damaged_list(tmp_path):

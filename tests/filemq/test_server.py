@@ -3,7 +3,7 @@
 import pytest
 
 from zyre.filemq import wire
-from zyre.filemq.server import File, Read, Server
+from zyre.filemq.server import Read, Server
 from zyre.filemq.wire import CHUNK, Cheezburger, Icanhaz, Nom, Refusal, encode
 
 RESYNC = {"RESYNC": "1", "DIGEST": "1"}
@@ -22,7 +22,7 @@ class Folder:
             self.server.update(self.listing())
 
     def listing(self):
-        return {name: File(len(data), self.versions.get(name, 0)) for name, data in self.content.items()}
+        return {name: (len(data), self.versions.get(name, 0), 0) for name, data in self.content.items()}
 
     def change(self, name, data):
         self.versions[name] = self.versions.get(name, 0) + 1
@@ -137,7 +137,7 @@ def test_a_file_whose_attributes_change_is_compared_before_it_is_sent():
     assert short(folder.run()) == [("/a", b"1"), ("/a", "end")]
     for stamp, data, sent in ((1, b"1", []), (2, b"2", [("/a", b"2"), ("/a", "end")])):
         folder.content["/a"] = data
-        listing = {"/a": File(1, 0, stamp)}
+        listing = {"/a": (1, 0, stamp)}
         folder.listing = lambda listing=listing: listing
         folder.look(2)
         assert short(folder.run()) == sent

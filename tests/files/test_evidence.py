@@ -13,9 +13,10 @@ from zyre.files import landing
 from zyre.files.landing import take_name
 from zyre.files.partial import PartialFile
 from zyre.files.pieces import PIECE
-from zyre.files.source import Changed, Source
+from zyre.files.source import Source
 from zyre.files.wire import Entry
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.folders.changes import Changed
 
 pytestmark = pytest.mark.lan
 
@@ -74,15 +75,15 @@ def test_no_folder_is_created_behind_a_link_to_a_missing_drive(pair, tmp_path, b
 
 def test_unreadable_files_and_folders_do_not_keep_others_from_being_sent(a, inbox, tmp_path, monkeypatch):
     home = write(tmp_path / "home", letter=b"letter", log=b"log", **{"private/key": b"key"})
-    access, scandir = os.access, os.scandir
+    access, listdir = os.access, os.listdir
 
     def scan(path):
-        if str(path).endswith("private"):  # the search for old files passes a Path
+        if str(path).endswith("private/"):
             raise PermissionError(errno.EACCES, "no")
-        return scandir(path)
+        return listdir(path)
 
     monkeypatch.setattr(os, "access", lambda path, mode: not str(path).endswith("log") and access(path, mode))
-    monkeypatch.setattr(os, "scandir", scan)
+    monkeypatch.setattr(os, "listdir", scan)
     transfer = send(a, "b", home)
     assert transfer.results == {"b": "failed"}
     why = "this computer cannot read home/log (you lack the permission), home/private (no); all others have arrived"

@@ -13,9 +13,10 @@ from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from tests.support.windows import stat_like_windows
 from zyre.filemq import publisher
-from zyre.files.source import Changed, FixedSource
+from zyre.files.source import FixedSource
 from zyre.localsend import Device
 from zyre.share.changed_files import Look, Survey
+from zyre.support.folders.changes import Changed
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.limits import WebLimits
 

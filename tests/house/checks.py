@@ -51,7 +51,7 @@ PURE_MODULES = {
     *("calls.wire", "calls.pending", "calls.incoming_requests"),
     *("clock.offset", "clock.machine", "clock.steering", "clock.wire", "clock.schedule", "clock.barriers"),
     *("bridge.wire", "bridge.outbox", "bridge.route", "bridge.site"),
-    *("documents.machine", "share.replica", "share.changed_files", "share.versions"),
+    *("documents.machine", "share.replica", "share.changed_files", "share.versions", "support.folders.settling"),
     *("eventlog.wire", "eventlog.lost_records", "eventlog.history", "eventlog.replica", "eventlog.machine"),
     *(f"eventlog.agreed.{name}" for name in ("ages", "consensus", "founding", "journal", "replica", "wire")),
     *("state.machine", "state.group_sync", "state.replica", "state.counters", "state.wire"),

@@ -9,7 +9,7 @@ import zyre
 from tests.support.nodes import until, unused_port
 from zyre.share import SharedFolder
 from zyre.share.changed_files import Survey
-from zyre.share.ignored_files import CONTROL
+from zyre.support.folders.marks import CONTROL
 
 MIB = 1 << 20
 

@@ -8,7 +8,7 @@ import pytest
 from tests.cli.command import Command, halting, run
 from tests.share.hall import fill
 from tests.support.nodes import until
-from zyre.share.ignored_files import CONTROL
+from zyre.support.folders.marks import CONTROL
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 

@@ -9,12 +9,13 @@ import pytest
 from tests.share.hall import fill
 from tests.support.disk import files_up_to, needs_file_limit
 from zyre.errors import DecodeError, InvalidConfig
-from zyre.share.disk import Disk, Moved
-from zyre.share.ignored_files import CONTROL, IGNORE_FILE, Rules
+from zyre.share.disk import Disk
+from zyre.share.ignored_files import IGNORE_FILE, Rules
 from zyre.share.local_names import Places
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version
-from zyre.share.walk import label
+from zyre.support.folders.changes import Changed
+from zyre.support.folders.marks import CONTROL, label
 
 
 def make_disk(root, *, windows=False, folds=False):
@@ -72,7 +73,7 @@ def test_a_change_that_keeps_size_and_time_is_noticed(tmp_path, disk):
     (tmp_path / "secrets.hc").write_bytes(b"new")
     os.utime(tmp_path / "secrets.hc", ns=(file.mtime_ns, file.mtime_ns))
     assert disk.scan({})["secrets.hc"] != file[1:]
-    with pytest.raises(Moved):
+    with pytest.raises(Changed):
         put(disk, "secrets.hc", b"other", replaces=file)
     assert (tmp_path / "secrets.hc").read_bytes() == b"new"
 
@@ -89,13 +90,13 @@ def test_a_copy_that_does_not_fit_on_the_disk_leaves_nothing(tmp_path, disk):
 
 def test_a_file_that_somebody_has_just_changed_stays(tmp_path, disk):
     (tmp_path / "a").write_bytes(b"mine")
-    with pytest.raises(Moved):
+    with pytest.raises(Changed):
         put(disk, "a")
     known = disk.digest("a", disk.scan({})["a"])
     (tmp_path / "a").write_bytes(b"mine, too")
-    with pytest.raises(Moved):
+    with pytest.raises(Changed):
         put(disk, "a", replaces=known)
-    with pytest.raises(Moved):
+    with pytest.raises(Changed):
         disk.perform(Task("a", None, known), None)
     assert (tmp_path / "a").read_bytes() == b"mine, too"
 
@@ -205,6 +206,6 @@ def test_a_second_copy_inside_the_folder_is_left_out(tmp_path, disk):
         label(tmp_path / folder / CONTROL, name)
     assert disk.scan({}).keys() == {"work/a"}
     assert disk.rules.ignores("backup/new")
-    assert disk.clashes == {"backup": "is left out: it is shared as 'photos' itself"}
+    assert disk.clashes == {"backup": "is left out: it is shared as 'photos' itself, or is a copy of that"}
     shutil.copytree(tmp_path / "backup", tmp_path / "copy")
     assert disk.scan({}).keys() == {"work/a", "copy/a"}, "a copy is not shared itself"

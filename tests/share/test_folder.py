@@ -18,9 +18,9 @@ from tests.support.patience import PATIENCE
 from zyre.files.wire import ENDED, Message
 from zyre.share import SharedFolder, fetching
 from zyre.share.changed_files import Survey
-from zyre.share.ignored_files import CONTROL
 from zyre.share.own_node import Members
 from zyre.share.wire import PIECE, Question
+from zyre.support.folders.marks import CONTROL
 
 pytestmark = pytest.mark.lan
 

@@ -6,7 +6,7 @@ import pytest
 
 from zyre.errors import InvalidConfig
 from zyre.share.ignored_files import IGNORE_FILE, Rules
-from zyre.share.system_files import is_system_file
+from zyre.support.folders.names import is_system_file
 
 FILES = ("private/diary.txt", "letter.txt")
 

@@ -13,13 +13,14 @@ import pytest
 from tests.share.hall import fill
 from zyre.share.changed_files import Look, Survey
 from zyre.share.disk import Disk
-from zyre.share.ignored_files import CONTROL, IGNORE_FILE, Rules
+from zyre.share.ignored_files import IGNORE_FILE, Rules
 from zyre.share.index import Index, _sealed
 from zyre.share.keeper import MEMORY, Keeper
 from zyre.share.local_names import Places
 from zyre.share.replica import Replica, Task
 from zyre.share.versions import Present, Record, Version
 from zyre.share.wire import Page
+from zyre.support.folders.marks import CONTROL
 
 FILE = Present("0" * 64, 1, 1)
 

@@ -3,9 +3,7 @@
 import errno
 import os
 import shutil
-from contextlib import nullcontext
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
@@ -138,20 +136,18 @@ def test_a_damaged_list_of_disks_is_kept(disk, caplog):
 
 
 @pytest.mark.parametrize("number", [errno.ENOTCONN, errno.ESTALE, errno.EIO, errno.ENXIO, errno.EACCES])
-@pytest.mark.parametrize("call", ["scandir", "next", "stat"])
+@pytest.mark.parametrize("call", ["listdir", "stat"])
 def test_what_cannot_be_read_now_is_not_deleted(disk, monkeypatch, number, call):
     """A network drive that is not reachable, or a damaged sector. One such file stopped the sharing of all others."""
     before = known(disk)
     (disk.root / "new").write_bytes(b"")
     error = OSError(number, os.strerror(number))
-    scandir, stat = os.scandir, os.stat
+    listdir, stat = os.listdir, os.lstat
 
     def list_music(path):
         if Path(path).name != "music":
-            return scandir(path)
-        if call == "scandir":
-            raise error
-        return nullcontext(iter(Mock(side_effect=error), None))
+            return listdir(path)
+        raise error
 
     def stat_music(path, **options):
         if Path(path).parent.name == "music":
@@ -159,9 +155,9 @@ def test_what_cannot_be_read_now_is_not_deleted(disk, monkeypatch, number, call)
         return stat(path, **options)
 
     if call == "stat":
-        monkeypatch.setattr(os, "stat", stat_music)
+        monkeypatch.setattr(os, "lstat", stat_music)
     else:
-        monkeypatch.setattr(os, "scandir", list_music)
+        monkeypatch.setattr(os, "listdir", list_music)
     assert disk.scan(before).keys() == {*FILES, "new"}
     monkeypatch.undo()
     assert all(why == f"cannot be read: {os.strerror(number)}" for why in disk.clashes.values())

@@ -20,9 +20,9 @@ from zyre.share import fetching, watching
 from zyre.share import folder as folder_module
 from zyre.share.disk import Disk
 from zyre.share.fetching_pieces import Pieces
-from zyre.share.ignored_files import CONTROL
 from zyre.share.own_node import Members
 from zyre.share.wire import SERVICE
+from zyre.support.folders.marks import CONTROL
 
 pytestmark = pytest.mark.lan
 

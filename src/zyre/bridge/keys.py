@@ -23,6 +23,7 @@ from zyre.errors import InvalidConfig, StoreError
 from zyre.services.own_certificate import damage_in_pem, self_signed
 from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.syncing import make_private, write_file
+from zyre.support.folders.walk import files_in
 from zyre.support.installation import how_to_install
 
 __all__ = ["BridgeKeys"]
@@ -68,7 +69,7 @@ class BridgeKeys:
         """The certificates of other bridges in PEM format, by the name of their file without ``.pem``. Those that
         cannot be used are left out, so that the other bridges can still connect."""
         found, damaged = {}, {}
-        for path in sorted((self.directory / "known").glob("*.pem")):
+        for path in files_in(self.directory / "known", ".pem"):
             try:
                 if not (reason := _defect_of(path, has_key=False)):
                     found[path.stem] = _certificate_in(path)

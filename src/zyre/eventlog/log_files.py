@@ -64,7 +64,7 @@ class LogFiles(RecordFile):
         """Return the files of earlier runs, and continue their lived time. ``age`` is the number of seconds for which
         records are kept."""
         self._lived.load(age / 2)  # the longest time that counts between two runs
-        paths = sorted(self.folder.glob(f"*.{self._ending}"))
+        paths = sorted(path for path in self.folder.glob(f"*.{self._ending}") if path.stem.isdecimal())
         self._earlier = self._number = max((int(path.stem) for path in paths), default=0)
         return paths
 

@@ -7,13 +7,14 @@
 from __future__ import annotations
 
 import hashlib
+import json
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION
+from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER
 from zyre.filemq.wire import (
     HUGZ,
     HUGZ_OK,
@@ -51,6 +52,8 @@ _FIRST_DELAY: Final = 1.0
 _MOST_DELAY: Final = 30.0
 #: If a file could not be written to the disk, the client asks for it again after this number of seconds.
 _RETRY: Final = 10.0
+#: Size limit of the marks of one file in characters, because they are stored.
+_LONGEST_MARKS: Final = 10_000
 
 
 class Connect(NamedTuple):
@@ -80,6 +83,7 @@ class Complete(NamedTuple):
 
     name: str
     digest: str
+    marks: tuple[tuple[str, str], ...] = ()
 
 
 class Discard(NamedTuple):
@@ -222,7 +226,7 @@ class Client:
             arriving.offset += len(part.chunk)
             effects.append(Write(name, part.offset, part.chunk))
         if part.eof or not part.chunk:
-            effects.append(self._end(arriving, part.headers.get(DIGEST_HEADER)))
+            effects.append(self._end(arriving, part.headers))
         return effects
 
     def _is_stale(self, part: Cheezburger, name: str) -> bool:
@@ -253,14 +257,22 @@ class Client:
         arriving, self._arriving = self._arriving, None
         return [Discard(arriving.name, why)] if arriving else []
 
-    def _end(self, arriving: _Arriving, expected: str | None) -> Effect:
-        self._arriving = None
+    def _end(self, arriving: _Arriving, headers: Mapping[str, str]) -> Effect:
+        self._arriving, expected = None, headers.get(DIGEST_HEADER)
         digest = arriving.sha1.hexdigest().upper()
         if expected is None or expected == digest:
             self.counters["files"] += 1
-            return Complete(arriving.name, digest)
+            return Complete(arriving.name, digest, self._marks(headers.get(MARKS_HEADER, "[]")))
         self._skipped = arriving.name
         return Discard(arriving.name, "it arrived damaged" if expected else "")
+
+    def _marks(self, header: str) -> tuple[tuple[str, str], ...]:
+        """Return the marks below the subscribed path, with their places relative to it."""
+        try:
+            marks = [(str(mark), str(place)) for mark, place in json.loads(header[:_LONGEST_MARKS])]
+        except (ValueError, TypeError, RecursionError):
+            return ()
+        return tuple((mark, place.removeprefix(self._path)) for mark, place in marks if place.startswith(self._path))
 
     def skip(self, name: str) -> None:
         """Ignore the remaining parts of a file."""

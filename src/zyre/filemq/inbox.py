@@ -13,6 +13,8 @@ import hashlib
 import json
 import logging
 import os
+from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
@@ -22,6 +24,11 @@ from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.filelock import lock
+from zyre.support.disk.syncing import replace_text
+from zyre.support.folders.changes import is_unchanged
+from zyre.support.folders.litter import remove_emptied
+from zyre.support.folders.marks import COPIED, marks_in, without_echo
+from zyre.support.folders.walk import DEEPEST
 
 __all__ = ["Inbox"]
 
@@ -33,6 +40,8 @@ _REMEDY: Final = "The server sends the files that it still has again"
 _EARLIER_RECORD: Final = ".zyre-filemq.json"
 _LOCK: Final = ".zyre-filemq.lock"
 _PART: Final = ".zyre-filemq.part"
+#: Largest number of marks that a server can make a subscription store.
+_MOST_MARKS: Final = 1000
 
 _log = logging.getLogger("zyre")
 
@@ -78,6 +87,13 @@ class Inbox:
         self._received = self._load()
         self._is_saved = not (folder / _EARLIER_RECORD).exists()
         self._part: IO[bytes] | None = None
+        kind = f"filemq {folder.stat().st_ino} "  # a copy of the folder gets a mark of its own
+        marks = marks_in(folder)
+        self._marks = marks if marks and marks[0][0].startswith(kind) else []
+        self._mark = marks[0][0] if self._marks else kind + os.urandom(8).hex()
+        self._real_name = folder.resolve().name
+        with suppress(OSError):  # the disk is full: the first file tries it again
+            self._note_marks(())
 
     def _load(self) -> dict[str, _Received]:
         try:
@@ -107,7 +123,7 @@ class Inbox:
                 about = self._place(name).lstat()
             except (OSError, DecodeError):
                 continue
-            if (about.st_size, about.st_mtime_ns) == received[:2]:
+            if is_unchanged(about, *received[:2]):
                 self.digests[name] = received.digest
 
     def save(self) -> None:
@@ -134,7 +150,7 @@ class Inbox:
         self.discard()
         self._part = open(self.folder / _PART, "wb")  # noqa: SIM115  # closed by complete() or discard()
 
-    def complete(self, name: str, digest: str) -> Path:
+    def complete(self, name: str, digest: str, marks: Collection[tuple[str, str]] = ()) -> Path:
         """Rename the received file from its hidden name to ``name``. An earlier version from the server is replaced;
         another file with this name gets a number. Returns the path. Raises OSError, DecodeError."""
         if self._part is None:  # an empty file has no parts
@@ -147,6 +163,11 @@ class Inbox:
         if digest and _digest(part) != digest:
             part.unlink()
             raise OSError(errno.EIO, "another program has changed the file before it was complete")
+        is_echo = self.digests.get(without_echo(name, self._real_name)) == digest
+        if is_echo or any(place and mark == self._mark for mark, place in marks):
+            part.unlink()
+            raise DecodeError(f"the server publishes the copies in {self.folder} again, so choose a folder outside")
+        self._note_marks(marks)
         # An equal file keeps its modification time. Otherwise a server that publishes this very folder would notice a
         # change, and send the file again without end.
         if _are_equal(part, path):
@@ -161,14 +182,26 @@ class Inbox:
         self._is_saved = False
         return path
 
+    def _note_marks(self, marks: Collection[tuple[str, str]]) -> None:
+        """Store marks before their file appears, so that no reader finds the file without them."""
+        noted = list(dict.fromkeys([(self._mark, ""), *self._marks, *marks]))[:_MOST_MARKS]
+        if noted != self._marks or not (self.folder / COPIED).exists():
+            replace_text(self.folder / COPIED, json.dumps(noted))
+            self._marks = noted
+
+    def _is_received(self, path: Path) -> bool:
+        return path.relative_to(self.folder).as_posix() in self._received
+
+    def _is_changed(self, name: str, path: Path) -> bool:
+        """Whether ``path`` has something other than the file from the server. The content decides."""
+        received = self._received.get(name)
+        if received is None or not path.is_file():
+            return os.path.lexists(path)
+        return bool(received.digest) and _digest(path) != received.digest
+
     def _keep_own(self, name: str, path: Path) -> None:
         """Before a file is replaced, rename it if it did not come from the server, or was changed here."""
-        if path.is_dir() or not os.path.lexists(path):
-            return
-        about, received = path.lstat(), self._received.get(name)
-        if received is not None and (about.st_size, about.st_mtime_ns) == received[:2]:
-            return
-        if received is not None and path.exists() and _digest(path) == received.digest:
+        if path.is_dir() or not self._is_changed(name, path):
             return
         kept = free_name(path)
         os.rename(path, kept)
@@ -187,10 +220,9 @@ class Inbox:
         DecodeError."""
         self._drive.make()
         path = self._place(name)
-        received = self._received.get(name)
-        if received is None:
+        if name not in self._received:
             return None
-        is_changed = received.digest and path.exists() and _digest(path) != received.digest
+        is_changed = self._is_changed(name, path)
         del self._received[name]
         self.digests.pop(name, None)
         self._is_saved = False
@@ -198,20 +230,14 @@ class Inbox:
             _log.warning("%s was deleted by the server, but stays, because it was changed here", path)
             return None
         path.unlink(missing_ok=True)
-        for parent in path.parents:
-            if parent == self.folder:
-                break
-            try:
-                parent.rmdir()
-            except FileNotFoundError:  # the user has deleted the whole folder
-                continue
-            except OSError:  # it has other files
-                break
+        remove_emptied(self.folder, [path], self._is_received)
         return path
 
     def _place(self, name: str) -> Path:
         if any(part.startswith(".") for part in name.split("/")):  # a server never publishes hidden files
             raise DecodeError(f"the name {name!r} is that of a hidden file")
+        if name.count("/") > DEEPEST:
+            raise DecodeError(f"it lies in over {DEEPEST} folders")
         try:
             return place(self.folder, name, windows=self._forbids)
         except RuntimeError as error:  # links that lead to each other, before Python 3.13

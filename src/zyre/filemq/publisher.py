@@ -12,15 +12,17 @@ import zmq
 
 from zyre.endpoint import Endpoint
 from zyre.errors import AddressInUse, NetworkError, UsageError
-from zyre.filemq.folder import Scan, read_part
+from zyre.filemq.folder import Scan
 from zyre.filemq.server import Read, Send, Server
 from zyre.filemq.wire import MOST_FRAME, encode
 from zyre.filemq.worker import Worker
 from zyre.support import rebind
 from zyre.support.deadline import require_seconds
 from zyre.support.disk.drives import DriveFolder
-from zyre.support.disk.left_out import LONG_WRITE, STILL_WRITTEN, LeftOut
 from zyre.support.disk.textfiles import user_path
+from zyre.support.folders.changes import Changed, read_part
+from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.settling import STILL_WRITTEN
 
 __all__ = ["DEFAULT", "Publisher"]
 
@@ -69,8 +71,6 @@ class Publisher(Worker):
         self._skipped: dict[str, str] = {}
         self._unread: dict[str, tuple[Read, str]] = {}
         """The read that has failed for a file, and the reason."""
-        self._changing: dict[str, float] = {}
-        """The time since which a file has changed in each listing."""
         self._drive = DriveFolder(self.folder)
         self._devices: dict[str, int] = {}
         self._socket = self._context.socket(zmq.ROUTER)
@@ -164,14 +164,18 @@ class Publisher(Worker):
                 return
             if not self._drive.is_here:
                 raise FileNotFoundError(self._drive.mount)
-            self._server.update(self._scan.files, self._scan.unseen | self._unmounted(self._scan), self._scan.empty)
-            self._retry_unread()
-            self._report_left_out(self._scan.skipped, now)
+            self._publish(self._scan, now)
         except OSError:  # a disconnected drive must not look like a deletion of all files
             self._server.counters["unreadable folder"] += 1
         self._scan, self._is_listed = None, True
         ended = time.monotonic()
         self._scan_at = ended + max(self._interval, _BREAK * (ended - self._scan_at))
+
+    def _publish(self, scan: Scan, now: float) -> None:
+        self._server.marks = [(mark, self._prefix + place) for mark, place in scan.walk.marks]
+        self._server.update(scan.files, scan.unseen | self._unmounted(scan), scan.empty, now)
+        self._retry_unread()
+        self._report_left_out(scan.walk.left_out)
 
     def _unmounted(self, scan: Scan) -> set[str]:
         """Return the names of empty folders in which a drive was mounted before."""
@@ -179,20 +183,21 @@ class Publisher(Worker):
         self._devices = scan.devices | {name: self._devices[name] for name in missing}
         return missing
 
-    def _report_left_out(self, skipped: dict[str, str], now: float) -> None:
+    def _report_left_out(self, skipped: dict[str, str]) -> None:
         """Name the files that are not published. The temporary files of editors are gone by the next listing."""
         reasons = {name: why for name, why in skipped.items() if name in self._skipped or not self._is_listed}
         self._skipped = skipped
-        self._changing = {name: self._changing.get(name, now) for name in self._server.unsettled}
-        reasons |= {name: STILL_WRITTEN for name, since in self._changing.items() if now - since > LONG_WRITE}
+        reasons |= dict.fromkeys(self._server.settling.long_writes, STILL_WRITTEN)
         reasons |= {name: why for name, (_, why) in self._unread.items()}
         self._left_out.update({name.removeprefix(self._prefix): why for name, why in reasons.items()})
 
     def _read(self, read: Read) -> bytes | None:
         try:
-            return read_part(self.folder, self._prefix, read)
+            return read_part(self.folder / read.name.removeprefix(self._prefix), read.file, read.offset, read.size)
+        except Changed:
+            return None
         except OSError as error:
-            self._unread[read.name] = read, error.strerror or str(error)
+            self._unread[read.name] = read, reason_of(error)
             return None
 
     def _retry_unread(self) -> None:

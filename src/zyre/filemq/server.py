@@ -8,6 +8,7 @@ one part of a file is in memory.
 from __future__ import annotations
 
 import hashlib
+import json
 from collections import Counter, OrderedDict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -30,8 +31,10 @@ from zyre.filemq.wire import (
     Refusal,
     decode,
 )
+from zyre.support.folders.changes import State
+from zyre.support.folders.settling import Settling
 
-__all__ = ["DIGEST_HEADER", "DIGEST_OPTION", "File", "Job", "Read", "Send", "Server"]
+__all__ = ["DIGEST_HEADER", "DIGEST_OPTION", "MARKS_HEADER", "Job", "Read", "Send", "Server"]
 
 #: Option that clients of this package add to a subscription: the server then sends the SHA-1 digest of each file after
 #: its last part.
@@ -39,6 +42,8 @@ DIGEST_OPTION: Final = "DIGEST"
 #: Header of the message that follows the last part of a file: the SHA-1 digest of the file, or "" if the file has
 #: changed while it was sent.
 DIGEST_HEADER: Final = "SHA-1"
+#: Another header of that message: the marks of the folders in which the file lies, with their places, as JSON.
+MARKS_HEADER: Final = "MARKS"
 
 #: Largest number of clients at the same time: each needs memory for the names of the files that it waits for.
 _MOST_CLIENTS: Final = 1000
@@ -60,21 +65,12 @@ _DELETE_AND_SEND: Final = "delete and send"
 _ANSWERS: Final = {OHAI: OHAI_OK, HUGZ: HUGZ_OK, HUGZ_OK: None}
 
 
-class File(NamedTuple):
-    """Size and times of a file. If one of them differs, the file may have changed."""
-
-    size: int
-    mtime_ns: int
-    changed_ns: int = 0
-    """Time of the last change of the content or the attributes. Programs cannot set it."""
-
-
 class Read(NamedTuple):
     """Asks the ``Publisher`` to read a part of a file, and to pass it to ``Server.on_part``."""
 
     client: bytes
     name: str
-    file: File
+    file: State
     offset: int
     size: int
 
@@ -95,7 +91,7 @@ class _Transfer:
     digest of that version. The server then first reads the whole file, and sends it only if its digest differs."""
 
     name: str
-    file: File
+    file: State
     compare: str
     offset: int = 0
     sha1: Any = field(default_factory=hashlib.sha1)
@@ -126,14 +122,17 @@ class Server:
 
     def __init__(self) -> None:
         self.counters: Counter[str] = Counter()
+        self.marks: Collection[tuple[str, str]] = ()
+        """The marks of the last listing; see ``zyre.support.folders.marks``."""
+        self.settling = Settling()
         self._clients: OrderedDict[bytes, _Client] = OrderedDict()
-        self._files: dict[str, File] | None = None
+        self._files: dict[str, State] | None = None
         """The files that were announced to clients; None before the first listing of the folder."""
-        self._listing: Mapping[str, File] = {}
+        self._listing: Mapping[str, State] = {}
         self._unseen: Collection[str] = ()
         self._deleted: OrderedDict[str, None] = OrderedDict()
         """The latest files that were deleted while this server was running."""
-        self._digests: dict[str, tuple[File, str]] = {}
+        self._digests: dict[str, tuple[State, str]] = {}
 
     @property
     def clients(self) -> int:
@@ -142,7 +141,9 @@ class Server:
 
     # -- the folder --------------------------------------------------------------------------------------------------
 
-    def update(self, listing: Mapping[str, File], unseen: Collection[str] = (), empty: Collection[str] = ()) -> None:
+    def update(
+        self, listing: Mapping[str, State], unseen: Collection[str] = (), empty: Collection[str] = (), now: float = 0.0
+    ) -> None:
         """Compare a new listing of the folder with the previous one, and tell clients about the changes. What is at or
         below the names ``unseen`` does not count as deleted. The same applies to the folders ``empty`` in the first
         listing, because drives may be missing there.
@@ -150,7 +151,7 @@ class Server:
         A new or changed file is only sent when two listings in a row show the same size and time. Before that, a
         program may still be writing it.
         """
-        before, self._listing = self._listing, listing
+        self._listing = listing
         self._unseen = {*unseen, *empty}
         if self._files is None:
             self._files = dict(listing)
@@ -168,20 +169,14 @@ class Server:
             if len(self._deleted) > _MOST_DELETED:
                 self._deleted.popitem(last=False)
             self._announce(name, _DELETE)
-        for name, file in listing.items():
-            known = self._files.get(name)
-            if known != file and before.get(name) == file:
-                self._files[name] = file
-                if known and known[:2] == file[:2]:  # perhaps only its permissions have changed
-                    self._compare(name)
-                else:
-                    self._announce(name, _DELETE_AND_SEND if known and file.size < known.size else _SEND)
-
-    @property
-    def unsettled(self) -> list[str]:
-        """The files that are not announced in their present state, because they have changed in the last listing."""
-        files = self._files or {}
-        return [name for name, file in self._listing.items() if files.get(name) != file]
+        changed = {name: file for name, file in listing.items() if self._files.get(name) != file}
+        for name in self.settling.settled(changed, now):
+            known, file = self._files.get(name), listing[name]
+            self._files[name] = file
+            if known and known[:2] == file[:2]:  # perhaps only its permissions have changed
+                self._compare(name)
+            else:
+                self._announce(name, _DELETE_AND_SEND if known and file[0] < known[0] else _SEND)
 
     def send_again(self, name: str) -> None:
         """Plan to send a file that could not be read before."""
@@ -205,8 +200,9 @@ class Server:
         for client in self._subscribers(name):
             # The C client does not truncate a file that has become shorter, so the file must be deleted first. The
             # client of this package replaces the whole file.
-            is_ours = client.wants_digests and action == _DELETE_AND_SEND
-            client.pending[name] = _SEND if is_ours else action
+            is_shorter = action == _DELETE_AND_SEND or client.pending.get(name) in (_DELETE, _DELETE_AND_SEND)
+            sending = _DELETE_AND_SEND if is_shorter and not client.wants_digests else _SEND
+            client.pending[name] = _DELETE if action == _DELETE else sending
             client.pending.move_to_end(name)
 
     # -- messages of clients -----------------------------------------------------------------------------------------
@@ -318,7 +314,7 @@ class Server:
                 if action in (_DELETE, _DELETE_AND_SEND):
                     return self._part(identity, client, name, deleted=True)
                 client.transfer = self._begin(name, action)
-            elif left := transfer.file.size - transfer.offset:
+            elif left := transfer.file[0] - transfer.offset:
                 size = min(left, CHUNK) if transfer.compare else min(left, CHUNK, client.credit)
                 return Read(identity, transfer.name, transfer.file, transfer.offset, size) if size else None
             elif message := self._end(identity, client, transfer):
@@ -369,6 +365,8 @@ class Server:
             return None
         self.counters["files"] += 1
         headers = {DIGEST_HEADER: digest} if client.wants_digests else {}
+        if headers and (marks := [mark for mark in self.marks if transfer.name.startswith(mark[1])]):
+            headers[MARKS_HEADER] = json.dumps(marks)
         return self._part(identity, client, transfer.name, offset=transfer.offset, eof=True, headers=headers)
 
     def _part(self, identity: bytes, client: _Client, name: str, **fields: Any) -> Send:

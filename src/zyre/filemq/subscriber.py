@@ -20,8 +20,8 @@ from zyre.filemq.inbox import Inbox
 from zyre.filemq.wire import KTHXBAI, MOST_FRAME, Message, encode
 from zyre.filemq.worker import Worker
 from zyre.support.deadline import wait_limit
-from zyre.support.disk.left_out import LeftOut
 from zyre.support.disk.textfiles import user_path
+from zyre.support.folders.left_out import LeftOut
 
 __all__ = ["Change", "Subscriber"]
 
@@ -63,6 +63,7 @@ class Subscriber(Worker):
         self._inbox = Inbox(self.folder)
         self._client = Client(path, self._inbox.digests)
         self._counters: Counter[str] = Counter()
+        self._refusal = ""
         self._changes: queue.Queue[Change | None] = queue.Queue(_MOST_CHANGES)
         self._socket: zmq.Socket[bytes] | None = None
         super().__init__()
@@ -163,16 +164,18 @@ class Subscriber(Worker):
             if isinstance(effect, Write):
                 self._inbox.write(effect.name, effect.offset, effect.data)
             elif isinstance(effect, Complete):
-                self._report(Change("updated", effect.name, self._inbox.complete(effect.name, effect.digest)))
+                self._report(Change("updated", effect.name, self._inbox.complete(*effect)))
             elif isinstance(effect, Discard):
                 self._inbox.discard()
                 if effect.why:
                     self._report(Change("damaged", effect.name, self.folder / effect.name, effect.why))
             elif not self._keep_deleted and (path := self._inbox.delete(effect.name)):
                 self._report(Change("deleted", effect.name, path))
-        except DecodeError:
+        except DecodeError as error:
             self._counters["refused names"] += 1
-            LeftOut("not received").add(effect.name, "the name is hidden, or leads out of the folder")
+            if self._refusal != str(error):  # all files of a copy within itself have the same reason
+                self._refusal = str(error)
+                LeftOut("not received").add(effect.name, self._refusal)
             self._client.skip(effect.name)
             return False
         except OSError as error:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
 from zyre.errors import DecodeError
+from zyre.support.folders.names import as_text
 from zyre.wire.fields import Cursor, pack_dictionary, pack_longstr, pack_string
 
 __all__ = [
@@ -178,7 +179,8 @@ def _decode_part(cursor: Cursor) -> Cheezburger:
     sequence, operation = cursor.number8("sequence"), cursor.number1("operation")
     if operation not in (_CREATE, _DELETE):
         raise DecodeError("operation is neither create nor delete")
-    filename, offset = cursor.longstr("filename"), cursor.number8("offset")
+    name = cursor.raw(cursor.number4("filename"), "filename")  # the C server sends the bytes that its disk has
+    filename, offset = as_text(name.decode("utf-8", "surrogateescape")), cursor.number8("offset")
     eof, headers = bool(cursor.number1("eof")), cursor.dictionary("headers")
     chunk = cursor.raw(cursor.number4("size of the chunk"), "chunk")
     return Cheezburger(sequence, filename, offset, eof, chunk, headers, operation == _DELETE)

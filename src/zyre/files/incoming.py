@@ -41,7 +41,7 @@ from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
 from zyre.identity import PeerId
 from zyre.support.disk.drives import DriveFolder
-from zyre.support.disk.left_out import LeftOut
+from zyre.support.folders.left_out import LeftOut
 
 if TYPE_CHECKING:
     from zyre.files.film import Film

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.folders.names import as_text
 
 __all__ = ["Places", "allows", "forbids_characters", "free_name", "numbered", "place", "similar_names"]
 
@@ -21,8 +22,6 @@ __all__ = ["Places", "allows", "forbids_characters", "free_name", "numbered", "p
 _FORBIDDEN: Final = re.compile(r'[<>:"|?*\\\x00-\x1f]|[. ]$')
 _RESERVED: Final = re.compile(r"(?i)(con|prn|aux|nul|com\d|lpt\d)(\..*)?$")
 
-#: Bytes in a name that are not UTF-8, as Python represents them.
-_NO_TEXT: Final = re.compile("[\udc80-\udcff]")
 #: Longest name of a file in bytes that all common file systems allow, and that eCryptfs allows.
 _LONGEST_NAME: Final = 255
 _LONGEST_ENCRYPTED: Final = 143
@@ -137,7 +136,7 @@ def similar_names(path: str) -> Iterator[str]:
     """Yield paths with similar names, for a disk that has refused the name of ``path``: without special characters,
     then in ASCII, then shorter. Yields nothing if the name has nothing special."""
     folder, name = os.path.split(path)
-    plain = _NO_TEXT.sub(lambda match: f"%{ord(match[0]) - 0xDC00:02X}", _escaped(name))
+    plain = as_text(_escaped(name))
     ascii_only = "".join(chr(byte) if byte < 128 else f"%{byte:02X}" for byte in os.fsencode(plain))
     for similar in dict.fromkeys((plain, ascii_only)):
         for longest in (_LONGEST_NAME, _LONGEST_ENCRYPTED):

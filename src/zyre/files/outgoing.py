@@ -13,12 +13,13 @@ from zyre.errors import CallError, NodeStopped, NoSuchService, RequestTimeout
 from zyre.files.checksums import checksum, digest, without_zeros
 from zyre.files.own_node import OwnNode
 from zyre.files.pieces import PIECE, Digests, Pieces
-from zyre.files.source import MOST_LOOKS, Changed, Source
+from zyre.files.source import MOST_LOOKS, Source
 from zyre.files.swarm import Swarm
 from zyre.files.values import RECEIVES_NO_FILES, Tracked
 from zyre.files.wire import CHANGED, ENDED, PAGE, Message, encode_entries, encode_news, encode_share
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.folders.changes import Changed
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Outgoing"]

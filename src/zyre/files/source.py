@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import stat
 import threading
-import unicodedata
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import Final
 
 from zyre.errors import InvalidConfig
 from zyre.files.names import numbered
-from zyre.files.packs import SMALL, Packs
+from zyre.files.packs import Packs
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
-from zyre.support.disk.left_out import LeftOut, special_kind
-from zyre.support.disk.textfiles import stat_of_open
+from zyre.support.folders.changes import Changed, read_part, state_of
+from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.names import composed
+from zyre.support.folders.walk import Walk
 
-__all__ = ["BLOCK", "MOST_LOOKS", "Changed", "FixedSource", "Source"]
+__all__ = ["BLOCK", "MOST_LOOKS", "FixedSource", "Source"]
 
 #: Size limit in bytes of a reply with the content of files. Other messages of the program may have to wait until a
 #: whole reply was sent.
@@ -29,10 +29,6 @@ BLOCK: Final = 1 << 20
 MOST_LOOKS: Final = 3
 #: Number of unreadable files that are named to the user. If there are more, their number is added.
 _SHOWN: Final = 3
-
-
-class Changed(Exception):
-    """Raised if a file has changed since the list of files was made. The receiver then asks for a new list."""
 
 
 class Source:
@@ -66,42 +62,60 @@ class Source:
 
     def _look(self) -> tuple[list[Entry], list[str]]:
         """List all files with their sizes and times. Contents are only read when a receiver asks for them."""
-        entries, paths, left_out = [], [], {}
+        entries, paths = [], []
+        left_out: dict[str, str] = {}
         unreadable: dict[str, str] = {}
-        for root, name in zip(self._current_roots(), self._tops, strict=True):
-            top = _composed(name, self._tops)
-            try:
-                root_about = os.stat(root)
-            except OSError as error:
-                if not self._listings:
-                    raise InvalidConfig(f"there is no file or folder {root}") from None
-                unreadable[top] = _reason(error)
-                continue
-            for path, name, about in _walk(root, top, root_about, unreadable):
-                if stat.S_ISLNK(about.st_mode) and self._links and (target := _target_within(path, root)):
-                    entries.append(Entry(name, 0, about.st_mtime_ns, link=target))
+        for root, top in zip(self._current_roots(), self._tops, strict=True):
+            if not self._listings and not os.path.exists(root):
+                raise InvalidConfig(f"there is no file or folder {root}")
+            for path, name, about in self._walk(root, top, left_out, unreadable):
+                size, mtime_ns, stamp = state_of(about)
+                is_folder = stat.S_ISDIR(about.st_mode)
+                if stat.S_ISLNK(about.st_mode):
+                    if target := _target_within(path, root):
+                        entries.append(Entry(name, 0, mtime_ns, link=target))
+                        paths.append(path)
+                    else:
+                        left_out[name] = "a symbolic link that leads out of the folder"
+                elif os.access(path, os.R_OK | os.X_OK if is_folder else os.R_OK):
+                    is_executable = bool(about.st_mode & stat.S_IXUSR)
+                    entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, stamp=stamp))
                     paths.append(path)
-                    continue
-                if not stat.S_ISREG(about.st_mode) and not stat.S_ISDIR(about.st_mode):
-                    if path == root:
-                        raise InvalidConfig(f"{root} is neither a file nor a folder")
-                    leads_out = self._links and stat.S_ISLNK(about.st_mode)
-                    left_out[name] = special_kind(about.st_mode) + " that leads out of the folder" * leads_out
-                    continue
-                size = about.st_size if stat.S_ISREG(about.st_mode) else -1
-                if not os.access(path, os.R_OK if size >= 0 else os.R_OK | os.X_OK):
-                    if os.path.lexists(path):  # otherwise, it was deleted a moment ago
-                        unreadable[name] = "you lack the permission"
-                    continue
-                is_executable = bool(about.st_mode & stat.S_IXUSR)
-                entries.append(Entry(name, size, about.st_mtime_ns, is_executable, stamp=about.st_ctime_ns))
-                paths.append(path)
+                elif os.path.lexists(path):  # otherwise, it was deleted a moment ago
+                    unreadable[name] = "you lack the permission"
+        entries = _with_composed_names(entries)
         if unreadable and not entries:
             name, why = next(iter(unreadable.items()))
             raise InvalidConfig(f"{name} cannot be read: {why}")
         self.unreadable = unreadable
         self.left_out.update(self._vanished(entries) | left_out | unreadable)
         return entries, paths
+
+    def _walk(
+        self, root: str, top: str, left_out: dict[str, str], unreadable: dict[str, str]
+    ) -> Iterator[tuple[str, str, os.stat_result]]:
+        """Yield the path, the name for the receiver and the properties of ``root``, and of all that it contains."""
+        walk = Walk(root, links="kept" if self._links else "left out")
+        try:
+            about = os.stat(root)
+            if not stat.S_ISREG(about.st_mode) and not stat.S_ISDIR(about.st_mode):
+                raise InvalidConfig(f"{root} is neither a file nor a folder")
+            yield root, top, about
+            for name, inner in walk if stat.S_ISDIR(about.st_mode) else ():
+                path = f"{root}{os.sep}{name}"
+                if self._listings and stat.S_ISDIR(inner.st_mode) and self._is_copy(top, name):
+                    walk.left_out[name] = "it has appeared during the transfer, and seems to be the receiver's copy"
+                else:
+                    yield path, f"{top}/{name}", inner
+        except OSError as error:
+            unreadable.setdefault(top, reason_of(error))
+        for name, why in (dict.fromkeys(walk.own, "a working file of zyre") | walk.left_out).items():
+            (unreadable if name in walk.unread else left_out).setdefault(f"{top}/{name}", why)
+
+    def _is_copy(self, top: str, folder: str) -> bool:
+        """Whether a folder is new, and has the name of a sent one. The receiver may write into the sent folder."""
+        name = composed(f"{top}/{folder}")
+        return os.path.basename(folder) in self._tops and all(one.name != name for one in self._listings[0][0])
 
     def _vanished(self, entries: list[Entry]) -> dict[str, str]:
         if not self._listings:
@@ -159,23 +173,10 @@ class Source:
             pack = self._packs_of(look).files[offset // PIECE]
             return b"".join(self.read(look, file, 0, entries[file].size) for file in pack)
         entry, path = self._locate(look, number)
-        wanted = max(0, min(length, entry.size - offset))
         try:
-            descriptor = os.open(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
-        except (FileNotFoundError, NotADirectoryError):
+            return read_part(path, (entry.size, entry.mtime_ns, entry.stamp), offset, length)
+        except Changed:
             raise Changed(entry.name) from None
-        try:
-            if wanted >= SMALL and _is_hole(descriptor, offset, wanted):
-                data = bytes(wanted)
-            else:
-                os.lseek(descriptor, offset, os.SEEK_SET)
-                data = b"".join(_pieces(descriptor, wanted))
-            _check(descriptor, path, entry)  # after reading, to notice a change while the file was read
-        finally:
-            os.close(descriptor)
-        if len(data) != wanted:
-            raise Changed(entry.name)
-        return data
 
 
 class FixedSource(Source):
@@ -206,10 +207,10 @@ class FixedSource(Source):
     def _search(self) -> None:
         self._places = {}
         for root in self._current_roots():
-            with suppress(OSError):
-                for path, _, about in _walk(root, "", os.stat(root), {}):
+            with suppress(InvalidConfig):
+                for path, _, about in self._walk(root, "", {}, {}):
                     if stat.S_ISREG(about.st_mode):
-                        self._places[_identity(path)] = path, about.st_ctime_ns
+                        self._places[_identity(path)] = path, state_of(about)[2]
 
 
 def _identity(path: str) -> tuple[int, ...]:
@@ -225,68 +226,11 @@ def _identity(path: str) -> tuple[int, ...]:
 def _after_rename(path: str, identity: tuple[int, ...]) -> str:
     """Return the new path of a file or folder that has got another name in its folder, and otherwise ``path``."""
     if identity and not os.path.lexists(path):
-        with suppress(OSError), os.scandir(os.path.dirname(path)) as items:
-            return next((item.path for item in items if _identity(item.path) == identity), path)
+        folder = os.path.dirname(path)
+        with suppress(OSError):
+            others = (os.path.join(folder, name) for name, _ in Walk(folder, is_deep=False, links="kept"))
+            return next((other for other in others if _identity(other) == identity), path)
     return path
-
-
-def _is_hole(descriptor: int, offset: int, length: int) -> bool:
-    """Whether a part of a sparse file is a hole, which contains only zeros and need not be read."""
-    if not hasattr(os, "SEEK_DATA"):  # Windows
-        return False
-    try:
-        return os.lseek(descriptor, offset, os.SEEK_DATA) >= offset + length
-    except OSError as error:  # ENXIO: the hole extends to the end of the file
-        return error.errno == errno.ENXIO
-
-
-def _pieces(descriptor: int, wanted: int) -> Iterator[bytes]:
-    """Yield ``wanted`` bytes of a file in blocks, or fewer if the file ends. One call of ``os.read`` may return less
-    than requested."""
-    while wanted > 0:
-        piece = os.read(descriptor, wanted)
-        if not piece:
-            return
-        wanted -= len(piece)
-        yield piece
-
-
-def _check(descriptor: int, path: str, entry: Entry) -> None:
-    about = stat_of_open(descriptor, path, entry.stamp)
-    if (about.st_size, about.st_mtime_ns, about.st_ctime_ns) != (entry.size, entry.mtime_ns, entry.stamp):
-        raise Changed(entry.name)
-
-
-def _reason(error: OSError) -> str:
-    return error.strerror or str(error)
-
-
-def _walk(
-    path: str, name: str, about: os.stat_result, unreadable: dict[str, str]
-) -> Iterator[tuple[str, str, os.stat_result]]:
-    """Yield a file, or a folder and all that it contains, in alphabetical order. Each result has the path, the name for
-    the receiver, and the attributes. Symbolic links are not followed. What cannot be read is added to ``unreadable``,
-    with the reason."""
-    yield path, name, about
-    if stat.S_ISDIR(about.st_mode):
-        try:
-            items = sorted(os.scandir(path), key=lambda item: item.name)
-        except FileNotFoundError:  # deleted a moment ago
-            return
-        except OSError as error:
-            unreadable.setdefault(name, _reason(error))
-            return
-        names = {item.name for item in items}
-        for item in items:
-            below = f"{name}/{_composed(item.name, names)}"
-            try:
-                about = os.lstat(item.path)  # on Windows, the size and time in a folder's list can be outdated
-            except FileNotFoundError:  # deleted a moment ago
-                continue
-            except OSError as error:
-                unreadable[below] = _reason(error)
-                continue
-            yield from _walk(item.path, below, about, unreadable)
 
 
 def _different(names: list[str]) -> list[str]:
@@ -297,11 +241,17 @@ def _different(names: list[str]) -> list[str]:
     return result
 
 
-def _composed(name: str, names: Container[str]) -> str:
-    """Return ``name`` in the common Unicode form (NFC). If this form is already in ``names``, the names in the same
-    folder, return ``name`` unchanged."""
-    composed = unicodedata.normalize("NFC", name)
-    return name if composed in names else composed
+def _with_composed_names(entries: list[Entry]) -> list[Entry]:
+    """Compose each name, unless another file in its folder has the result."""
+    names = {entry.name: entry.name for entry in entries if not entry.name.isascii()}
+    taken = set(names)
+    for name in names:
+        folder, slash, last = name.rpartition("/")
+        if (usual := folder + slash + composed(last)) not in taken and not usual.isascii():
+            taken.add(usual)
+            last = composed(last)
+        names[name] = names.get(folder, folder) + slash + last
+    return [one if names.get(one.name, one.name) == one.name else one._replace(name=names[one.name]) for one in entries]
 
 
 def _target_within(path: str, root: str) -> str:

@@ -11,6 +11,7 @@ import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, TypeAlias
@@ -24,6 +25,8 @@ from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
 from zyre.support.disk.drives import DriveFolder
+from zyre.support.folders.changes import is_unchanged
+from zyre.support.folders.left_out import LeftOut, reason_of
 
 __all__ = ["Accept", "Inbox", "Incoming", "Offer", "PinGuard"]
 
@@ -260,13 +263,7 @@ class Inbox(Begun[Incoming]):
     def consider(self, offer: Offer) -> Incoming:
         """Ask the program whether to accept an offer, and return the new transfer. This can take minutes if the program
         asks its user. Raises Refusal, DecodeError."""
-        for file in offer.files:
-            try:
-                os.lstat(place(self.folder, _visible(file.name)))
-            except FileNotFoundError:  # the name is valid and free
-                pass
-            except (OSError, RuntimeError) as error:  # a folder's name is too long, or in a loop of symbolic links
-                raise Refusal(500, f"the name {file.name[:40]!r}... cannot be used here: {error}") from None
+        offer = self._usable(offer)
         self._sweep()
         self._require_room()
         self._require_space(offer)
@@ -283,6 +280,22 @@ class Inbox(Begun[Incoming]):
             self._transfers[transfer.session] = transfer
         self.add(transfer)
         return transfer
+
+    def _usable(self, offer: Offer) -> Offer:
+        """Return an offer without the files that cannot have their names here. Raises Refusal, DecodeError."""
+        reasons = {}
+        for file in offer.files:
+            try:
+                os.lstat(place(self.folder, _visible(file.name)))
+            except FileNotFoundError:  # the name is valid and free
+                pass
+            except (OSError, RuntimeError) as error:  # a folder's name is too long, or in a loop of symbolic links
+                reasons[file.name] = reason_of(error)
+        files = tuple(file for file in offer.files if file.name not in reasons)
+        if not files:
+            raise Refusal(500, f"the name {file.name[:40]!r}... cannot be used here: {reasons[file.name]}")
+        LeftOut("not received").update(reasons)
+        return replace(offer, files=files)
 
     def _require_room(self) -> None:
         if len(self._transfers) >= _MOST_TRANSFERS:
@@ -331,11 +344,10 @@ class Inbox(Begun[Incoming]):
         """If an offered file has already arrived in an interrupted transfer, return its path. Returns None if it has
         not, or if the file was changed since then."""
         path = self._left.get((_sender(device), _described(file)))
-        try:
-            about = os.stat(path) if path is not None and file.mtime_ns is not None else None
-        except OSError:  # a user has deleted or moved the file
-            return None
-        return path if about and (about.st_size, about.st_mtime_ns) == (file.size, file.mtime_ns) else None
+        with suppress(OSError):  # a user has deleted or moved the file
+            if path and file.mtime_ns is not None and is_unchanged(os.stat(path), file.size, file.mtime_ns):
+                return path
+        return None
 
     def close(self) -> None:
         """End all transfers, and end the loops in which programs iterate over them."""

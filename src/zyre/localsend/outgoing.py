@@ -10,10 +10,12 @@ from http.client import HTTPException
 from typing import Any, Final
 
 from zyre.errors import DecodeError, InvalidConfig
-from zyre.files.source import BLOCK, Changed, Source
+from zyre.files.source import BLOCK, Source
 from zyre.files.values import Ended, Tracked, summary
 from zyre.localsend.http_client import Connection, OtherDevice
 from zyre.localsend.wire import File, RemoteDevice, decode_object
+from zyre.support.folders.changes import Changed
+from zyre.support.folders.names import readable
 
 __all__ = ["Outgoing", "tell_end"]
 
@@ -45,9 +47,9 @@ class Outgoing(Tracked):
         super().__init__(source.size)
         self.device = device
         self.files = tuple(
-            File(entry.name, entry.size, str(number), _type_of(entry.name), entry.mtime_ns, stamp=str(entry.stamp))
-            for number, entry in enumerate(source.listing())
-            if entry.size >= 0  # the others are folders
+            File(readable(one.name), one.size, str(number), _type_of(one.name), one.mtime_ns, stamp=str(one.stamp))
+            for number, one in enumerate(source.listing())
+            if one.size >= 0  # the others are folders
         )
         if not self.files:
             raise InvalidConfig("there are no files to send: the protocol has no empty folders")

@@ -8,9 +8,11 @@ from typing import Final
 from urllib.parse import urlencode
 
 from zyre.errors import DecodeError
-from zyre.files.source import BLOCK, Changed, Source
+from zyre.files.source import BLOCK, Source
 from zyre.localsend.http_server import Refusal, Reply, Request
 from zyre.localsend.wire import API, File, RemoteDevice
+from zyre.support.folders.changes import Changed
+from zyre.support.folders.names import readable
 from zyre.support.markup import html, url_part
 
 __all__ = ["Sharing"]
@@ -38,7 +40,7 @@ class Sharing:
         self._check = check
         self._sessions: dict[str, None] = {}
         self._files = {
-            str(number): File(entry.name, entry.size, str(number), mtime_ns=entry.mtime_ns)
+            str(number): File(readable(entry.name), entry.size, str(number), mtime_ns=entry.mtime_ns)
             for number, entry in enumerate(source.listing())
             if entry.size >= 0
         }

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from zyre.share.versions import Present
-from zyre.support.disk.left_out import LONG_WRITE
+from zyre.support.folders.settling import Settling
 
 __all__ = ["SETTLE", "Look", "Survey"]
 
@@ -33,15 +33,12 @@ class Look(NamedTuple):
     the disk has nothing like it."""
 
 
-class Survey:
+class Survey(Settling):
     """Remembers since when each changed file has had its present state, or has been missing."""
 
     def __init__(self, settle: float = SETTLE) -> None:
         self._settle = settle
-        self._since: dict[str, tuple[Look | None, float]] = {}
-        self._changing: dict[str, float] = {}
-        self.long_writes: list[str] = []
-        """The files that have been changing for so long that the user is told."""
+        super().__init__(settle)
 
     def compare(
         self, known: Mapping[str, Present], seen: Mapping[str, Look], now: float
@@ -55,22 +52,10 @@ class Survey:
             path: look for path, look in seen.items() if not _is(known.get(path), look)
         }
         different |= dict.fromkeys(known.keys() - seen.keys())
-        since = {}
-        for path, look in different.items():
-            before = self._since.get(path)
-            since[path] = before if before is not None and before[0] == look else (look, now)
-        self._since = since
-        last = max((since[path][1] for path, look in different.items() if look is None), default=now)
+        settled = self.settled(different, now)
+        last = max((self.since[path] for path, look in different.items() if look is None), default=now)
         calm = 0.0 if now - last >= self._settle else _MOST_WAITS * self._settle
-        stable = {
-            path: look
-            for path, look in different.items()
-            if now - since[path][1] >= (self._settle if look is not None else max(calm, self._settle))
-        }
-        self._changing = {
-            path: self._changing.get(path, now) for path in different.keys() - stable.keys() if path in seen
-        }
-        self.long_writes = sorted(path for path, began in self._changing.items() if now - began > LONG_WRITE)
+        stable = {path: different[path] for path in settled if path in seen or now - self.since[path] >= calm}
         return stable, len(stable) < len(different)
 
 

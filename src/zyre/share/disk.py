@@ -13,34 +13,28 @@ import shutil
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from io import FileIO
 from pathlib import Path
 from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.share.changed_files import Look
-from zyre.share.ignored_files import CONTROL, Rules
+from zyre.share.ignored_files import Rules
 from zyre.share.local_names import Places
-from zyre.share.mounted_disks import Elsewhere, MountTable
+from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version, folders_of
-from zyre.share.walk import Walk, is_link
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.disk.syncing import sync
-from zyre.support.disk.textfiles import stat_of_open
+from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
+from zyre.support.folders.litter import remove_emptied, remove_if_empty
+from zyre.support.folders.marks import CONTROL, without_echo
+from zyre.support.folders.names import composed, is_system_file
+from zyre.support.folders.walk import Walk, is_link
 
-__all__ = ["Disk", "Moved"]
-
+__all__ = ["Disk"]
 
 #: Name of an unfinished file on a disk that is mounted in the shared folder.
 _NEW: Final = ".zyre-new"
-#: The lower bits of a mark: a time in nanoseconds.
-_TIME: Final = (1 << 64) - 1
-
-
-class Moved(Exception):
-    """Raised if a file has changed since the last scan of the folder. Such a file is not sent or replaced before the
-    next scan has found its new state."""
 
 
 class Disk:
@@ -60,8 +54,10 @@ class Disk:
         self.elsewhere = Elsewhere(self._start, self.control / "elsewhere")
         self._plain = {""}
         """Folders without a symbolic link in their paths, as checked since the last scan."""
-        self._emptied: set[str] = set()
-        """Folders from which a file was removed. They are deleted if they are empty."""
+        self._removed: set[Path] = set()
+        """Files that were removed. Their folders are deleted if they are empty."""
+        self._mounted: dict[str, str] = {}
+        """Folders of the last scan in which another disk is mounted, and these disks; see ``disk_at``."""
         self.has_modes = _has_modes(self.control)
         self.has_inodes = self.has_modes or os.name == "nt"
         """Whether files keep their inodes. On Linux, files on FAT get new ones each time the drive is connected."""
@@ -109,8 +105,8 @@ class Disk:
         places: dict[str, str] = {}
         clashes: dict[str, str] = {}
         self._plain = {""}
-        walk = Walk(self._start, self.rules, MountTable(self._start), self._name)
-        for place, about in walk.files():
+        walk = Walk(self._start, mark=self._name)
+        for place, about in self._files(walk):
             path = self.places.path_of(place)
             if self.rules.ignores(path):
                 continue
@@ -126,31 +122,47 @@ class Disk:
             raise FileNotFoundError(self.root)
         for path, place in places.items():
             self.places.remember(path, place)
-        self.rules.inner = {self.places.path_of(place) for place in walk.inner}
-        clashes |= dict.fromkeys(walk.inner, f"is left out: it is shared as {self._name!r} itself")
-        for place, kind in walk.replaced.items():
-            if not self.rules.ignores(self.places.path_of(place)):
-                clashes[place] = f"is left out: it is {kind}"
-        self.system_files = tuple(walk.system_files)
+        inner = {place[:-1] for mark, place in walk.marks if place and mark == self._name}
+        self.rules.inner = set(map(self.places.path_of, inner))
+        clashes |= dict.fromkeys(inner, f"is left out: it is shared as {self._name!r} itself, or is a copy of that")
+        for place, why in walk.left_out.items():
+            if why and not self.rules.ignores(self.places.path_of(place)):
+                clashes[place] = f"cannot be read: {why}" if place in walk.unread else f"is left out: it is {why}"
         found |= self._out_of_sight(walk, known, found, clashes, confirmed=confirmed)
         self.clashes = clashes
         return found
 
+    def _files(self, walk: Walk) -> Iterator[tuple[str, os.stat_result]]:
+        """Yield the files outside of ignored folders. Note the system's files and the mounted disks on the way."""
+        mounts, system_files, self._mounted = MountTable(self._start), [], {}
+        for place, about in walk:
+            if is_system_file(place.rpartition("/")[2]):
+                system_files.append(place)
+            if stat.S_ISREG(about.st_mode):
+                yield place, about
+            elif self.rules.ignores_folder(composed(place)):
+                walk.left_out[place] = ""
+            elif any(output and without_echo(f"{place}/", output[:-1]) for _, output in walk.marks):
+                walk.marks.add((self._name, f"{place}/"))
+            elif mounts.has(path := os.path.join(self._start, place)):
+                with suppress(OSError):  # then the folder cannot be read either
+                    self._mounted[place] = disk_at(path)
+        self.system_files = tuple(system_files)
+
     def look(self, about: os.stat_result, before: Present | None = None) -> Look:
         """Return the properties by which a change of a file is recognized without reading it.
 
-        Some programs set back the time of a file that they have changed, such as npm, Nix and VeraCrypt. So the mark
-        consists of the inode and the time at which the inode was changed, which no program can set. Disks without
-        permissions have neither, or lose it when they are connected again. ``before`` is the last state of the file,
-        which has its executable bit on such disks.
+        Disks without permissions have no mark, or lose it when they are connected again. ``before`` is the last state
+        of the file, which has its executable bit on such disks.
         """
         executable = bool(about.st_mode & stat.S_IXUSR)
         if not self.has_modes:
             executable = before is not None and before.executable
-        return Look(about.st_size, about.st_mtime_ns, executable, self._mark(about))
+        size, mtime_ns, mark = state_of(about, with_inode=True)
+        return Look(size, mtime_ns, executable, mark if self.has_inodes else 0)
 
-    def _mark(self, about: os.stat_result) -> int:
-        return about.st_ino << 64 | about.st_ctime_ns & _TIME if self.has_inodes else 0
+    def _state(self, file: Look | Present) -> State:
+        return file.size, file.mtime_ns, file.mark if self.has_inodes else 0
 
     def _out_of_sight(
         self,
@@ -166,9 +178,8 @@ class Disk:
         if walk.unread:
             unread = {self.places.path_of(place) for place in walk.unread}
             hidden.update(path for path in known if not unread.isdisjoint((path, *folders_of(path))))
-            clashes |= {place: reason for place, reason in walk.unread.items() if reason}
-        mounted = {self.places.path_of(place): disk for place, disk in walk.mounted.items()}
-        replaced = {self.places.path_of(place) for place in walk.replaced}
+        mounted = {self.places.path_of(place): disk for place, disk in self._mounted.items()}
+        replaced = {self.places.path_of(place) for place in walk.special}
         seen = found.keys() | hidden
         for part, files in self.elsewhere.missing(known, seen, mounted, replaced, confirmed=confirmed).items():
             hidden.update(files)
@@ -178,26 +189,19 @@ class Disk:
         return {path: Look(*known[path][1:]) for path in hidden if path not in found}
 
     def digest(self, path: str, look: Look) -> Present:
-        """Read a file to calculate the digest of its content. Raises Moved if the file changes while it is read."""
-        with open(self.path(path), "rb", buffering=0) as file:
-            digest = digest_of(self._digests(file))
-            self._check(stat_of_open(file.fileno(), file.name, look.mark & _TIME), look)
-        return Present(digest, *look)
+        """Read a file to calculate the digest of its content. Raises Changed if the file changes while it is read."""
+        return Present(digest_of(self._digests(self.path(path), look)), *look)
 
-    def _digests(self, file: FileIO) -> Iterator[bytes]:
-        """Yield the digest of each piece of an open file. A piece has 960 KiB. An empty file has one piece, which is
-        empty."""
-        data = _read(file, PIECE)
-        yield piece_digest(data)
-        while len(data) == PIECE and (data := _read(file, PIECE)):
-            if self.is_stopped:
-                raise Moved
-            yield piece_digest(data)
+    def _digests(self, target: str, look: Look) -> Iterator[bytes]:
+        """Yield the digest of each piece of a file. A piece has 960 KiB. An empty file has one, which is empty."""
+        for offset in range(0, look.size or 1, PIECE):
+            if offset and self.is_stopped:
+                raise Changed
+            yield piece_digest(read_part(target, self._state(look), offset, PIECE))
 
-    def _check(self, about: os.stat_result, file: Look | Present) -> None:
-        size, mtime_ns, _, mark = self.look(about)
-        if (size, mtime_ns) != (file.size, file.mtime_ns) or (mark != file.mark and mark and file.mark):
-            raise Moved
+    def _check(self, about: os.stat_result, file: Present) -> None:
+        if not is_unchanged(about, *self._state(file)):
+            raise Changed
 
     # -- reading for peers ----------------------------------------------------------------------------------------
 
@@ -230,16 +234,12 @@ class Disk:
         return target[len(self._start) + 1 :].replace(os.sep, "/")
 
     def read(self, path: str, file: Present, offset: int, length: int) -> bytes:
-        """Return a part of a file. Raises Moved if the file has changed since the last scan."""
-        with open(self.path(path), "rb", buffering=0) as source:
-            source.seek(offset)
-            data = _read(source, min(length, max(0, file.size - offset)))
-            self._check(os.fstat(source.fileno()), file._replace(mark=0))  # the peer compares the digest
-        return data
+        """Return a part of a file. Raises Changed if the file has changed since the last scan."""
+        return read_part(self.path(path), (file.size, file.mtime_ns, 0), offset, length)  # the peer compares the digest
 
     def copy(self, path: str, file: Present, version: Version) -> Path:
         """Copy a file of the shared folder into the control folder (``.zyre-share``), as the new content of another
-        file. ``version`` is the new version of this other file. Raises Moved if the copied file has changed since the
+        file. ``version`` is the new version of this other file. Raises Changed if the copied file has changed since the
         last scan."""
         source = self.path(path)
         content = self.control / f"{version.digest}.copy"
@@ -270,7 +270,7 @@ class Disk:
 
     def perform(self, task: Task, content: Path | None) -> Present | None:
         """Replace, create or delete the file that a task names. ``content`` is a file with the new content, or None if
-        the content does not change. Returns the new state of the file, or None if it was deleted. Raises Moved if the
+        the content does not change. Returns the new state of the file, or None if it was deleted. Raises Changed if the
         file has changed since the last scan."""
         target = self.path(task.path)
         mode = self._require(target, task.replaces)
@@ -282,7 +282,7 @@ class Disk:
                 os.unlink(target)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
-            self._emptied.add(os.path.dirname(target))
+            self._removed.add(Path(target))
             return None
         about = os.stat(target if content is None else content)
         mode = about.st_mode if mode is None or content is None else mode & ~0o7000  # no setuid for new content
@@ -305,10 +305,10 @@ class Disk:
         it."""
         now = _stat_of_written(target, before)
         is_same = (now.st_size, now.st_mtime_ns, now.st_ino) == (before.st_size, before.st_mtime_ns, before.st_ino)
-        return self._mark(now if is_same else before)
+        return self.look(now if is_same else before).mark
 
     def rename(self, path: str, file: Present, new: str) -> Present:
-        """Rename a file, and return its new state. Raises Moved if the file has changed since the last scan, or if
+        """Rename a file, and return its new state. Raises Changed if the file has changed since the last scan, or if
         another file has the new name. Always raises OSError on a disk that ignores case, where the old and the new name
         could be equal."""
         if self.places.folds:
@@ -319,7 +319,7 @@ class Disk:
         self._require(target, None)
         if self._replace(source, target):
             about = _stat_of_written(target, about)
-        self._emptied.add(os.path.dirname(source))
+        self._removed.add(Path(source))
         self.places.forget(path)
         self.places.remember(new, self._place(target))
         return file._replace(mark=self._new_mark(target, about))
@@ -350,7 +350,7 @@ class Disk:
         if not os.path.exists(copy):
             _duplicate(target, copy)
         elif not filecmp.cmp(target, copy, shallow=False):
-            raise Moved
+            raise Changed
         self.places.remember(path, self._place(copy))
 
     def _replace(self, content: Path | str, target: str) -> bool:
@@ -358,7 +358,7 @@ class Disk:
         try:
             return _rename(content, target)
         except IsADirectoryError:
-            os.rmdir(target)  # fails unless it is empty
+            remove_if_empty(Path(target), self._removed)
             return _rename(content, target)
         except FileNotFoundError:
             if not self.is_there:  # the drive is gone: ``makedirs`` would create a folder in its place
@@ -368,33 +368,27 @@ class Disk:
 
     def _require(self, target: str, file: Present | None) -> int | None:
         """Check that a file can be replaced: ``target`` must still have the state ``file``, or must not be a file if
-        ``file`` is None. Otherwise, raise Moved, or FileExistsError for a link or a device. Returns the type and
+        ``file`` is None. Otherwise, raise Changed, or FileExistsError for a link or a device. Returns the type and
         permissions of the file."""
         try:
             about = os.lstat(target)
         except (FileNotFoundError, NotADirectoryError):
             if file is not None:
-                raise Moved from None
+                raise Changed from None
             return None
         if file is not None:
             self._check(about, file)
             return about.st_mode
         if stat.S_ISREG(about.st_mode):
-            raise Moved
+            raise Changed
         if not stat.S_ISDIR(about.st_mode):
             raise FileExistsError(errno.EEXIST, "a symbolic link or a device has this name")
         return None
 
     def drop_empty_folders(self) -> None:
         """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files."""
-        folders, self._emptied = self._emptied, set()
-        for folder in folders:
-            while folder != self._start:
-                try:
-                    os.rmdir(folder)
-                except OSError:  # not empty
-                    break
-                folder = os.path.dirname(folder)
+        removed, self._removed = self._removed, set()
+        remove_emptied(self.root, removed)
 
 
 def _rename(source: Path | str, target: str) -> bool:
@@ -427,15 +421,6 @@ def _is_link(path: str) -> bool:
         return is_link(path, os.lstat(path))
     except OSError:  # there is nothing yet
         return False
-
-
-def _read(file: FileIO, size: int) -> bytes:
-    """Read ``size`` bytes, or up to the end of the file. One call of ``file.read`` may return less than that."""
-    pieces = []
-    while size and (piece := file.read(size)):
-        pieces.append(piece)
-        size -= len(piece)
-    return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
 
 def _duplicate(source: str, target: str | Path) -> None:

@@ -17,7 +17,7 @@ from zyre.share.changed_files import SETTLE
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
 from zyre.share.folder_lock import Claim
-from zyre.share.ignored_files import CONTROL, Rules
+from zyre.share.ignored_files import Rules
 from zyre.share.index import Index
 from zyre.share.keeper import Keeper
 from zyre.share.local_names import Places
@@ -26,11 +26,11 @@ from zyre.share.replica import Replica
 from zyre.share.service import Shares
 from zyre.share.values import Change, Status
 from zyre.share.versions import NOTHING, Version, best
-from zyre.share.walk import label
 from zyre.share.watching import Watcher
 from zyre.share.wire import PIECE, Question, decode_page
 from zyre.support.closing import Closing
 from zyre.support.deadline import wait_limit
+from zyre.support.folders.marks import CONTROL, label
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import os
 import re
-import unicodedata
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -13,16 +12,14 @@ from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig
 from zyre.share.ignore_lines import decode_lines, intended, loosely
-from zyre.share.system_files import is_system_file
 from zyre.share.versions import folders_of
-from zyre.support.disk.textfiles import file_state, read_bytes
+from zyre.support.disk.textfiles import read_bytes
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.names import composed, is_system_file
 from zyre.support.installation import how_to_install
 
-__all__ = ["CONTROL", "IGNORE_FILE", "Rules"]
+__all__ = ["IGNORE_FILE", "Rules"]
 
-#: Name of the control folder: a hidden folder in each shared folder, with the index and unfinished files. If it is
-#: missing, the drive with the shared folder is not connected.
-CONTROL: Final = ".zyre-share"
 IGNORE_FILE: Final = ".zyreignore"
 
 
@@ -115,7 +112,7 @@ class Rules:
         except OSError as error:
             raise InvalidConfig(f"{self._file} cannot be read: {error}") from None
         for number, texts in enumerate(lines, 1):
-            texts = [unicodedata.normalize("NFC", text) for text in texts]
+            texts = [composed(text) for text in texts]
             line = texts[0]
             if not line.strip() or line.startswith("#"):
                 continue

@@ -9,7 +9,6 @@ could crash and forget a change that other nodes know.
 from __future__ import annotations
 
 import errno
-import os
 import secrets
 import threading
 import time
@@ -23,14 +22,17 @@ from zyre.errors import InvalidConfig
 from zyre.files.checksums import checksum, without_zeros
 from zyre.files.wire import CHANGED, Message
 from zyre.share.changed_files import Look, Survey
-from zyre.share.disk import Disk, Moved
-from zyre.share.ignored_files import CONTROL, IGNORE_FILE
+from zyre.share.disk import Disk
+from zyre.share.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
 from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
 from zyre.share.wire import LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
-from zyre.support.disk.left_out import STILL_WRITTEN
+from zyre.support.folders.changes import Changed
+from zyre.support.folders.marks import CONTROL
+from zyre.support.folders.settling import STILL_WRITTEN
+from zyre.support.folders.walk import Walk
 
 __all__ = ["Keeper"]
 
@@ -106,18 +108,18 @@ class Keeper:
 
     def _lose(self) -> None:
         """Pause sharing, because the folder or its index is gone."""
-        root = self.disk.root
+        walk = Walk(root := self.disk.root)
         try:
-            names = os.listdir(root)
+            next(iter(walk), None)
         except OSError as error:
             self.lost = f"{root} cannot be read ({error.strerror}): is its drive connected?"
             return
         failure = self.index.error
         if failure is not None and failure.errno not in (errno.ENOENT, errno.ENOTDIR):
             self.lost = f"{self.index.path} cannot be written: {failure.strerror}"
-        elif not names:
+        elif "" in walk.empty:
             self.lost = f"{root} is empty: is its drive connected?"
-        elif CONTROL in names and (self.disk.control / "index").exists():
+        elif CONTROL in walk.own and (self.disk.control / "index").exists():
             self.lost = f"{root} is not the folder that was shared: start to share it again, or connect the other drive"
         else:
             self.lost = (
@@ -270,7 +272,7 @@ class Keeper:
                 return
             try:
                 portion[path] = Present(moved[look], *look) if look in moved else self.disk.digest(path, look)
-            except Moved:
+            except Changed:
                 self._unread[path] = "has changed while it was read, and is read again"
             except OSError as error:
                 self._unread[path] = f"cannot be read: {error.strerror}"
@@ -369,7 +371,7 @@ class Keeper:
         if content is None:
             try:
                 self.disk.check(task.path, task.replaces)
-            except Moved:  # the next scan reads this file first: it may already have the right content
+            except Changed:  # the next scan reads this file first: it may already have the right content
                 return False
             except (OSError, ValueError) as error:
                 self._refuse(task.path, error, is_fetched=False)
@@ -400,7 +402,7 @@ class Keeper:
                 file = self.replica.present[path]
                 try:
                     renamed = self.disk.rename(path, file, task.path)
-                except (Moved, OSError, ValueError):
+                except (Changed, OSError, ValueError):
                     continue
                 removal = Task(path, None, file)
                 self.replica.done(removal, None)
@@ -420,7 +422,7 @@ class Keeper:
                 try:
                     is_free = not self.replica.records.get(path, NOTHING).versions
                     return (self.disk.move if is_free else self.disk.copy)(path, file, version)
-                except (Moved, OSError, ValueError):
+                except (Changed, OSError, ValueError):
                     continue
         return None
 
@@ -448,7 +450,7 @@ class Keeper:
             if task.replaces is not None:
                 try:
                     return self.disk.read(task.path, task.replaces, piece * PIECE, PIECE)
-                except (Moved, OSError, ValueError):
+                except (Changed, OSError, ValueError):
                     continue
         return None
 
@@ -480,7 +482,7 @@ class Keeper:
             record, last = self.replica.records.get(task.path, NOTHING), self.replica.last
             try:
                 file = self.disk.perform(task, content)
-            except Moved:
+            except Changed:
                 return False
             except (OSError, ValueError) as error:
                 self._refuse(task.path, error)
@@ -555,6 +557,6 @@ class Keeper:
             if file is not None and not self.disk.rules.ignores(path):
                 try:
                     return self.disk.read(path, file, offset, length)
-                except (Moved, OSError, ValueError):
+                except (Changed, OSError, ValueError):
                     continue
         return None

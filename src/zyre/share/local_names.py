@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import os
 import re
-import unicodedata
 from functools import lru_cache
 from pathlib import Path
 
 from zyre.files.names import place as place_below
+from zyre.support.folders.names import composed
 
 __all__ = ["Places"]
 
@@ -35,7 +35,7 @@ class Places:
         known = self._paths.get(self._key(place))
         if known is not None and self._is_name_of(place, known):
             return known
-        path = unicodedata.normalize("NFC", place)
+        path = composed(place)
         if self._windows and "%" in path:
             path = "/".join(map(self._unescaped, path.split("/")))
         return path
@@ -50,7 +50,7 @@ class Places:
         if not self.folds:
             return True
         before = self._places.get(path, path)
-        return _last(unicodedata.normalize("NFC", place)) == _last(unicodedata.normalize("NFC", before))
+        return _last(composed(place)) == _last(composed(before))
 
     def place_of(self, path: str) -> str:
         """Return the name on this disk for a path. If another file has this name already, add a number."""
@@ -100,7 +100,7 @@ class Places:
         return "/".join(map(self._escaped, path.split("/"))) if self._windows else path
 
     def _key(self, place: str) -> str:
-        return unicodedata.normalize("NFC", place).casefold() if self.folds else place
+        return composed(place).casefold() if self.folds else place
 
     def _unescaped(self, part: str) -> str:
         """Undo the replacement of characters by zyre.files.names, such as ``%3A`` for a colon. A name that cannot be

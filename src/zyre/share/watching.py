@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from zyre.share.ignored_files import CONTROL
+from zyre.support.folders.marks import CONTROL
 
 __all__ = ["Watcher"]
 

@@ -83,7 +83,7 @@ def test_a_store_follows_its_directory(tmp_path):
     assert set(store.look()) == {bob.public_key}
 
 
-@pytest.mark.parametrize("name", ["scandir", "open"])
+@pytest.mark.parametrize("name", ["listdir", "open"])
 def test_certificates_stay_valid_while_no_file_can_be_opened(name, tmp_path, monkeypatch):
     """Regression test: a node without free file descriptors disconnected all its peers as revoked."""
     save_certificate(Certificate(PUBLIC), tmp_path / "alice.cert")
@@ -91,7 +91,7 @@ def test_certificates_stay_valid_while_no_file_can_be_opened(name, tmp_path, mon
     assert list(store.look()) == [PUBLIC]
     save_certificate(bob := new_certificate().public, tmp_path / "bob.cert")
     with monkeypatch.context() as patch:
-        patch.setattr(os if name == "scandir" else builtins, name, too_many)
+        patch.setattr(os if name == "listdir" else builtins, name, too_many)
         assert list(store.look()) == [PUBLIC]
     assert set(store.look()) == {PUBLIC, bob.public_key}
 

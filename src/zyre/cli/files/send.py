@@ -48,7 +48,7 @@ def send(
         if isinstance(receiver, str):
             let_others_answer(node)
         transfer = node.files.send(receiver, *paths, links=links)
-        if transfer.left_out and not links:
+        if not links and any("/.zyre-" not in name for name in transfer.left_out):
             output.hint("--links sends symbolic links")
         try:
             last = follow(transfer, ", ".join(os.path.basename(os.path.abspath(path)) for path in paths), as_json)

@@ -20,7 +20,7 @@ from zyre.cli.common.waiting import deadline_after
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
-from zyre.support.disk.left_out import LeftOut
+from zyre.support.folders.left_out import LeftOut
 from zyre.support.plain_text import safe_join
 
 __all__ = ["share"]

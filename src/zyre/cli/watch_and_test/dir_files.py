@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
@@ -16,6 +17,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from zyre.support.event_json import json_line
+from zyre.support.folders.walk import Walk
 
 __all__ = ["NodeFiles"]
 
@@ -115,10 +117,9 @@ class NodeFiles:
 
     def _clear(self) -> None:
         """Remove all files created by this module, including those of a crashed run."""
-        with os.scandir(self.path) as entries:
-            ours = [entry.path for entry in entries if _OURS.match(entry.name) and not entry.is_dir()]
-        for path in ours:
-            Path(path).unlink(missing_ok=True)
+        for name, about in Walk(self.path, is_deep=False, links="kept"):
+            if _OURS.match(name) and not stat.S_ISDIR(about.st_mode):
+                (self.path / name).unlink(missing_ok=True)
 
     # -- locking -------------------------------------------------------------------------------------------------
 

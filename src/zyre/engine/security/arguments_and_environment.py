@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey
 from zyre.security.keys import decode_key
-from zyre.support.disk.textfiles import decode_text, file_state, not_utf8, read_bytes, user_path
+from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes, user_path
 from zyre.support.environment import from_environment, misspelt_variables
+from zyre.support.folders.changes import file_state
 
 if TYPE_CHECKING:
     from zyre.core.profile import NodeProfile

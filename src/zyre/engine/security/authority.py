@@ -45,6 +45,7 @@ from zyre.security.keys import decode_key, encode_key
 from zyre.security.revocation import MOST_REVOKED, NONE_REVOKED, Revocations, read_revocations
 from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
 from zyre.support.disk.filelock import lock
+from zyre.support.folders.walk import files_in
 from zyre.wire.zpl import Setting
 
 __all__ = [
@@ -330,10 +331,8 @@ class Authority:
     def issued(self, *needed: str) -> Iterator[Certificate]:
         """All signed certificates, the oldest first. Damaged ones are reported and left out. Raises InvalidConfig if
         the present certificate of a member in ``needed`` is damaged."""
-        # macOS writes hidden files beside the real ones to the drives of other systems, for example in a backup
-        files = (path for path in (self.directory / ISSUED_FOLDER).rglob("*.cert") if not path.name.startswith("."))
         found = []
-        for path in files:
+        for path in files_in(self.directory / ISSUED_FOLDER, ".cert", is_deep=True):
             try:
                 found.append(self._load_issued(path))
             except DamagedSettings as error:

@@ -7,7 +7,9 @@ from __future__ import annotations
 import errno
 import logging
 import os
+import stat
 from collections.abc import Mapping
+from itertools import islice
 from pathlib import Path
 from types import MappingProxyType
 
@@ -19,7 +21,10 @@ from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.certificate import SECRET_SUFFIX, Certificate, read_certificate, settings_of
 from zyre.security.keys import KeyPair, decode_key, encode_key
 from zyre.support.disk.damage import DamagedSettings
-from zyre.support.disk.textfiles import file_state, user_path
+from zyre.support.disk.textfiles import user_path
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.left_out import LeftOut
+from zyre.support.folders.walk import Walk
 
 __all__ = [
     "CertificateStore",
@@ -124,6 +129,7 @@ class CertificateStore:
         """The certificates that the latest call of ``look`` has found."""
         self.unreadable: tuple[str, ...] = ()
         self._state: tuple[tuple[str, tuple[int, ...]], ...] = ()
+        self._left_out = LeftOut(f"no certificate in {self.directory}")
         self._is_away = False
         """Whether no file could be read at the last check, so that this is logged only once."""
 
@@ -147,17 +153,18 @@ class CertificateStore:
         return self.known
 
     def _files(self) -> list[tuple[str, tuple[int, ...]]]:
-        found = []
-        for folder, folders, names in os.walk(self.directory, onerror=_raise_if_temporary):
-            folders[:] = [name for name in folders if not name.startswith(".")]
-            for name in names:
-                if name.startswith(".") or name.endswith(SECRET_SUFFIX):
-                    continue
-                path = os.path.join(folder, name)
-                found.append((path, file_state(path)))
-                if len(found) == _MOST_FILES:
-                    return found
-        return found
+        walk = Walk(self.directory, links="followed", wants=lambda name: not name.startswith("."))
+        files = (name for name, about in walk if stat.S_ISREG(about.st_mode) and not name.endswith(SECRET_SUFFIX))
+        try:
+            paths = [str(self.directory / name) for name in islice(files, _MOST_FILES)]
+        except OSError as error:
+            _raise_if_temporary(error)
+            return []
+        for name, failure in walk.unread.items():
+            if not name.endswith(_USUAL_SUFFIX):  # one damaged file must not keep withdrawn certificates valid
+                _raise_if_temporary(failure)
+        self._left_out.update(walk.left_out)
+        return [(path, file_state(path)) for path in paths]
 
     def _read(self, names: list[str]) -> None:
         known: dict[str, Certificate] = {}

@@ -60,7 +60,7 @@ from zyre.security.credential import (
 )
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE
 from zyre.wire.discovery.sealed_beacon import MAX_SIGNED, SIGNED_PROOF_SIZE, Sealed

@@ -11,7 +11,7 @@ from typing import Final
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 
 __all__ = ["FileWatch"]
 

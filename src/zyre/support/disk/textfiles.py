@@ -10,20 +10,9 @@ import codecs
 import errno
 import io
 import os
-from contextlib import suppress
 from typing import Final
 
-__all__ = [
-    "LONGEST_TEXT",
-    "decode_text",
-    "file_state",
-    "make_folder_of",
-    "not_utf8",
-    "read_bytes",
-    "read_text",
-    "stat_of_open",
-    "user_path",
-]
+__all__ = ["LONGEST_TEXT", "decode_text", "make_folder_of", "not_utf8", "read_bytes", "read_text", "user_path"]
 
 #: Maximum size of a text file in bytes. Hand-written files are far shorter, and a wrong path must not fill the memory.
 LONGEST_TEXT: Final = 4 << 20
@@ -42,31 +31,6 @@ def make_folder_of(path: str | os.PathLike[str]) -> None:
             os.makedirs(folder, mode=0o700, exist_ok=True)
         except FileExistsError as error:
             raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), error.filename) from None
-
-
-def file_state(path: str | os.PathLike[str]) -> tuple[int, ...]:
-    """Values that change when a file is written or replaced, or gets another owner or other permissions. Empty if the
-    file does not exist.
-    """
-    try:
-        about = os.stat(path)
-    except OSError:
-        return ()
-    return about.st_ino, about.st_size, about.st_mtime_ns, about.st_ctime_ns
-
-
-def stat_of_open(descriptor: int, path: str | os.PathLike[str], listed_ctime_ns: int) -> os.stat_result:
-    """Return the properties of an open file, for a comparison with an earlier result of ``os.stat``. Raises OSError.
-
-    On Windows, ``st_ctime`` is the time of creation in ``os.stat``, but that of the last change in ``os.fstat``. They
-    differ for each file that was renamed or edited.
-    """
-    opened = os.fstat(descriptor)
-    if opened.st_ctime_ns != listed_ctime_ns:
-        with suppress(OSError):
-            if os.path.samestat(named := os.stat(path), opened):
-                return named
-    return opened
 
 
 def read_bytes(path: str | os.PathLike[str]) -> bytes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 from zyre.web.access.ties import digest_of
 
 __all__ = ["FileDigests", "file_item"]

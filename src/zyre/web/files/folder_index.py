@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from itertools import islice
 from typing import Final
 from urllib.parse import quote
 
 from starlette.responses import HTMLResponse, Response
 
+from zyre.support.folders.names import NOT_UTF8, is_utf8, readable
+from zyre.support.folders.walk import Walk
 from zyre.support.markup import html
 
 __all__ = ["folder_index"]
@@ -31,24 +34,23 @@ _LIST: Final = """<!doctype html>
 """
 
 
-def folder_index(folder: str, depth: int, is_listed: Callable[[str], bool]) -> Response:
-    """Return the page for a folder that lies ``depth`` levels below the root of its site."""
-    names = sorted(os.listdir(folder), key=str.casefold)
-    items = [_item(folder, name) for name in names[:_MOST_LISTED] if is_listed(name)]
+def folder_index(folder: str, depth: int, reason: Callable[[str], str], left_out: dict[str, str]) -> Response:
+    """Return the page for a folder that lies ``depth`` levels below the root of its site. ``reason`` tells why a file
+    is not served. Such files are added to ``left_out``."""
+    walk = Walk(folder, is_deep=False, links="followed", order=str.casefold)
+    names = [name for name, _ in islice(walk, _MOST_LISTED + 1)]
+    left_out |= walk.left_out | {name: why for name in names if (why := reason(name))}
+    items = [_item(folder, name) for name in names[:_MOST_LISTED] if name not in left_out]
+    left_out |= {name: NOT_UTF8 for name in names if not is_utf8(name)}
     if len(names) > _MOST_LISTED:
         items.append(html("<li>The list ends here: this folder has over {most} files.", most=f"{_MOST_LISTED:,}"))
     items = items or [html("<li>There are no files here.")]
-    page = html(_LIST, title=_readable(os.path.basename(folder)), root="../" * depth, items=items)
+    page = html(_LIST, title=readable(os.path.basename(folder)), root="../" * depth, items=items)
     return HTMLResponse(page, headers={"Cache-Control": "no-store"})
 
 
 def _item(folder: str, name: str) -> str:
     end = "/" if os.path.isdir(os.path.join(folder, name)) else ""
-    try:
-        return html('<li dir="auto"><a href="./{link}">{name}</a>', link=quote(name) + end, name=name + end)
-    except UnicodeEncodeError:  # a browser cannot ask for a name that is not valid text
-        return html('<li dir="auto">{name}', name=_readable(name))
-
-
-def _readable(name: str) -> str:
-    return os.fsencode(name).decode("utf-8", "replace")
+    if not is_utf8(name):  # a browser cannot ask for it
+        return html('<li dir="auto">{name}', name=readable(name))
+    return html('<li dir="auto"><a href="./{link}">{name}</a>', link=quote(name) + end, name=name + end)

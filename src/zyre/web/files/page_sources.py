@@ -15,7 +15,8 @@ from typing import Final, NamedTuple
 from urllib.parse import unquote
 
 from zyre.errors import InvalidName
-from zyre.support.disk.textfiles import decode_text, file_state
+from zyre.support.disk.textfiles import decode_text
+from zyre.support.folders.changes import file_state
 from zyre.valid_names import check_group
 from zyre.web.access.invitation import EVERY_GROUP
 

@@ -3,9 +3,12 @@ passwords, keys, and earlier versions of its pages."""
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
 from typing import Final
+
+from zyre.support.folders.names import is_system_file
 
 __all__ = ["has_private_content", "has_private_name"]
 
@@ -21,7 +24,7 @@ _NAMES: Final = re.compile(
     | .*\.(identity(\.spare)?|eventlogs|jobs)       # files of a node beside its store
     | .*\.\w+-(wal|shm|journal|commits|repair.*)    # files of SQLite beside a database
     | .*\.damaged(-\w+)*                            # a damaged store or secret that zyre has kept
-    | __pycache__ | thumbs\.db | desktop\.ini
+    | __pycache__
     """,
     re.VERBOSE | re.IGNORECASE | re.DOTALL,
 )
@@ -44,7 +47,8 @@ _BEGIN: Final = 16 << 10
 def has_private_name(path: str | Path) -> bool:
     """Whether a file or one of its folders has the name of a private file. ``path`` is relative to the served
     folder."""
-    return any(_NAMES.fullmatch(part) for part in Path(path).parts)
+    parts = os.fspath(path).replace(os.sep, "/").split("/")
+    return any(_NAMES.fullmatch(part) or is_system_file(part) for part in parts if part != ".")
 
 
 def has_private_content(path: Path) -> bool:

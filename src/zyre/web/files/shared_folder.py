@@ -34,8 +34,9 @@ from starlette.routing import Route
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import place
-from zyre.support.disk.left_out import LeftOut
 from zyre.support.disk.textfiles import user_path
+from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.walk import files_in
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.access.received_links import Right
@@ -92,7 +93,7 @@ class SharedFolder:
         self._delete_forgotten()
 
     def _delete_forgotten(self) -> None:
-        for path in self._partial.iterdir():
+        for path in files_in(self._partial):
             if time.time() - path.stat().st_mtime > _FORGOTTEN:
                 path.unlink(missing_ok=True)
 
@@ -153,7 +154,7 @@ class SharedFolder:
         try:
             return await asyncio.to_thread(self._answer, path)
         except (OSError, Withheld) as error:
-            self.withheld.add(path.name, why := getattr(error, "strerror", None) or str(error))
+            self.withheld.add(path.name, why := reason_of(error))
             return PlainTextResponse(f"This file is not sent: {why}.\n", 403)
 
     def _answer(self, path: Path) -> Response:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from zyre.support.disk.left_out import NOT_UTF8, is_own_file, is_utf8, special_kind
+from zyre.support.folders.walk import Walk
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
 
@@ -61,40 +61,23 @@ class Listing:
         self.files: list[dict[str, Any]] = []
         """Name, size and time, the oldest first. With ``sharing``, each file also has the time at which it was last
         written or renamed, as ``changed``."""
-        self.left_out: dict[str, str] = {}
-        self._folder, self._sharing, self._rules, self._hidden = folder, sharing, sharing or Sharing(), hidden
-        self._waiting = os.listdir(folder)
-        for name in self._waiting:
-            try:
-                self._add(name)
-            except FileNotFoundError:  # it was deleted a moment ago
-                continue
-            except OSError as error:
-                self.left_out[name] = error.strerror or str(error)
+        self._folder, self._rules, self._hidden = folder, sharing or Sharing(), hidden
+        walk = Walk(folder, needs_utf8=True)
+        self.left_out = walk.left_out
+        for name, about in walk:
+            if reason := self._reason(name, about.st_mode):
+                self.left_out[name] = reason
+            elif stat.S_ISREG(about.st_mode):
+                more = {} if sharing is None else {"changed": about.st_ctime}
+                self.files.append({"name": name, "size": about.st_size, "time": about.st_mtime, **more})
         self.files.sort(key=lambda file: (file["time"], file["name"]))
         self._shorten()
 
-    def _add(self, name: str) -> None:
-        if is_own_file(name.rpartition("/")[2]):
-            return
-        about = os.lstat(path := os.path.join(self._folder, name))
-        if reason := self._reason(name, about.st_mode):
-            self.left_out[name] = reason
-        elif stat.S_ISDIR(about.st_mode):
-            self._waiting += [f"{name}/{inner}" for inner in os.listdir(path)]
-        else:
-            more = {} if self._sharing is None else {"changed": about.st_ctime}
-            self.files.append({"name": name, "size": about.st_size, "time": about.st_mtime, **more})
-
     def _reason(self, name: str, mode: int) -> str:
-        if not is_utf8(name):
-            return NOT_UTF8
         if stat.S_ISDIR(mode) and not has_private_name(name):
             return "" if self._rules.is_deep else "this page shows no subfolders"
         if not self._rules.shows(name):
             return PRIVATE if has_private_name(name) else _OTHER_KIND
-        if not stat.S_ISREG(mode):
-            return special_kind(mode)
         if self._hidden and is_among(self._folder / name, self._hidden):
             return "it is only for the host"
         return SIDECAR if self._rules.hides_place and name.lower().endswith(SIDECARS) else ""

@@ -15,7 +15,8 @@ from starlette.responses import FileResponse, RedirectResponse, Response
 from starlette.staticfiles import NotModifiedResponse, StaticFiles
 from starlette.types import Scope
 
-from zyre.support.disk.left_out import LeftOut, is_own_file
+from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.walk import files_in
 from zyre.support.markup import url_part
 from zyre.web.files.folder_index import folder_index
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
@@ -103,9 +104,8 @@ class SiteFiles(StaticFiles):
 
     def _is_part_of_page(self, path: Path) -> bool:
         """Whether a file in a folder that is both served and shared is needed before a page can present its link."""
-        pages = (page for page in self._sources.folder.iterdir() if page.suffix.lower() in PAGE_TYPES)
         is_shared = path.parent == self._uploads and path.suffix.lower() not in CODE_TYPES
-        return not is_shared or any(self._sources.names(page, path) for page in pages)
+        return not is_shared or any(self._sources.names(page, path) for page in files_in(path.parent, *PAGE_TYPES))
 
     def _list(self, path: str, scope: Scope) -> Response:
         """Return a page with links to the files in a folder. A site with a first page has no such lists, because its
@@ -118,15 +118,15 @@ class SiteFiles(StaticFiles):
             raise HTTPException(404)
         if not scope["path"].endswith("/"):
             return RedirectResponse(f"{url_part(os.path.basename(path))}/")
-        return folder_index(folder, len(Path(path).parts), lambda name: self._is_listed(os.path.join(path, name)))
+        left_out: dict[str, str] = {}
+        page = folder_index(folder, len(Path(path).parts), lambda name: self._why(os.path.join(path, name)), left_out)
+        self._unlisted.update(self._unlisted.reasons | {str(Path(path, name)): why for name, why in left_out.items()})
+        return page
 
-    def _is_listed(self, path: str) -> bool:
-        """Whether a file is served. Logs the reason if it is not."""
+    def _why(self, path: str) -> str:
+        """Return the reason why a file is not served, or an empty text."""
         try:
             found, about = super().lookup_path(path)
-            reason = "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
+            return "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)
         except OSError as error:
-            reason = error.strerror or str(error)
-        if reason and not is_own_file(os.path.basename(path)):
-            self._unlisted.add(os.path.normpath(path), reason)
-        return not reason
+            return reason_of(error)

@@ -7,7 +7,8 @@ import os
 import ssl
 
 from zyre.errors import InvalidConfig
-from zyre.support.disk.textfiles import file_state, read_bytes
+from zyre.support.disk.textfiles import read_bytes
+from zyre.support.folders.changes import file_state
 
 __all__ = ["CertificateWatch", "check_certificate"]
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 from zipfile import ZipFile, ZipInfo
 
+from zyre.support.folders.left_out import reason_of
 from zyre.support.plain_text import safe
 from zyre.web.files.media.place_removal.any_file import Withheld, WithoutPlace
 from zyre.web.files.media.previews import taken_at
@@ -51,7 +52,7 @@ def archive(
                 yield from _pack(path, packed, pieces)
             except (OSError, Withheld) as error:
                 is_begun = path.name in packed.NameToInfo
-                missing[path.name] = "incomplete: " * is_begun + (getattr(error, "strerror", None) or str(error))
+                missing[path.name] = "incomplete: " * is_begun + reason_of(error)
                 on_left_out(path.name, missing[path.name])
         if missing:
             lines = (safe(f"{name}: {why}") + "\r\n" for name, why in sorted(missing.items()))

@@ -9,7 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 
 __all__ = ["FFMPEG", "MISSING", "Media", "ffmpeg", "has_ffmpeg", "input_of", "probe"]
 

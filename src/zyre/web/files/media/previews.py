@@ -15,7 +15,8 @@ from typing import Final
 import pi_heif
 from PIL import Image, ImageOps
 
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.walk import files_in
 from zyre.web.files.media.ffmpeg import ffmpeg, input_of, probe
 
 __all__ = ["FILMS", "PICTURES", "UNREADABLE", "Previews", "open_picture", "taken_at"]
@@ -48,7 +49,7 @@ def taken_at(path: Path) -> datetime:
     """Return the local time at which a photo was taken, or else the time of its file. Raises OSError."""
     with suppress(*UNREADABLE), open_picture(path) as picture:
         return datetime.strptime(str(picture.getexif().get_ifd(0x8769).get(0x9003))[:19], "%Y:%m:%d %H:%M:%S")
-    return datetime.fromtimestamp(max(0.0, path.stat().st_mtime))
+    return datetime.fromtimestamp(min(max(0.0, path.stat().st_mtime), 2**32))  # a damaged disk can have any year
 
 
 class Previews:
@@ -59,7 +60,7 @@ class Previews:
         self._slots = threading.Semaphore(min(4, os.cpu_count() or 1))  # each needs the memory for a whole photo
         folder.mkdir(parents=True, exist_ok=True)
         room = _CACHE
-        for path, about in sorted(((path, path.stat()) for path in folder.iterdir()), key=lambda one: -one[1].st_mtime):
+        for path, about in sorted(((path, path.stat()) for path in files_in(folder)), key=lambda one: -one[1].st_mtime):
             if (room := room - about.st_size) < 0:
                 path.unlink()
 

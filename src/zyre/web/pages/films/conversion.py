@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, ffmpeg, input_of, probe
 from zyre.web.site.page import Refusal
 

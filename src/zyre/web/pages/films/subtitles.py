@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+import stat
 from pathlib import Path
 from typing import Final
 
+from zyre.support.folders.names import composed
+from zyre.support.folders.walk import Walk
 from zyre.web.files.page_sources import decode_for_page
 
 __all__ = ["as_webvtt", "subtitles_of"]
@@ -17,11 +20,15 @@ _STYLE: Final = re.compile(r"\{\\[^}]*\}|</?font[^>]*>", re.IGNORECASE)
 
 def subtitles_of(film: Path) -> dict[str, Path]:
     """Return the files of subtitles by their label: "en" for Film.en.srt beside Film.mp4. Raises OSError."""
-    stem = f"{film.stem}.".casefold()
+    stem = composed(f"{film.stem}.")
+
+    def wants(name: str) -> bool:
+        return name.lower().endswith((".srt", ".vtt")) and composed(name).casefold().startswith(stem.casefold())
+
     return {
-        path.stem[len(film.stem) + 1 :] or "Subtitles": path
-        for path in sorted(film.parent.iterdir())
-        if path.suffix.lower() in (".srt", ".vtt") and path.name.casefold().startswith(stem) and not path.is_symlink()
+        composed(Path(name).stem)[len(stem) :] or "Subtitles": film.parent / name
+        for name, about in Walk(film.parent, is_deep=False, needs_utf8=True, wants=wants)
+        if stat.S_ISREG(about.st_mode)
     }
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.support.disk.checked_text import read_records, write_records
+from zyre.support.folders.walk import Walk
 from zyre.support.plain_text import counted
 from zyre.web.access.new_links import new_key
 from zyre.web.site.page import Caller, Page, Refusal
@@ -57,7 +58,8 @@ class Accounts:
                 if len(self._accounts) >= _MOST_ACCOUNTS:
                     raise Refusal("This inbox has no room for another phone.")
                 wish = re.sub(r"[^\w -]", "", guest.name).strip(" -") or "Phone"
-                taken = {path.name.casefold() for path in self._folder.iterdir()}
+                walk = Walk(self._folder, is_deep=False)
+                taken = {name.casefold() for name in (*dict(walk), *walk.left_out)}
                 taken |= {one["folder"].casefold() for one in self._accounts.values()}
                 names = (f"{wish} {number}" if number > 1 else wish for number in count(1))
                 user = re.sub(r"[^a-z]", "", wish.lower())[:12] or "phone"

@@ -11,6 +11,7 @@ import logging
 import os
 import re
 import shutil
+import stat
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import date
@@ -30,6 +31,8 @@ from wsgidav.wsgidav_app import WsgiDAVApp
 
 from zyre.files.names import free_name
 from zyre.support.disk.syncing import sync
+from zyre.support.folders.left_out import LeftOut
+from zyre.support.folders.walk import Walk
 from zyre.web.access.link_validity import NotAdmitted
 
 __all__ = ["Dav"]
@@ -37,6 +40,8 @@ __all__ = ["Dav"]
 #: Names that begin like this belong to zyre. Apps neither see nor write them, and shared folders do not send them.
 _OWN: Final = ".zyre"
 _REPLACED: Final = ".zyre-replaced"
+#: Characters that make the XML of a whole listing invalid.
+_NO_XML: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 #: Number of transfers at the same time.
 _THREADS: Final = 16
 _SANDBOX: Final = [
@@ -84,7 +89,17 @@ class _File(FileResource):  # type: ignore[misc]
 
 class _Folder(FolderResource):  # type: ignore[misc]
     def get_member_names(self) -> list[str]:
-        return [name for name in super().get_member_names() if not name.lower().startswith(_OWN)]
+        walk = Walk(self._file_path, is_deep=False, needs_utf8=True)
+        names = dict(walk)
+        odd = (name for name in names if _is_forbidden(name) or _NO_XML.search(name))
+        reasons = walk.left_out | dict.fromkeys(odd, "WebDAV cannot use this name, so rename it")
+        unlisted = self.provider.unlisted
+        unlisted.update(unlisted.reasons | {os.path.join(self.path[1:], name): why for name, why in reasons.items()})
+        return [name for name in names if name not in reasons]
+
+    def get_member_list(self) -> list[Any]:
+        """Leave out the files that have vanished since the listing."""
+        return [member for member in map(self.get_member, self.get_member_names()) if member is not None]
 
     def create_empty_resource(self, name: str) -> _File:
         path = f"{self.path.rstrip('/')}/{name}"
@@ -105,6 +120,7 @@ class _Provider(FilesystemProvider):  # type: ignore[misc]
     def __init__(self, folder: Path, inbox: Path, on_file: Callable[[], None]) -> None:
         super().__init__(str(folder), fs_opts={})
         self._inbox, self.on_file = inbox, on_file
+        self.unlisted = LeftOut(f"not listed from {folder}")
 
     def _loc_to_file_path(self, path: str, environ: dict[str, Any] | None = None) -> str:
         if _is_forbidden(path):
@@ -116,11 +132,16 @@ class _Provider(FilesystemProvider):  # type: ignore[misc]
         return Path(self._loc_to_file_path(path, environ))
 
     def get_resource_inst(self, path: str, environ: dict[str, Any]) -> Any:
-        found = super().get_resource_inst(path, environ)
-        if found is None:
-            return None
         place = self.place_of(path, environ)
-        return _Folder(path, environ, str(place)) if found.is_collection else _File(path, environ, place)
+        try:
+            mode = (os.lstat if path.strip("/") else os.stat)(place).st_mode
+            if stat.S_ISDIR(mode):
+                return _Folder(path, environ, str(place))
+            if stat.S_ISREG(mode):
+                return _File(path, environ, place)
+        except OSError:
+            return None
+        raise DAVError(HTTP_FORBIDDEN)  # a link, or a pipe, which would block its reader
 
     def keep(self, place: Path) -> None:
         """Move a file or folder to the replaced ones. Raises OSError."""

@@ -17,7 +17,8 @@ from typing import Any, Final
 
 from zyre.documents.replica import first_update, new_document
 from zyre.errors import InvalidConfig
-from zyre.support.disk.textfiles import decode_text, file_state, not_utf8, read_bytes
+from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes
+from zyre.support.folders.changes import file_state
 from zyre.support.plain_text import counted, safe
 from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.pages.notes.base_copy import Base, read_base, write_base

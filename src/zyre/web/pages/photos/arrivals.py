@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import threading
+import time
 from typing import Final, Self
 
 from zyre.node.node import Node
+from zyre.support.folders.settling import Settling
 from zyre.web.files.shared_folder import SharedFolder
 
 __all__ = ["Arrivals"]
@@ -24,14 +26,15 @@ class Arrivals:
         self._thread = threading.Thread(target=self._watch, name="zyre web photos", daemon=True)
 
     def _watch(self) -> None:
-        announced = before = self._files()
+        announced: dict[str, object] = {**self._files()}
+        settling = Settling()
         while not self._end.wait(_PAUSE):
             files = self._files()
-            if files == before != announced:  # nothing is being copied at the moment
-                names = sorted(name for name, _ in set(files.items()) ^ set(announced.items()))
-                announced = files
-                self._node.shout(self._group, {"file": names[-1]}, codec="json")
-            before = files
+            changed = {name: files.get(name) for name in {*files, *announced} if files.get(name) != announced.get(name)}
+            if names := settling.settled(changed, time.monotonic()):
+                announced |= {name: changed[name] for name in names}
+                announced = {name: state for name, state in announced.items() if state}
+                self._node.shout(self._group, {"file": max(names)}, codec="json")
 
     def _files(self) -> dict[str, tuple[int, float]]:
         """Return the size and the time of each file."""

@@ -26,6 +26,8 @@ from zyre.files.names import free_name
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.syncing import sync_folder, write_file
+from zyre.support.folders.litter import remove_if_empty
+from zyre.support.folders.walk import Walk, files_in
 from zyre.web.pages.review.edits import is_readable
 from zyre.web.pages.review.other_writers import read_settled, replace_unchanged
 from zyre.web.pages.review.stars import sidecar_of
@@ -151,9 +153,9 @@ class Originals:
                 self._require_original(name, (self._folder / name).read_bytes())
         for path in _files_in(self.root):
             path.unlink()
-        for folder, _, _ in os.walk(self.root, topdown=False):
-            with suppress(OSError):
-                os.rmdir(folder)
+        with suppress(OSError):
+            for name in reversed(["", *dict(Walk(self.root))]):
+                remove_if_empty(self.root / name)
 
     # -- kept files ---------------------------------------------------------------------------------------------------
 
@@ -232,7 +234,7 @@ def _new_ticket() -> str:
 
 
 def _files_in(folder: Path) -> list[Path]:
-    return [path for path in sorted(folder.rglob("*")) if path.is_file() and not path.suffix.startswith(".damaged")]
+    return [path for path in files_in(folder, is_deep=True) if not path.suffix.startswith(".damaged")]
 
 
 def _rename(path: Path, target: Path) -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.support.disk.syncing import write_file
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 from zyre.web.site.page import Refusal
 
 __all__ = ["read_settled", "replace_unchanged"]

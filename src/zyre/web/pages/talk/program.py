@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from zyre.errors import InvalidConfig
-from zyre.support.disk.left_out import LeftOut
-from zyre.support.disk.textfiles import file_state, not_utf8, read_text
+from zyre.support.disk.textfiles import not_utf8, read_text
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.left_out import LeftOut
 from zyre.support.plain_text import counted
 from zyre.web.access.ties import PAGE, Contents, digest_of
 from zyre.web.files.digests import FileDigests, file_item

@@ -14,7 +14,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from zyre.support.disk.textfiles import file_state
+from zyre.support.folders.changes import file_state
 from zyre.web.files.media.patches import Patch, Reader, differences, in_order, patched
 from zyre.web.files.media.place_removal.matroska import MATROSKA, matroska_patches
 from zyre.web.files.media.place_removal.mp4 import Mp4

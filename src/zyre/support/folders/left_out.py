@@ -3,40 +3,18 @@
 from __future__ import annotations
 
 import logging
-import stat
 import threading
 from collections import defaultdict
 from collections.abc import Mapping
-from typing import Final
 
-__all__ = ["HIDDEN", "LONG_WRITE", "NOT_UTF8", "STILL_WRITTEN", "LeftOut", "is_own_file", "is_utf8", "special_kind"]
-
-HIDDEN: Final = "the name begins with a dot"
-NOT_UTF8: Final = "the name is not UTF-8, so rename it"
-STILL_WRITTEN: Final = "changes all the time, and follows when it stays unchanged"
-#: Seconds after which a file that is still being written is named. Saving a document takes less.
-LONG_WRITE: Final = 5.0
+__all__ = ["LeftOut", "reason_of"]
 
 _log = logging.getLogger("zyre")
 
 
-def special_kind(mode: int) -> str:
-    """Describe an entry of a folder that is neither a file nor a folder, or is a junction of Windows."""
-    return "a symbolic link" if stat.S_ISLNK(mode) or stat.S_ISDIR(mode) else "a device, pipe or socket"
-
-
-def is_own_file(name: str) -> bool:
-    """Whether zyre has made a file for its own work. Only such files are left out in silence."""
-    return name.startswith(".zyre-")
-
-
-def is_utf8(name: str) -> bool:
-    """Whether the name of a file is valid text."""
-    try:
-        name.encode()
-    except UnicodeEncodeError:
-        return False
-    return True
+def reason_of(error: Exception) -> str:
+    """Return the text of an error, without the number and the path of an OSError."""
+    return getattr(error, "strerror", None) or str(error)
 
 
 class LeftOut:

@@ -1,0 +1,1 @@
+"""Reads the folders of users, for all services."""

@@ -1,0 +1,54 @@
+"""Deletes folders in which only the litter of file managers is left. Trash, locks and the swap files of editors are no
+litter: they may have the only copy of some work."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+__all__ = ["is_litter", "remove_emptied", "remove_if_empty"]
+
+_VIEWS: Final = (".ds_store", "thumbs.db", "ehthumbs.db", "desktop.ini")
+#: The first bytes of ``._NAME``, in which macOS keeps the attributes of NAME on the drives of other systems.
+_APPLE_DOUBLE: Final = b"\0\x05\x16\x07"
+
+
+def is_litter(name: str) -> bool:
+    """Whether file managers write files with this name to describe a folder or another file."""
+    return name.lower() in _VIEWS or name.startswith("._")
+
+
+def remove_emptied(root: Path, deleted: Collection[Path], keeps: Callable[[Path], bool] | None = None) -> None:
+    """Delete the folders below ``root`` that are empty without the ``deleted`` files. ``keeps`` protects litter."""
+    for folder in {path.parent for path in deleted}:
+        while folder != root and remove_if_empty(folder, deleted, keeps):
+            folder = folder.parent
+
+
+def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callable[[Path], bool] | None = None) -> bool:
+    """Delete a folder with its litter, unless it has anything else. Returns whether it is gone."""
+    if os.path.islink(folder) or os.path.ismount(folder):
+        return False
+    with suppress(OSError):
+        litter = []
+        with os.scandir(folder) as entries:
+            for path in map(Path, entries):
+                if not _is_useless(path, deleted) or (keeps and keeps(path)):
+                    return False
+                litter.append(path)
+        for path in litter:
+            path.unlink()
+        folder.rmdir()
+    return not os.path.lexists(folder)
+
+
+def _is_useless(path: Path, deleted: Collection[Path]) -> bool:
+    if not is_litter(path.name) or path.is_symlink() or not path.is_file():
+        return False
+    if path.name.lower() in _VIEWS or path.parent / path.name[2:] in deleted:
+        return True
+    with path.open("rb") as file:
+        return file.read(len(_APPLE_DOUBLE)) == _APPLE_DOUBLE

@@ -1,0 +1,63 @@
+"""Judges and converts the names of files."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from functools import lru_cache
+from typing import Final
+
+from zyre.support.folders.litter import is_litter
+
+__all__ = ["NOT_UTF8", "OWN", "as_text", "composed", "is_system_file", "is_utf8", "readable"]
+
+NOT_UTF8: Final = "the name is not UTF-8, so rename it"
+#: The beginning of the names of zyre's working files.
+OWN: Final = ".zyre-"
+#: Bytes in a name that are not UTF-8, as Python represents them. Windows also allows other halves of a pair.
+_NO_TEXT: Final = re.compile("[\ud800-\udfff]")
+#: docs/folders.md lists them for users.
+_NAMES: Final = re.compile(
+    r"""
+    # trash folders: Linux, macOS, Windows
+    \.Trash(-\d+|es)? | \$RECYCLE\.BIN
+    # files that systems keep on each drive or in each folder
+    | System\ Volume\ Information | lost\+found | \.fseventsd | \.Spotlight-V100 | \.TemporaryItems
+    | \.DocumentRevisions-V100 | \.apdisk | \.AppleDouble
+    # deleted files that a program still has open, on NFS and FUSE
+    | \.nfs[0-9a-f]{16,} | \.fuse_hidden[0-9a-f]+
+    # open documents: Microsoft Office, LibreOffice
+    | ~\$.+ | ~WR[A-Z]\d+\.tmp | \.~lock\..+\#
+    # open texts: Vim, Emacs
+    | \.(.+\.)?sw[k-p] | \.?\#.+\# | \.\#.+
+    # partly received files
+    | \.zyre-.+
+    """,
+    re.VERBOSE | re.IGNORECASE,
+)
+
+
+@lru_cache(10_000)
+def is_system_file(name: str) -> bool:
+    """Whether a file or folder with this name belongs to one computer or program."""
+    return is_litter(name) or _NAMES.fullmatch(name) is not None
+
+
+def is_utf8(name: str) -> bool:
+    """Whether a name is valid text."""
+    return _NO_TEXT.search(name) is None
+
+
+def readable(name: str) -> str:
+    """Return a name with a replacement character for each byte that is not UTF-8."""
+    return _NO_TEXT.sub("\ufffd", name)
+
+
+def as_text(name: str) -> str:
+    """Like ``readable``, but with codes such as ``%E9``, so that different names stay different."""
+    return _NO_TEXT.sub(lambda match: f"%{ord(match[0]) & 0xFF:02X}", name)
+
+
+def composed(name: str) -> str:
+    """Return a name in the common Unicode form, NFC. macOS may write accents as characters of their own."""
+    return unicodedata.normalize("NFC", name)

@@ -1,0 +1,127 @@
+"""Lists a folder. No entry stops the list: each is yielded, or noted with the reason."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Literal
+
+from zyre.support.folders.left_out import reason_of
+from zyre.support.folders.litter import is_litter
+from zyre.support.folders.marks import MARK_FILES, marks_in
+from zyre.support.folders.names import NOT_UTF8, OWN, is_utf8
+
+__all__ = ["DEEPEST", "Walk", "files_in", "is_link"]
+
+#: Largest number of folders in a path. Receivers create them with recursive functions of Python.
+DEEPEST: Final = 800
+#: The errors for an entry that was deleted or replaced a moment ago.
+_GONE: Final = (FileNotFoundError, NotADirectoryError)
+#: The tag by which Windows marks junctions: links to folders, which also stand for mounted drives.
+_JUNCTION: Final = 0xA0000003
+
+
+@dataclass
+class Walk:
+    """Yields the name and properties of each file and folder below ``root``, sorted, and each folder before its
+    content. Names have "/" between their parts. Raises OSError only if ``root`` itself cannot be read."""
+
+    root: str | os.PathLike[str]
+    is_deep: bool = True
+    links: Literal["left out", "kept", "followed"] = "left out"
+    """A link to a folder is never entered."""
+    needs_utf8: bool = False
+    wants: Callable[[str], bool] | None = None
+    """Selects entries by the last part of their names, before the disk is asked about them."""
+    order: Callable[[str], str] | None = None
+    mark: str = ""
+    """Subfolders with this mark are copies of ``root``, and are not entered; see ``marks``."""
+
+    def __post_init__(self) -> None:
+        self.left_out: dict[str, str] = {}
+        """The reasons, by name. A folder that the caller adds when it is yielded is not entered."""
+        self.unread: dict[str, OSError] = {}
+        """Entries that cannot be read, or have vanished. Files there are out of sight, and perhaps not deleted."""
+        self.special: set[str] = set()
+        """Links and devices. They may have replaced a file or folder."""
+        self.own: list[str] = []
+        """The working files of zyre, which are never yielded."""
+        self.empty: set[str] = set()
+        """Folders with nothing but litter. Each can be the mount point of a drive that was taken out."""
+        self.marks: set[tuple[str, str]] = set()
+        self._start = os.path.join(self.root, "")
+
+    def __iter__(self) -> Iterator[tuple[str, os.stat_result]]:
+        before = os.stat(self._start + os.curdir)  # also fails if the folder may be listed, but not entered
+        waiting = self._names_in("")
+        while waiting:
+            name = waiting.pop()
+            try:
+                about = os.lstat(self._start + name)  # on Windows, size and time in a folder's list can be outdated
+                if self.needs_utf8 and not name.isascii() and not is_utf8(name):
+                    self.left_out[name] = NOT_UTF8
+                elif stat.S_ISREG(about.st_mode):
+                    yield name, about
+                elif stat.S_ISDIR(about.st_mode) and not is_link(self._start + name, about):
+                    yield name, about
+                    if self.is_deep and name not in self.left_out:
+                        waiting += self._names_in(f"{name}/")
+                else:
+                    yield from self._special(name, about)
+            except OSError as error:
+                self.unread[name] = error
+                if not isinstance(error, _GONE):
+                    self.left_out[name] = reason_of(error)
+        if not os.path.samestat(before, os.stat(self._start)):  # the missing files must not count as deleted
+            raise FileNotFoundError(errno.ENOENT, "its drive was disconnected", self._start)
+
+    def _names_in(self, folder: str) -> list[str]:
+        """Return the entries of a folder, the first one last."""
+        if folder.count("/") > DEEPEST:
+            raise OSError(errno.ENAMETOOLONG, f"it lies in {DEEPEST} folders, so move it up")
+        names = sorted(filter(self.wants, os.listdir(self._start + folder)), key=self.order, reverse=True)
+        if all(map(is_litter, names)):
+            self.empty.add(folder[:-1])
+        own = {name for name in names if name.startswith(OWN)}
+        self.own += [folder + name for name in own]
+        if not own.isdisjoint(MARK_FILES):
+            self.marks |= {(mark, folder + place) for mark, place in marks_in(self._start + folder)}
+        if folder and self.mark and (self.mark, folder) in self.marks:
+            return []
+        return [folder + name for name in names if name not in own]
+
+    def _special(self, name: str, about: os.stat_result) -> Iterator[tuple[str, os.stat_result]]:
+        path = self._start + name
+        if self.links == "kept" and stat.S_ISLNK(about.st_mode):
+            yield name, about
+        elif self.links == "followed" and (os.path.isfile(path) or os.path.isdir(path)):
+            yield name, os.stat(path)
+        else:
+            self.special.add(name)
+            self.left_out[name] = "a symbolic link" if is_link(path, about) else "a device, pipe or socket"
+
+
+def files_in(folder: Path, *endings: str, is_deep: bool = False) -> list[Path]:
+    """Return the files with these endings in small letters, and links to such files, without hidden ones and
+    litter. A folder that cannot be read has none."""
+
+    def wants(name: str) -> bool:
+        return name.lower().endswith(endings or "") and "/." not in f"/{name}" and not is_litter(Path(name).name)
+
+    walk = Walk(folder, is_deep, links="followed", wants=None if is_deep else wants)
+    try:
+        return [folder / name for name, about in walk if stat.S_ISREG(about.st_mode) and wants(name)]
+    except (*_GONE, PermissionError):
+        return []
+
+
+def is_link(path: str, about: os.stat_result) -> bool:
+    """Whether ``path`` is a symbolic link, or a junction of Windows that leads to a folder. ``about`` are the
+    properties of the link itself."""
+    if getattr(about, "st_reparse_tag", 0) == _JUNCTION:
+        return not os.path.ismount(path)
+    return stat.S_ISLNK(about.st_mode)
