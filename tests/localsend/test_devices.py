@@ -349,7 +349,7 @@ def test_a_device_announces_itself_three_times_at_its_start_and_in_each_new_netw
 def test_a_description_survives_the_wire():
     phone = RemoteDevice("phone", "::1", 80, False, "AB", "Pixel", "mobile", shares=True)
     assert decode_device(phone.fields(), "::1") == phone
-    assert decode_device({"alias": "old"}, "::1") == RemoteDevice("old", "::1")
+    assert decode_device({"alias": "old"}, "::1") == RemoteDevice("old", "::1", is_old=True)
 
 
 def test_addresses_in_all_usual_forms():

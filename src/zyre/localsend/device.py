@@ -24,13 +24,13 @@ from zyre.files.source import FixedSource
 from zyre.localsend.certificate import Identity
 from zyre.localsend.discovery import Multicast
 from zyre.localsend.http_client import Connection
-from zyre.localsend.http_server import HttpServer, Refusal, Reply, Request
+from zyre.localsend.http_server import HttpServer, Refusal, Reply, Request, Route
 from zyre.localsend.incoming import Accept, Inbox, Offer, PinGuard
 from zyre.localsend.outgoing import Outgoing, tell_end
 from zyre.localsend.sharing import Sharing
 from zyre.localsend.wire import (
     API,
-    OLD_INFO,
+    OLD_PATHS,
     PORT,
     RemoteDevice,
     decode_device,
@@ -96,6 +96,8 @@ class Device(Background):
         self._inbox: Inbox | None = None
         self._sharing: Sharing | None = None
         self._outgoing: list[Outgoing] = []
+        self._undecided: dict[socket.socket, Request] = {}
+        """The offers that wait for the program's answer, and were not withdrawn."""
         self._devices: dict[str, tuple[RemoteDevice, float]] = {}
         self._changed = threading.Condition()
         self._answers = threading.BoundedSemaphore(_MOST_ANSWERS)
@@ -125,16 +127,20 @@ class Device(Background):
         return tuple(one.address for one in interfaces if not one.is_ipv6), allowed
 
     def _listen(self, address: str, port: int) -> HttpServer:
-        routes = {
+        routes: dict[tuple[str, str], Route] = {
             ("GET", "/"): lambda request: self._shared().page(request),
             ("GET", API + "info"): self._on_info,
-            ("GET", OLD_INFO): self._on_info,
             ("POST", API + "register"): self._on_register,
             ("POST", API + "prepare-upload"): self._on_prepare_upload,
             ("POST", API + "upload"): self._on_upload,
             ("POST", API + "cancel"): self._on_cancel,
             ("POST", API + "prepare-download"): lambda request: self._shared().prepare(request),
             ("GET", API + "download"): lambda request: self._shared().download(request),
+            ("GET", OLD_PATHS["info"]): lambda request: Reply.json(self._own.fields(for_old=True)),
+            ("POST", OLD_PATHS["register"]): self._on_register,
+            ("POST", OLD_PATHS["prepare-upload"]): partial(self._on_prepare_upload, is_old=True),
+            ("POST", OLD_PATHS["upload"]): partial(self._on_upload, is_old=True),
+            ("POST", OLD_PATHS["cancel"]): self._on_cancel,
         }
         context = self._identity.server if self._identity else None
         try:
@@ -225,19 +231,25 @@ class Device(Background):
                 return device
         return None
 
-    def _register(self, device: RemoteDevice) -> RemoteDevice | None:
+    def _register(self, device: RemoteDevice, *, only_asks: bool = False) -> RemoteDevice | None:
         """Send the description of this device to another one, which answers with its own description. Returns the other
         device, or None if it does not answer."""
         connection = Connection(device, self._context, _ANSWER)
         try:
-            status, answer = connection.post("register", fields=self._own.fields())
+            own = self._own.fields(for_old=device.is_old)
+            status, answer = (
+                connection.post("info", method="GET") if only_asks else connection.post("register", fields=own)
+            )
+            if status == 404 and not device.is_old:
+                return self._register(replace(device, is_old=True), only_asks=True)
             if status != 200:
                 return None
             found = decode_device(decode_object(answer), device.address, device.port, device.encrypted)
             # The answer does not contain port and protocol. With HTTPS, the fingerprint in it could be false: the
             # digest of the certificate is used instead.
             fingerprint = connection.fingerprint or found.fingerprint
-            return replace(found, port=device.port, encrypted=device.encrypted, fingerprint=fingerprint)
+            found = replace(found, fingerprint=fingerprint, is_old=device.is_old and found.is_old)
+            return replace(found, port=device.port, encrypted=device.encrypted)
         except (OSError, HTTPException, DecodeError):
             return None
         finally:
@@ -310,15 +322,18 @@ class Device(Background):
         return Reply.json(self._own.fields())
 
     def _on_register(self, request: Request) -> Reply:
-        self._note(decode_device(decode_object(request.body.read()), request.address))
-        return Reply.json(self._own.fields())
+        device = decode_device(decode_object(request.body.read()), request.address, encrypted=self._own.encrypted)
+        self._note(device)
+        return Reply.json(self._own.fields(for_old=device.is_old))
 
-    def _on_prepare_upload(self, request: Request) -> Reply:
+    def _on_prepare_upload(self, request: Request, is_old: bool = False) -> Reply:
         self._check_pin(request)
         fields = decode_object(request.body.read())
-        offer = Offer(decode_device(fields.get("info"), request.address), decode_files(fields.get("files")))
+        sender = decode_device(fields.get("info"), request.address, encrypted=self._own.encrypted)
+        offer = Offer(replace(sender, is_old=is_old), decode_files(fields.get("files")))
         if self._inbox is None:
             raise Refusal(403, "this device receives no files now")
+        self._undecided[request.connection] = request
         try:
             transfer = self._inbox.consider(offer)
         except (Refusal, DecodeError):
@@ -326,16 +341,21 @@ class Device(Background):
         except BaseException:  # also SystemExit: otherwise the sender would get no answer
             _log.exception("the function accept= of receive() failed, so the offer is refused")
             raise Refusal(403, "refused by the receiver") from None
+        finally:
+            is_withdrawn = self._undecided.pop(request.connection, None) is None
         transfer.tell_sender = partial(tell_end, offer.device, self._context, transfer.session)
-        if request.is_abandoned:
+        if is_withdrawn or request.is_abandoned:
             transfer.end("cancelled", "cancelled by the sender")
+        if is_old:
+            return Reply.json(transfer.tokens)
         if not transfer.tokens:  # nothing to send: all files arrived in an earlier transfer that was interrupted
             return Reply(204)
         return Reply.json({"sessionId": transfer.session, "files": transfer.tokens})
 
-    def _on_upload(self, request: Request) -> Reply:
+    def _on_upload(self, request: Request, is_old: bool = False) -> Reply:
         try:
-            session, file, token = (request.query[name] for name in ("sessionId", "fileId", "token"))
+            session = "" if is_old else request.query["sessionId"]
+            file, token = request.query["fileId"], request.query["token"]
         except KeyError:
             raise Refusal(400, "the session, the file or the token is missing") from None
         if self._inbox is None:
@@ -345,8 +365,12 @@ class Device(Background):
 
     def _on_cancel(self, request: Request) -> Reply:
         session = request.query.get("sessionId", "")
-        outgoing = next((one for one in self._outgoing if session and one.session == session), None)
-        if outgoing is not None:
+        offers = [one for one in list(self._undecided.values()) if one.address == request.address]
+        outgoing = next((one for one in self._outgoing if one.is_meant(session, request.address)), None)
+        if offers and not session:  # the sender does not know it yet
+            # Of several offers from one computer, that with a closed connection is meant, or else the latest.
+            self._undecided.pop(next((one for one in offers if one.is_abandoned), offers[-1]).connection, None)
+        elif outgoing is not None:
             outgoing.cancel_for_receiver()
         elif self._inbox is not None:
             self._inbox.find(session, request.address).end("cancelled", "cancelled by the sender")
@@ -403,7 +427,7 @@ class Device(Background):
         return True
 
     def _hear(self) -> None:
-        for device, wants_answer in self._multicast.receive():
+        for device, wants_answer in self._multicast.receive(self._own.encrypted):
             if device.fingerprint == self._own.fingerprint:
                 continue
             self._note(device)

@@ -60,7 +60,7 @@ class Multicast:
 
     def say(self, device: RemoteDevice, *, announce: bool) -> None:
         """Send the description of this device to all others. With ``announce``, they answer with theirs."""
-        message = json.dumps({**device.fields(), "announce": announce}).encode()
+        message = json.dumps({**device.fields(), "announce": announce, "announcement": announce}).encode()
         for address in self.addresses:
             try:
                 with open_udp(socket.AF_INET) as sender:
@@ -70,8 +70,9 @@ class Multicast:
             except OSError:  # ignored, because each announcement is sent several times
                 pass
 
-    def receive(self) -> list[tuple[RemoteDevice, bool]]:
-        """Return the devices that have sent their description, each with a flag: whether it expects an answer."""
+    def receive(self, encrypted: bool = True) -> list[tuple[RemoteDevice, bool]]:
+        """Return the devices that have sent their description, each with a flag: whether it expects an answer.
+        ``encrypted`` applies to those of protocol 1, which do not tell it."""
         found = []
         for _ in range(_BATCH):
             try:
@@ -80,7 +81,8 @@ class Multicast:
                 break
             try:
                 fields = decode_object(data)
-                found.append((decode_device(fields, address), fields.get("announce") is True))
+                wants_answer = True in (fields.get("announce"), fields.get("announcement"))
+                found.append((decode_device(fields, address, encrypted=encrypted), wants_answer))
             except DecodeError:  # another program on this port
                 pass
         return found

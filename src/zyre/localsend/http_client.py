@@ -12,7 +12,7 @@ from urllib.parse import urlencode
 
 from zyre.errors import NetworkError
 from zyre.localsend.certificate import fingerprint_of
-from zyre.localsend.wire import API, RemoteDevice
+from zyre.localsend.wire import API, OLD_PATHS, RemoteDevice
 
 __all__ = ["Connection", "OtherDevice"]
 
@@ -45,9 +45,10 @@ class Connection:
     """A connection to a device, reused for several requests. All methods raise OSError, HTTPException."""
 
     def __init__(self, device: RemoteDevice, context: ssl.SSLContext | None, timeout: float) -> None:
+        self._is_old = device.is_old
         if device.encrypted:
             pinned = _PinnedConnection(device.address, device.port, timeout=timeout, context=context or _any_context())
-            pinned.fingerprint = device.fingerprint
+            pinned.fingerprint = "" if device.is_old else device.fingerprint
             self._http: http.client.HTTPConnection = pinned
         else:
             self._http = http.client.HTTPConnection(device.address, device.port, timeout=timeout)
@@ -68,16 +69,17 @@ class Connection:
         query: Mapping[str, str] | None = None,
         fields: Mapping[str, Any] | None = None,
         content: tuple[int, Iterable[bytes]] | None = None,
+        method: str = "POST",
     ) -> tuple[int, bytes]:
-        """Send a POST request with ``fields`` as a JSON object, or with ``content``: a length in bytes, and blocks of
+        """Send a request with ``fields`` as a JSON object, or with ``content``: a length in bytes, and blocks of
         data. Returns the HTTP status and the body of the answer."""
         headers = {"Content-Type": "application/json"}
         body: Any = json.dumps(fields).encode() if fields is not None else b""
         if content is not None:
             length, body = content
             headers = {"Content-Type": "application/octet-stream", "Content-Length": str(length)}
-        path = API + name + (f"?{urlencode(query)}" if query else "")
-        self._http.request("POST", path, body, headers)
+        path = (OLD_PATHS[name] if self._is_old else API + name) + (f"?{urlencode(query)}" if query else "")
+        self._http.request(method, path, body, headers)
         answer = self._http.getresponse()
         return answer.status, answer.read(_LONGEST)
 

@@ -315,8 +315,11 @@ class Inbox(Begun[Incoming]):
 
     def find(self, session: str, address: str) -> Incoming:
         """Return the transfer with this session id. Raises Refusal if there is none, or if its sender has another
-        address."""
+        address. A device of protocol 1 has one transfer, and names no session."""
         transfer = self._transfers.get(session)
+        for one in () if session else list(self._transfers.values()):
+            if one.offer.device.is_old and one.offer.device.address == address:
+                transfer = one
         if transfer is None or transfer.offer.device.address != address:
             raise Refusal(403, "there is no such session")
         return transfer

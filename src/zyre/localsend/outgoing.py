@@ -47,7 +47,14 @@ class Outgoing(Tracked):
         super().__init__(source.size)
         self.device = device
         self.files = tuple(
-            File(readable(one.name), one.size, str(number), _type_of(one.name), one.mtime_ns, stamp=str(one.stamp))
+            File(
+                readable(one.name),
+                one.size,
+                str(number),
+                _type_of(one.name, device),
+                one.mtime_ns,
+                stamp=str(one.stamp),
+            )
             for number, one in enumerate(source.listing())
             if one.size >= 0  # the others are folders
         )
@@ -58,6 +65,8 @@ class Outgoing(Tracked):
         self._have = 0
         self.session = ""
         """The id of this transfer, from the receiver; empty before its answer."""
+        self._is_open = False
+        """Whether the receiver must be told of an early end. An app stays busy with an unanswered offer, too."""
         self._is_cancelled = False
         self._cancelled_by = "the sender"
         self._connection: Connection | None = None
@@ -71,6 +80,11 @@ class Outgoing(Tracked):
         self._is_cancelled = True
         if self._connection is not None:
             self._connection.interrupt()
+
+    def is_meant(self, session: str, address: str) -> bool:
+        """Whether a request from ``address`` refers to this transfer."""
+        is_old_receiver = self.device.is_old and self.device.address == address and not self.ended
+        return session == self.session and (bool(session) or is_old_receiver)
 
     def cancel_for_receiver(self) -> None:
         """End the transfer because the receiver has cancelled it."""
@@ -90,7 +104,7 @@ class Outgoing(Tracked):
             status, why = "gone", f"the connection to {self.device.name} failed: {error or type(error).__name__}"
         if self._is_cancelled and status != "done":
             status, why = "cancelled", f"cancelled by {self._cancelled_by}"
-        if status != "done" and self.session and self._cancelled_by == "the sender":
+        if status != "done" and self._is_open and self._cancelled_by == "the sender":
             is_there = tell_end(self.device, self._context, self.session)
             if is_there and status == "gone":
                 status, why = "failed", f"{self.device.name} ended the transfer"
@@ -143,17 +157,20 @@ class Outgoing(Tracked):
         """Offer the files to the receiver. Returns a token for each accepted file, by the id of the file. The upload of
         a file must contain its token."""
         connection = self._open(_DECISION)
-        fields = {"info": self._own.fields(), "files": {file.id: file.fields() for file in self.files}}
+        self._is_open = True
+        own = self._own.fields(for_old=self.device.is_old)
+        fields = {"info": own, "files": {file.id: file.fields() for file in self.files}}
         try:
             status, answer = connection.post("prepare-upload", {"pin": self._pin} if self._pin else None, fields)
         finally:
             connection.close()
+        self._is_open = status == 200
         if status == 204:  # the receiver needs none of them
             return {}
         if status != 200:
             raise Ended("refused", _why(self.device, status, answer))
         accepted = decode_object(answer)
-        tokens = accepted.get("files")
+        tokens = accepted if self.device.is_old else accepted.get("files")
         if not isinstance(tokens, dict):
             raise DecodeError(f"{self.device.name} answered without tokens")
         self.session = str(accepted.get("sessionId", ""))
@@ -161,7 +178,12 @@ class Outgoing(Tracked):
 
     def _upload(self, connection: Connection, file: File, token: str) -> None:
         query = {"sessionId": self.session, "fileId": file.id, "token": token}
-        status, answer = connection.post("upload", query, content=(file.size, self._blocks(file)))
+        try:
+            status, answer = connection.post("upload", query, content=(file.size, self._blocks(file)))
+        except (ConnectionError, ssl.SSLEOFError):  # a receiver that cannot write a large file does not read its rest
+            if self._is_cancelled or file is self.files[-1]:
+                raise
+            raise _Refused(f"{file.name}: {self.device.name} closed the connection") from None
         if status >= 500 or status == 422:
             raise _Refused(f"{file.name}: {_why(self.device, status, answer)}")
         if status not in (200, 204):
@@ -183,7 +205,7 @@ def tell_end(device: RemoteDevice, context: ssl.SSLContext | None, session: str)
     """Tell the other device that a transfer is cancelled. Returns whether it has answered."""
     connection = Connection(device, context, _GOODBYE)
     try:
-        connection.post("cancel", {"sessionId": session})
+        connection.post("cancel", {"sessionId": session} if session else None)
         return True
     except (OSError, HTTPException):
         return False
@@ -191,8 +213,11 @@ def tell_end(device: RemoteDevice, context: ssl.SSLContext | None, session: str)
         connection.close()
 
 
-def _type_of(name: str) -> str:
-    return mimetypes.guess_type(name)[0] or "application/octet-stream"
+def _type_of(name: str, device: RemoteDevice) -> str:
+    kind = mimetypes.guess_type(name)[0] or "application/octet-stream"
+    if device.is_old:
+        return next((word for word in kind.split("/") if word in ("image", "video", "pdf", "text")), "other")
+    return kind
 
 
 def _why(device: RemoteDevice, status: int, answer: bytes) -> str:

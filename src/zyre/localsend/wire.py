@@ -12,7 +12,8 @@ prepare-download       R     asks for the list of files that the other device sh
 download               R     asks for the content of one of these files
 =====================  ====  ==========================================================================================
 
-S is the sender of files, R their receiver. Apps up to 1.17 look for a device at a known address with ``OLD_INFO``.
+S is the sender of files, R their receiver. Protocol 1 has ``OLD_PATHS`` and no sessions. Apps up to 1.17 still use
+it to look for a device at a known address.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from zyre.errors import DecodeError
 __all__ = [
     "API",
     "GROUP",
-    "OLD_INFO",
+    "OLD_PATHS",
     "PORT",
     "VERSION",
     "File",
@@ -43,7 +44,13 @@ __all__ = [
 
 VERSION: Final = "2.1"
 API: Final = "/api/localsend/v2/"
-OLD_INFO: Final = "/api/localsend/v1/info"
+OLD_PATHS: Final = {
+    "info": "/api/localsend/v1/info",
+    "register": "/api/localsend/v1/register",
+    "prepare-upload": "/api/localsend/v1/send-request",
+    "upload": "/api/localsend/v1/send",
+    "cancel": "/api/localsend/v1/cancel",
+}
 #: UDP and TCP port, and the multicast group. Some phones reject groups outside 224.0.0.0/24.
 PORT: Final = 53317
 GROUP: Final = "224.0.0.167"
@@ -69,20 +76,22 @@ class RemoteDevice:
     """``mobile``, ``desktop``, ``web``, ``headless`` or ``server``."""
     shares: bool = False
     """Whether the device lets others download files."""
+    is_old: bool = False
+    """Whether the device speaks only protocol 1, in which the fingerprint is a random text."""
 
     @property
     def endpoint(self) -> str:
         """Address and port of the device, such as ``192.168.1.20:53317`` or ``[fe80::1%eth0]:53317``."""
         return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
 
-    def fields(self) -> dict[str, Any]:
+    def fields(self, *, for_old: bool = False) -> dict[str, Any]:
         """Return the description of the device, as it is sent in JSON. It contains no address, because receivers see
         from which address the message came."""
         return {
             "alias": self.name,
             "version": VERSION,
             "deviceModel": self.model or None,
-            "deviceType": self.kind,
+            "deviceType": "desktop" if for_old and self.kind not in ("mobile", "web") else self.kind,
             "fingerprint": self.fingerprint,
             "port": self.port,
             "protocol": "https" if self.encrypted else "http",
@@ -158,6 +167,7 @@ def decode_device(fields: object, address: str, port: int = PORT, encrypted: boo
         _text(fields, "deviceModel")[:_LONGEST_NAME],
         _text(fields, "deviceType").lower() or "desktop",
         fields.get("download") is True,
+        _text(fields, "version").startswith("1.") or not (fields.get("version") or fields.get("port")),
     )
 
 
