@@ -4,7 +4,7 @@ import pytest
 
 from zyre.filemq import wire
 from zyre.filemq.server import Read, Server
-from zyre.filemq.wire import CHUNK, Cheezburger, Icanhaz, Nom, Refusal, encode
+from zyre.filemq.wire import CHUNK, OHAI, Cheezburger, Icanhaz, Nom, Refusal, encode
 
 RESYNC = {"RESYNC": "1", "DIGEST": "1"}
 
@@ -223,3 +223,12 @@ def test_a_silent_client_is_forgotten_after_a_minute(now, left):
     folder.say(b"x", wire.OHAI)
     folder.server.forget_silent(now)
     assert folder.server.clients == left
+
+
+def test_a_slow_c_client_still_deletes_a_file_that_has_shrunk_and_grown():
+    server = Server()
+    for message in (OHAI, Icanhaz("/"), Nom(100)):
+        server.receive(b"c", encode(message), 0)
+    for size in (9, 1, 1, 2, 2):
+        server.update({"/a": (size, 0, 0)})
+    assert server.next_job().message.deleted

@@ -72,3 +72,8 @@ def test_any_bytes_are_a_message_or_refused(noise):
 def test_other_versions_and_protocols_are_refused(frame):
     with pytest.raises(DecodeError):
         decode(bytes.fromhex(frame.replace(" ", "")))
+
+
+def test_names_in_an_old_encoding_stay_different():
+    frame = encode(Cheezburger(0, "/caf?"))
+    assert [decode(frame.replace(b"?", byte)).filename for byte in (b"\xe8", b"\xe9")] == ["/caf%E8", "/caf%E9"]

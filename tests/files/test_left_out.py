@@ -3,6 +3,8 @@
 import errno
 import os
 from contextlib import contextmanager
+from itertools import count
+from unittest.mock import Mock
 
 import pytest
 
@@ -19,6 +21,7 @@ from zyre.share.changed_files import Look, Survey
 from zyre.support.folders.changes import Changed
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.limits import WebLimits
+from zyre.web.pages.photos import arrivals
 
 
 def by_send(folder, copy, monkeypatch, accept="always"):
@@ -122,3 +125,15 @@ def test_a_page_names_other_kinds_of_files_briefly_and_once(tmp_path, caplog):
     shared = SharedFolder(write(tmp_path, **dict.fromkeys(names, b"")), WebLimits(), Sharing(endings=(".mp4",)))
     assert shared.files() == shared.files()
     assert caplog.messages == [f"not shown from {tmp_path}: *.nfo, b.vob (this page does not show such files)"]
+
+
+def test_a_photo_is_announced_beside_a_file_that_never_rests(monkeypatch):
+    def files():
+        size = next(sizes)
+        return [{"name": "video", "size": size, "time": 0}, {"name": "photo", "size": min(size, 1), "time": 0}]
+
+    sizes, node = count(), Mock()
+    monkeypatch.setattr(arrivals, "_PAUSE", 0.001)
+    with arrivals.Arrivals(node, "G", Mock(files=files)):
+        until(lambda: node.shout.called)
+    node.shout.assert_called_once_with("G", {"file": "photo"}, codec="json")

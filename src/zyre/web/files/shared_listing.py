@@ -15,9 +15,11 @@ from zyre.support.folders.walk import Walk
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS
 from zyre.web.files.private_files import has_private_name
 
-__all__ = ["PRIVATE", "Listing", "Sharing", "is_among"]
+__all__ = ["LINE_BREAK", "PRIVATE", "Listing", "Sharing", "is_among"]
 
 PRIVATE: Final = "it looks like a hidden file, a backup, a key or a store"
+#: The routes of Starlette match no such name.
+LINE_BREAK: Final = "the name has a line break, so rename it"
 _OTHER_KIND: Final = "this page does not show such files"
 #: If more files of another kind have one ending, such as the raw files of a camera, they are named as ``*.ENDING``.
 _MOST_ALIKE: Final = 10
@@ -74,6 +76,8 @@ class Listing:
         self._shorten()
 
     def _reason(self, name: str, mode: int) -> str:
+        if "\n" in name:
+            return LINE_BREAK
         if stat.S_ISDIR(mode) and not has_private_name(name):
             return "" if self._rules.is_deep else "this page shows no subfolders"
         if not self._rules.shows(name):

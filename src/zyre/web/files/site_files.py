@@ -21,7 +21,7 @@ from zyre.support.markup import url_part
 from zyre.web.files.folder_index import folder_index
 from zyre.web.files.page_sources import CODE_TYPES, PAGE_TYPES, Sources
 from zyre.web.files.private_files import has_private_content, has_private_name
-from zyre.web.files.shared_listing import PRIVATE, is_among
+from zyre.web.files.shared_listing import LINE_BREAK, PRIVATE, is_among
 from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import content_type
 
@@ -125,6 +125,8 @@ class SiteFiles(StaticFiles):
 
     def _why(self, path: str) -> str:
         """Return the reason why a file is not served, or an empty text."""
+        if "\n" in path:
+            return LINE_BREAK
         try:
             found, about = super().lookup_path(path)
             return "a link that leads out of the folder" if about is None else PRIVATE * self._is_private(path, found)

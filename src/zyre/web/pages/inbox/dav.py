@@ -40,8 +40,8 @@ __all__ = ["Dav"]
 #: Names that begin like this belong to zyre. Apps neither see nor write them, and shared folders do not send them.
 _OWN: Final = ".zyre"
 _REPLACED: Final = ".zyre-replaced"
-#: Characters that make the XML of a whole listing invalid.
-_NO_XML: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
+#: Characters that make the XML of a whole listing invalid, and the line break, which no route matches.
+_UNUSABLE: Final = re.compile("[\0-\x08\n\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 #: Number of transfers at the same time.
 _THREADS: Final = 16
 _SANDBOX: Final = [
@@ -91,7 +91,7 @@ class _Folder(FolderResource):  # type: ignore[misc]
     def get_member_names(self) -> list[str]:
         walk = Walk(self._file_path, is_deep=False, needs_utf8=True)
         names = dict(walk)
-        odd = (name for name in names if _is_forbidden(name) or _NO_XML.search(name))
+        odd = (name for name in names if _is_forbidden(name) or _UNUSABLE.search(name))
         reasons = walk.left_out | dict.fromkeys(odd, "WebDAV cannot use this name, so rename it")
         unlisted = self.provider.unlisted
         unlisted.update(unlisted.reasons | {os.path.join(self.path[1:], name): why for name, why in reasons.items()})

@@ -1,0 +1,44 @@
+"""Only ``support.folders`` lists the folders of users, and decides whether a file has changed."""
+
+import re
+
+import pytest
+
+from tests.house.checks import modules
+
+LISTS = (
+    r"\b(scandir|listdir|iterdir|[ir]?glob|fwalk|copytree|make_archive)\(|(?<!ast)\.walk\(|import.*\bwalk\b|watchfiles "
+)
+MAY_LIST = {
+    "cli.start.web.command": "looks for names to correct a typing error, and opens nothing",
+    "compute.scratch": "its own temporary folders",
+    "compute.worker_process": "/proc",
+    "engine.network.interfaces": "/sys",
+    "engine.transport.descriptor_budget": "/dev/fd",
+    "engine.transport.tcp_options": "/proc",
+    "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",
+    "files.partial": "its own partial files, which the reader hides",
+    "share.disk": "its own control folder",
+    "share.watching": "only tells when to list the folder",
+    "support.inherited": "/dev/fd",
+    "web.pages.review.other_writers": "/proc",
+    "web.site.app": "files of the package",
+}
+MAY_COMPARE = {
+    "files.landing": "compares a copy with the time of its original",
+    "files.outside_changes": "sets a time of its own as a seal",
+    "files.source": "recognizes a renamed file",
+    "share.disk": "sets the times of received files",
+    "share.index": "recognizes a copy of its own index",
+    "filemq.inbox": "stores the time of a received file",
+}
+
+
+@pytest.mark.parametrize(
+    ("pattern", "allowed"), [(LISTS, MAY_LIST), (r"st_[mc]time_ns", MAY_COMPARE)], ids=["list", "time"]
+)
+def test_other_modules_need_a_reason(pattern, allowed):
+    words = ("dir(", "glob(", "walk", "tree(", "archive(", "watchfiles", "time_ns")  # faster than the pattern
+    texts = {name: path.read_text() for name, path in modules().items() if not name.startswith("support.folders")}
+    found = {name for name, text in texts.items() if any(word in text for word in words) and re.search(pattern, text)}
+    assert found == allowed.keys()
