@@ -8,11 +8,8 @@ import pytest
 from tests.cli.command import Command
 from tests.files.conftest import write
 from tests.files.test_left_out import publishing
-from tests.pages.content import photo
-from tests.pages.host import Guest, Host
 from tests.share.hall import SteppedHall
 from tests.support.nodes import until, unused_port
-from tests.web.conftest import home  # noqa: F401, a fixture
 from zyre.errors import DecodeError
 from zyre.filemq import subscribe
 from zyre.filemq.inbox import Inbox
@@ -107,12 +104,3 @@ def test_a_transfer_into_the_sent_folder_does_not_list_its_copy(data):
     source = Source([write(data, **{"data/b": b""})])
     write(data / "inbox", **{"data/a": b"a", ".zyre-1.part": b""})
     assert [entry.name for entry in source.listing(1) if entry.size >= 0] == ["data/a", "data/data/b"]
-
-
-@pytest.mark.slow
-def test_a_page_does_not_show_its_previews_from_a_store_in_its_folder(data):
-    photo(data / "a.jpg")
-    with Host("review", data, "--store", data / "store", port=unused_port()) as host, Guest(host.url) as guest:
-        assert guest.post("preview", name="a.jpg").is_success
-        assert list((data / "store").rglob("*.jpg"))
-        assert [file["name"] for file in guest.file().json()] == ["a.jpg"]

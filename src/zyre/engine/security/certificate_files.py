@@ -161,7 +161,7 @@ class CertificateStore:
             _raise_if_temporary(error)
             return []
         for name, failure in walk.unread.items():
-            if not name.endswith(_USUAL_SUFFIX):  # one damaged file must not keep withdrawn certificates valid
+            if os.path.isdir(self.directory / name):  # one damaged file must not keep withdrawn certificates valid
                 _raise_if_temporary(failure)
         self._left_out.update(walk.left_out)
         return [(path, file_state(path)) for path in paths]

@@ -77,7 +77,7 @@ class Walk:
                 if not isinstance(error, _GONE):
                     self.left_out[name] = reason_of(error)
         if not os.path.samestat(before, os.stat(self._start)):  # the missing files must not count as deleted
-            raise FileNotFoundError(errno.ENOENT, "its drive was disconnected", self._start)
+            raise OSError(errno.ESTALE, "it was replaced, or its drive was disconnected", self._start)
 
     def _names_in(self, folder: str) -> list[str]:
         """Return the entries of a folder, the first one last."""

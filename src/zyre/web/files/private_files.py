@@ -24,7 +24,6 @@ _NAMES: Final = re.compile(
     | .*\.(identity(\.spare)?|eventlogs|jobs)       # files of a node beside its store
     | .*\.\w+-(wal|shm|journal|commits|repair.*)    # files of SQLite beside a database
     | .*\.damaged(-\w+)*                            # a damaged store or secret that zyre has kept
-    | zyre-data                                     # stores of a site, with previews and converted films
     | __pycache__
     """,
     re.VERBOSE | re.IGNORECASE | re.DOTALL,
