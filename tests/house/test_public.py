@@ -36,7 +36,7 @@ PUBLIC = {
     "Access", "Certificate", "load_certificate", "new_certificate", "save_certificate",
     # errors
     "ZyreError", "UsageError", "Timeout", "PeerError", "ResourceError", "Closed",
-    "InvalidName", "InvalidPeer", "InvalidEndpoint", "InvalidFrame", "InvalidConfig",
+    "InvalidName", "InvalidPeer", "InvalidEndpoint", "InvalidFrame", "InvalidType", "InvalidConfig",
     "InvalidKey", "InvalidPayload", "PayloadError",
     "NodeNotStarted", "NodeStopped", "WouldBlock", "RecvTimeout", "NetworkError", "NoInterface", "AddressInUse",
     "IdentityInUse", "PeerTimeout", "BarrierBroken", "GroupTimeout", "LockTimeout", "DecodeError", "GossipClosed",

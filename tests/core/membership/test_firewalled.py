@@ -4,7 +4,8 @@ import pytest
 
 from tests.core.rig import Foreign, Rig, names, read
 from zyre.config import Limits
-from zyre.core.effects import LinkRefused, OpenLink, Send, Warn
+from zyre.core.effects import LinkRefused, OpenLink, Probe, Send, Warn
+from zyre.core.states import READY
 from zyre.wire import zre
 from zyre.wire.extensions import EXTENSION_HEADER
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation, read_dialled
@@ -27,6 +28,8 @@ def refusing(rig, number=1, hellos=2, reason="unreachable"):
     for _ in range(2):
         rig.machine.receive_report(LinkRefused(peer.link), rig.now)
         rig.run_for(0.25)
+        if hellos > 1 and rig.state(peer.id) is READY:
+            peer.beacon()
     assert rig.events()[-1].reason == reason
     rig.effects()
     return peer
@@ -66,12 +69,12 @@ def test_an_answer_its_own_challenge_or_a_restart_admit_the_peer(rig, proof):
     assert of_kind(Warn, rig.effects()) == []
 
 
-def test_a_firewall_that_drops_connections_is_named_at_the_third_hello(rig):
-    peer, warnings = Foreign(rig), []
+def test_the_third_hello_causes_a_warning_and_each_further_one_a_probe(rig):
+    peer, reactions = Foreign(rig), []
     for _ in range(4):
         hello(peer)
-        warnings.append(len(of_kind(Warn, rig.effects())))
-    assert warnings == [0, 0, 1, 0]
+        reactions.append(names(of_kind(Warn | Probe, rig.effects())))
+    assert reactions == [[], [], ["Warn", "Probe"], ["Probe"]]
 
 
 def test_no_more_processes_are_remembered_than_a_node_may_have_peers(rig):

@@ -507,9 +507,10 @@ class Membership(Part):
         the peer counts the messages on it.
         """
         if not hello_fields.is_answer:
+            self.reopen(record, hello_fields.endpoint, hello_fields.dialled)
             if record.only_greets:
                 self._firewalled.warn(record, record.name)
-            self.reopen(record, hello_fields.endpoint, hello_fields.dialled)
+                self._delivery.effects.append(Probe(record.link, record.endpoint.text))
         dialled = self.dialling.claim_answer(record.peer, hello_fields.answered) if hello_fields.answered else None
         if dialled is not None:
             self._relink(record, dialled.endpoint, dialled.link)

@@ -63,11 +63,11 @@ class Verification(Part):
 
     def _on_refused(self, report: LinkRefused, now: float) -> None:
         """Handle a refused connection attempt. The second one means that the peer has crashed, unless it was heard in
-        between."""
+        between. A peer that only repeats its HELLO is behind a firewall, so its signs of life do not count."""
         record = self._directory.at_link(report.link)
         if record is None or record.state is not READY:
             return
-        if record.verified_at == NEVER or self._was_heard_since(record):
+        if record.verified_at == NEVER or (self._was_heard_since(record) and not record.only_greets):
             record.heard_mark = record.quiet_at, record.received
             record.verified_at = now + self._wait
             self._timers.add(record.verified_at, Recheck(record))
