@@ -17,6 +17,7 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.errors import CallError, NoQuorum, PeerGone, RequestTimeout, ServiceBusy
 from zyre.identity import PeerId
 from zyre.support.closing import Closing
+from zyre.support.deadline import seconds_until
 
 __all__ = ["Answers", "BaseAnswers", "NewParker", "ask_peer", "in_thread", "request", "run"]
 
@@ -132,14 +133,8 @@ async def _send(
         host.sending.on_room(parker.wake)
         if _was_sent(calls.ask_peer(inquiry, peer, deadline - host.now(), content), inquiry, peer):
             return
-        if not await parker.park(_time_left(calls, deadline)):
+        if not await parker.park(seconds_until(calls.host.now, deadline)):
             raise RequestTimeout(inquiry.service, inquiry.named(peer), timeout)
-
-
-def _time_left(calls: Calls, deadline: float) -> float | None:
-    """Seconds until the deadline; None if there is none."""
-    left = deadline - calls.host.now()
-    return None if left == float("inf") else max(0.0, left)
 
 
 async def _wait(calls: Calls, inquiry: Inquiry, seen: int, deadline: float, new_parker: NewParker) -> bool:
@@ -151,7 +146,7 @@ async def _wait(calls: Calls, inquiry: Inquiry, seen: int, deadline: float, new_
         calls.host.attend()
         woken = False
         try:
-            woken = await parker.park(_time_left(calls, deadline))
+            woken = await parker.park(seconds_until(calls.host.now, deadline))
         finally:
             if not woken:
                 calls.unpark(inquiry)

@@ -8,26 +8,27 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from zyre.clock.barriers import Wait
 from zyre.clock.events import Jumped, event_of
 from zyre.clock.machine import GROUP, ClockMachine
 from zyre.clock.schedule import Timed
-from zyre.core.host import Life, Waker, why_not
+from zyre.core.host import Host, Life, why_not
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.timers import NEVER
 from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
-from zyre.errors import BarrierBroken, InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout, UsageError, WouldBlock
+from zyre.errors import BarrierBroken, InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker, take_in_task, take_in_thread
 from zyre.services.absence import add_refusal
+from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
-from zyre.support.deadline import deadline_of
-from zyre.support.signals import ShieldedLock
+from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_title
 
 if TYPE_CHECKING:
@@ -122,7 +123,7 @@ class Clock:
         passed them to nodes that keep them until their moments."""
         schedule = self._machine.schedule
         with suppress(RecvTimeout), self._place(lambda: not schedule.has_own or None) as place:
-            take_in_thread(place.take, place, self._host, timeout)
+            take_in_thread(place.get_nowait, place, self._host, timeout)
         with self._runner.use() as machine:
             machine.hand_over(is_ending=True)
 
@@ -302,12 +303,12 @@ class Clock:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
         with self._barrier(key, size) as (place, wait):
             try:
-                return take_in_thread(place.take, place, self._host, self._until(deadline))
+                return take_in_thread(place.get_nowait, place, self._host, seconds_until(self._host.now, deadline))
             except RecvTimeout:
                 if wait.start == NEVER:
                     raise
             # The start is decided, and other nodes may rely on it already. So wait for it, at most 0.2 s more.
-            return take_in_thread(place.take, place, self._host, None)
+            return take_in_thread(place.get_nowait, place, self._host, None)
 
     async def barrier_async(self, group: str, name: str, size: int, timeout: float | None = None) -> float:
         """Like ``barrier``, for a task of asyncio or trio."""
@@ -325,11 +326,13 @@ class Clock:
             raise self._broken(key, self._machine.barriers.alone(size)) from None
         with self._barrier(key, size, guest) as (place, wait):
             try:
-                return await take_in_task(place.take, place, self._host.now, self._until(deadline))
+                return await take_in_task(
+                    place.get_nowait, place, self._host.now, seconds_until(self._host.now, deadline)
+                )
             except RecvTimeout:
                 if wait.start == NEVER:
                     raise
-            return await take_in_task(place.take, place, self._host.now, None)  # as in ``barrier``
+            return await take_in_task(place.get_nowait, place, self._host.now, None)  # as in ``barrier``
 
     def _approach(self, group: str, name: str, size: int) -> tuple[str, str]:
         if isinstance(size, bool) or not isinstance(size, int) or not 1 <= size <= _MOST_NODES:
@@ -341,9 +344,6 @@ class Clock:
             self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_in(group))))
         self._host.join(group)
         return key
-
-    def _until(self, deadline: float | None) -> float | None:
-        return None if deadline is None else max(0.0, deadline - self._host.now())
 
     @contextmanager
     def _barrier(
@@ -380,21 +380,21 @@ class Clock:
         """Wait until the clock is ``settled``, and return the time. Raises RecvTimeout, NodeNotStarted,
         NodeStopped."""
         with self._place(lambda: self.settled or None) as place:
-            take_in_thread(place.take, place, self._host, timeout)
+            take_in_thread(place.get_nowait, place, self._host, timeout)
         return self.now()
 
     async def wait_async(self, timeout: float | None = None) -> float:
         """Like ``wait``, for a task of asyncio or trio."""
         await checkpoint()
         with self._place(lambda: self.settled or None) as place:
-            await take_in_task(place.take, place, self._host.now, timeout)
+            await take_in_task(place.get_nowait, place, self._host.now, timeout)
         return self.now()
 
     @contextmanager
     def _place(self, question: Callable[[], T | None]) -> Iterator[_Place[T]]:
         if self._host.life is Life.NEW:
             raise NodeNotStarted("clock.wait")
-        place = _Place(self, question)
+        place = _Place(self._host, question)
         with self._runner.use():  # at the end of this block, ``question`` is called
             self._places.append(place)
         try:
@@ -442,52 +442,20 @@ class Clock:
         return f"<Clock {self.now():.6f} {place if error < float('inf') else 'not synchronized'}>"
 
 
-class _Place(Generic[T]):
+class _Place(Feed[T]):
     """One thread or task that waits for a result. ``question`` is called after each change of the clock, and returns
     the result, or None if there is none yet."""
 
-    def __init__(self, clock: Clock, question: Callable[[], T | None]) -> None:
-        self._clock = clock
+    def __init__(self, host: Host, question: Callable[[], T | None]) -> None:
+        super().__init__(host)
         self._question = question
-        self._mutex = ShieldedLock()
-        self._waker: Waker | None = None
-        self._result: T | BaseException | None = None
 
     def look(self) -> None:
         """Call ``question``, and end the wait if there is a result. The caller must hold the lock of the state
         machine."""
-        if self._result is None:
-            try:
-                self._result = self._question()
-            except Exception as error:  # raised in the thread that waits
-                self._result = error
-        if self._result is not None or self._clock._host.life.over:
-            with self._mutex:
-                waker, self._waker = self._waker, None
-            if waker is not None:
-                waker()
-
-    def take(self) -> T:
-        """Return the result. Raises WouldBlock if there is none yet, NodeStopped if there will be none."""
-        if isinstance(self._result, BaseException):
-            raise self._result
-        if self._result is not None:
-            return self._result
-        if self._clock._host.life.over:
-            raise NodeStopped("clock")
-        raise WouldBlock
-
-    def park(self, waker: Waker) -> bool:
-        """Store the function ``waker``, which is called once when there is a result. Returns False if there is one
-        already."""
-        with self._mutex:
-            self._waker = waker
-        if self._result is None and not self._clock._host.life.over:
-            return True
-        self.unpark(waker)
-        return False
-
-    def unpark(self, waker: Waker) -> None:
-        """Remove the function that ``park`` has stored, because the thread or task does not wait any more."""
-        with self._mutex:
-            self._waker = None
+        if self.is_closed:
+            return
+        if (result := self._question()) is not None:
+            self.put(result)
+        if result is not None or self._host.life.over:
+            self.close(partial(NodeStopped, "clock"))

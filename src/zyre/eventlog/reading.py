@@ -19,7 +19,7 @@ from zyre.eventlog.wire import Batch, StreamKey
 from zyre.identity import PeerId
 from zyre.node.waiting import TURN, checkpoint
 from zyre.services.feed import Feed
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, seconds_until
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
@@ -186,7 +186,7 @@ class Reading:
     def _next_wait(self, deadline: float | None) -> tuple[float | None, bool]:
         """Return how many seconds to wait for new records, and whether this wait ends with the caller's timeout. With
         ``order="time"``, it can end earlier, because records that were held back must then be returned."""
-        left = None if deadline is None else max(0.0, deadline - self._host.now())
+        left = seconds_until(self._host.now, deadline)
         if self._order is None:
             return left, True
         self._planned = self._order.next_at

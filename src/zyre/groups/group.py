@@ -16,7 +16,7 @@ from zyre.node.receipts import Receipts
 from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Leadership, Peer, Roster
 from zyre.services.group_limit import GroupLimit
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -183,7 +183,7 @@ class Group(BaseGroup):
         with self.changes() as changes:
             while len(changes.members) < members:
                 try:
-                    changes.get(None if deadline is None else max(0.0, deadline - clock()))
+                    changes.get(seconds_until(clock, deadline))
                 except RecvTimeout:
                     raise GroupTimeout(self.name, members, len(changes.members)) from None
         return self.members
@@ -255,7 +255,7 @@ class AsyncGroup(BaseGroup):
         with self.changes() as changes:
             while len(changes.members) < members:
                 try:
-                    await changes.get(None if deadline is None else max(0.0, deadline - clock()))
+                    await changes.get(seconds_until(clock, deadline))
                 except RecvTimeout:
                     raise GroupTimeout(self.name, members, len(changes.members)) from None
         return self.members

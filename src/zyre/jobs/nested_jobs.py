@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from weakref import ref
 
 from zyre.errors import UsageError
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, seconds_until
 
 if TYPE_CHECKING:
     from zyre.jobs.job import Job
@@ -62,7 +62,7 @@ def pieces(ticket: Ticket, timeout: float | None) -> Iterator[float | None]:
                 )
                 job.fail(error, retry=False)
                 raise error
-            left = None if deadline is None else max(0.0, deadline - now())
+            left = seconds_until(now, deadline)
             yield _LOOK if left is None else min(left, _LOOK)
             if left == 0.0:
                 return

@@ -31,7 +31,7 @@ from zyre.node.handlers import HANDLED, call_handlers
 from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts
 from zyre.node.waiting import TURN, AsyncParker, call_in_thread, checkpoint, new_async_parker, send_when_free
 from zyre.payload import Codec, Frame, encode_content
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -395,7 +395,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
                 if taken is not None:
                     await self._dispatch(*taken)
                 else:
-                    await self._wait(None if deadline is None else max(0.0, deadline - self._host.now()))
+                    await self._wait(seconds_until(self._host.now, deadline))
             except NodeStopped:
                 if not self._host.life.over:  # a registered function has used another node that has stopped
                     raise

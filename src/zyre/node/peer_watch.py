@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any, Final
 
 from zyre.core.host import Host, Life, why_ended, why_not
@@ -54,15 +56,19 @@ class _PeerWatch(Attention):
             raise WouldBlock
         return found
 
-    def close(self) -> None:
-        """Stop following the node's events."""
-        self._host.unsubscribe(self)
 
-    def timeout(self, seconds: float | None) -> PeerTimeout:
-        """The exception for a peer that did not appear."""
-        wanted = self._peer if isinstance(self._peer, str) else str(PeerId.parse(self._peer))
-        names = sorted({peer.name for peer in self._host.roster})
-        return PeerTimeout(wanted, seconds or 0.0, tuple(names[:_NAMES]))
+@contextmanager
+def _watching(host: Host, peer: object, timeout: float | None) -> Iterator[_PeerWatch]:
+    """Watch for a peer while the caller waits for ``timeout`` seconds. Converts RecvTimeout to PeerTimeout."""
+    watch = _PeerWatch(host, peer)
+    try:
+        yield watch
+    except RecvTimeout:
+        wanted = peer if isinstance(peer, str) else str(PeerId.parse(peer))
+        names = sorted({other.name for other in host.roster})
+        raise PeerTimeout(wanted, timeout or 0.0, tuple(names[:_NAMES])) from None
+    finally:
+        host.unsubscribe(watch)
 
 
 def wait_in_thread(host: Host, peer: object, timeout: float | None) -> Peer:
@@ -72,13 +78,8 @@ def wait_in_thread(host: Host, peer: object, timeout: float | None) -> Peer:
             return wait_in_thread(host, peer, SILENCE)
         except PeerTimeout as cause:
             explain_wait(cause)
-    watch = _PeerWatch(host, peer)
-    try:
+    with _watching(host, peer, timeout) as watch:
         return take_in_thread(watch.get_nowait, watch, host, timeout)
-    except RecvTimeout:
-        raise watch.timeout(timeout) from None
-    finally:
-        watch.close()
 
 
 async def wait_in_task(host: Host, peer: object, timeout: float | None) -> Peer:
@@ -88,10 +89,5 @@ async def wait_in_task(host: Host, peer: object, timeout: float | None) -> Peer:
             return await wait_in_task(host, peer, SILENCE)
         except PeerTimeout as cause:
             explain_wait(cause)
-    watch = _PeerWatch(host, peer)
-    try:
+    with _watching(host, peer, timeout) as watch:
         return await take_in_task(watch.get_nowait, watch, host.now, timeout)
-    except RecvTimeout:
-        raise watch.timeout(timeout) from None
-    finally:
-        watch.close()

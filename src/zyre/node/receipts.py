@@ -6,13 +6,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from zyre.core.host import Host
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.node.waiting import new_async_parker
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, seconds_until
 
 __all__ = ["REFUSED", "TAKEN", "Receipt", "Receipts"]
 
@@ -70,10 +70,6 @@ class Receipt:
         for waker in wakers:
             waker()
 
-    def _park(self, waker: Callable[[], object]) -> bool:
-        self._wakers.append(waker)
-        return self.fate is None
-
     def wait(self, timeout: float | None = None) -> Fate | None:
         """Wait until it is known what became of the message. Returns None after ``timeout`` seconds; by default, there
         is no limit.
@@ -106,7 +102,7 @@ class Receipt:
             self._wakers.append(parker.wake)
             if done():  # the condition has become true since the check above
                 return
-            if not parker.park(None if deadline is None else max(0.0, deadline - self._host.now())):
+            if not parker.park(seconds_until(self._host.now, deadline)):
                 if parker.wake in self._wakers:
                     self._wakers.remove(parker.wake)
                 return
@@ -115,23 +111,23 @@ class Receipt:
         return self._settled().__await__()
 
     async def _settled(self) -> Fate:
-        while self.fate is None:
-            parker = new_async_parker()
-            if self._park(parker.wake):
-                await parker.park(None)
-        return self.fate
+        await self._wait_async(lambda: self.fate is not None)
+        return cast("Fate", self.fate)
 
     async def until_stored(self) -> bool:
         """Wait until a durable message is on disk, in a task of asyncio or trio.
 
         Returns False if the disk could not store the message.
         """
-        while not self._is_stored_or_over():
+        await self._wait_async(self._is_stored_or_over)
+        return self.stored
+
+    async def _wait_async(self, done: Callable[[], bool]) -> None:
+        while not done():
             parker = new_async_parker()
             self._wakers.append(parker.wake)
-            if not self._is_stored_or_over():
+            if not done():
                 await parker.park(None)
-        return self.stored
 
     def __repr__(self) -> str:
         return f"<Receipt {'pending' if self.fate is None else self.fate.value}>"

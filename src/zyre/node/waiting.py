@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any, Final, Protocol, TypeVar
 
-from zyre.core.host import Host, Parker, Waker
+from zyre.core.host import Host, Parker, Place
 from zyre.core.messaging.outcome import Outcome
 from zyre.engine.receiving.loop_reader import READING, AsyncParker, LoopReader
 from zyre.engine.threads import spawn
@@ -21,8 +21,7 @@ __all__ = [
     "SILENCE",
     "TURN",
     "AsyncParker",
-    "Clock",
-    "Place",
+    "Timekeeper",
     "call_in_thread",
     "checkpoint",
     "explain_wait",
@@ -49,19 +48,7 @@ def explain_wait(cause: Exception) -> None:
     _log.warning("still waiting: %s", str(cause).removeprefix("timeout: "))
 
 
-class Place(Protocol):
-    """Something for which a thread or task can wait, such as a queue."""
-
-    def park(self, waker: Waker) -> bool:
-        """Arrange that ``waker`` is called once when an item is available. Returns False if an item is already there;
-        then ``waker`` is not called.
-        """
-
-    def unpark(self, waker: Waker) -> None:
-        """Undo ``park``: ``waker`` is no longer called."""
-
-
-class Clock(Protocol):
+class Timekeeper(Protocol):
     """The clock by which a thread waits. It is real, or that of a simulation."""
 
     def now(self) -> float:
@@ -207,7 +194,7 @@ async def send_when_free(host: Host, peer: PeerId, send: Callable[[], Outcome]) 
             host.sending.shed(peer)
 
 
-def take_in_thread(take: Callable[[], T], place: Place, clock: Clock, timeout: float | None) -> T:
+def take_in_thread(take: Callable[[], T], place: Place, clock: Timekeeper, timeout: float | None) -> T:
     """Call ``take`` until it does not raise WouldBlock, and return its result. In between, wait in this thread until
     ``place`` has an item.
 

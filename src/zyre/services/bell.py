@@ -53,7 +53,7 @@ class Bell:
 
 
 class BellWait:
-    """One thread or task that waits for a condition. Implements zyre.node.waiting.Place."""
+    """One thread or task that waits for a condition. Implements zyre.core.host.Place."""
 
     def __init__(self, bell: Bell, condition: Callable[[], bool]) -> None:
         self._bell = bell

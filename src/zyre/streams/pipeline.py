@@ -12,11 +12,13 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Generic, Protocol, TypeVar
 
-from zyre.core.host import Host, Parker, Waker
+from zyre.core.host import Host, Waker
+from zyre.core.timers import NEVER
 from zyre.engine.threads import ThreadParker
 from zyre.errors import NodeStopped, RecvTimeout
 from zyre.events import Event
 from zyre.node.handlers import call_handlers
+from zyre.node.waiting import Timekeeper
 
 __all__ = [
     "Ended",
@@ -29,13 +31,11 @@ __all__ = [
     "Source",
     "Step",
     "Stepped",
-    "Timekeeper",
 ]
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
 
-NEVER = float("inf")
 
 #: Number of items that one call of ``poll`` may filter out before it raises NotYet. Otherwise a flood of unwanted items
 #: would block time limits and other tasks.
@@ -48,16 +48,6 @@ class NotYet(Exception):
 
 class Ended(Exception):
     """Raised by a source that will never have another item."""
-
-
-class Timekeeper(Protocol):
-    """The clock of a source, in real or simulated time. Threads can wait by this clock."""
-
-    def now(self) -> float:
-        """Seconds since a fixed moment."""
-
-    def new_parker(self) -> Parker:
-        """An object with which the calling thread can wait once."""
 
 
 class RealTime:

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 from zyre.errors import InvalidConfig
 from zyre.events import Event
 from zyre.node.handlers import matcher, require_kinds
-from zyre.node.waiting import TURN, checkpoint, new_async_parker
+from zyre.node.waiting import TURN, Timekeeper, checkpoint, new_async_parker
 from zyre.streams.pipeline import (
-    NEVER,
     Each,
     Ended,
     Every,
@@ -24,8 +23,8 @@ from zyre.streams.pipeline import (
     Stepped,
     Take,
     TakeWhile,
-    Timekeeper,
 )
+from zyre.support.deadline import seconds_until
 
 if TYPE_CHECKING:
     from zyre.node import BaseNode
@@ -174,11 +173,6 @@ def _require_seconds(seconds: object) -> None:
         raise InvalidConfig(f"the time must be a number of seconds above 0, not {seconds!r}")
 
 
-def _seconds_left(source: Source[Any]) -> float | None:
-    deadline = source.next_at()
-    return None if deadline == NEVER else max(0.0, deadline - source.time.now())
-
-
 class Stream(_Pipeline[T]):
     """A stream of events for threads: an iterator that waits for its next item."""
 
@@ -207,7 +201,7 @@ class Stream(_Pipeline[T]):
             parker = source.time.new_parker()
             if source.park(parker.wake):
                 try:
-                    parker.park(_seconds_left(source))
+                    parker.park(seconds_until(source.time.now, source.next_at()))
                 finally:
                     source.unpark(parker.wake)
 
@@ -247,6 +241,6 @@ class AsyncStream(_Pipeline[T]):
                 await checkpoint()
                 continue
             try:
-                await parker.park(_seconds_left(source))
+                await parker.park(seconds_until(source.time.now, source.next_at()))
             finally:
                 source.unpark(parker.wake)

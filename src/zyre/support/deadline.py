@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from numbers import Real
 from threading import TIMEOUT_MAX
 
 from zyre.errors import InvalidConfig, InvalidType
 
-__all__ = ["deadline_of", "require_seconds", "wait_limit"]
+__all__ = ["deadline_of", "require_seconds", "seconds_until", "wait_limit"]
 
 
 def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None:
@@ -40,3 +41,8 @@ def require_seconds(timeout: object, name: str = "timeout") -> None:
         raise InvalidType(f"{name} is {timeout!r}; it must be a number of seconds, such as 2.0") from None
     if timeout != timeout:
         raise InvalidConfig(f"{name} is nan; it must be a number of seconds, such as 2.0")
+
+
+def seconds_until(now: Callable[[], float], deadline: float | None) -> float | None:
+    """The rest of a timeout, at least 0; None if there is no limit."""
+    return None if deadline is None or deadline == inf else max(0.0, deadline - now())
