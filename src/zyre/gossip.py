@@ -13,7 +13,7 @@ import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
 from copy import deepcopy
 from types import TracebackType
-from typing import TypeVar
+from typing import Self
 
 import zmq
 
@@ -43,6 +43,7 @@ from zyre.node.waiting import checkpoint, new_async_parker, take_in_task
 from zyre.security.access_rules import ANYONE, Access
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
+from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.disk.textfiles import user_path
 from zyre.wire.discovery.zgossip import MOST_KEY
@@ -51,8 +52,6 @@ from zyre.wire.zpl import Setting
 __all__ = ["AsyncGossip", "BaseGossip", "Delivery", "Gossip"]
 
 _log = logging.getLogger("zyre.gossip")
-
-Self = TypeVar("Self", bound="BaseGossip")
 
 
 class BaseGossip:
@@ -317,7 +316,7 @@ class BaseGossip:
         return f"<{type(self).__name__} {self._host.name} {state}>"
 
 
-class Gossip(BaseGossip):
+class Gossip(BaseGossip, Closing):
     """A gossip service: it shares key-value pairs (tuples) with other services.
 
         with zyre.Gossip("settings") as gossip:
@@ -371,14 +370,6 @@ class Gossip(BaseGossip):
         finally:  # stop the service even if Ctrl-C has interrupted the wait
             self._host.close(timeout)
 
-    def __enter__(self: Self) -> Self:
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        self.close()
-
 
 class AsyncGossip(BaseGossip):
     """A gossip service for asyncio and trio: it shares key-value pairs (tuples) with other services.
@@ -420,7 +411,7 @@ class AsyncGossip(BaseGossip):
             self._host.close(timeout)
         await checkpoint()
 
-    async def __aenter__(self: Self) -> Self:
+    async def __aenter__(self) -> Self:
         await checkpoint()
         return self
 

@@ -73,4 +73,4 @@ def test_invalid_messages_are_counted():
     ((_, (head, body)),) = one.service.outbox
     for frames in [(), (head,), (head[:9], body), (b"\x02" + head[1:], body), (head, body[:2])]:
         other.service.receive(one.peer, frames, 0.0)
-    assert other.service.invalid == 5
+    assert other.service.refused == 5

@@ -51,7 +51,7 @@ def test_damaged_messages_change_nothing():
         frames[place] = bytes(frame)
         issuer.machine.receive(stranger, tuple(frames), world.now)
         issuer.machine.before_sending(world.now)
-    assert issuer.machine.invalid > 1000
+    assert issuer.machine.refused > 1000
     assert issuer.machine.failure == ""
     world.put_jobs("issuer 1", 10)
     world.check()

@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from numbers import Real
-from typing import Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls.incoming_requests import Job, Service, Serving
 from zyre.calls.pending import Asking, Inquiry
@@ -45,6 +45,9 @@ from zyre.large_content import frames_of
 from zyre.payload import Codec, codec_of, encode_frames, encode_objects
 from zyre.support.plain_text import text_of
 from zyre.valid_names import check_service
+
+if TYPE_CHECKING:
+    from zyre.calls.async_services import Runner
 
 __all__ = ["Calls", "require_count"]
 
@@ -82,11 +85,6 @@ class _Nobody:
     def settle(self, fate: Fate) -> None: ...
 
     def store(self) -> None: ...
-
-
-class Runner(Protocol):
-    def launch(self, calls: Calls) -> None:
-        """Run the waiting requests for coroutine functions. Any thread may call this."""
 
 
 class Calls:

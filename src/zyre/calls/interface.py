@@ -44,7 +44,7 @@ class _Question(NamedTuple):
     timeout: float
 
 
-def _check_arguments(peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool) -> None:
+def _check_arguments(peer: Any, service: Any, group: str | None, one: bool) -> None:
     """Check that a request names either a peer, or a group and ``one``. Raises UsageError, and TypeError as Python does
     for missing arguments."""
     if group is not None and not one:
@@ -60,13 +60,13 @@ def _check_arguments(peer: Any, service: Any, frames: tuple[Any, ...], group: st
 class Offering:
     """Lets a node offer services to its peers. Node and AsyncNode inherit from it."""
 
+    _host: Host
     _last_messages: LastMessages
     _runner: Runner | None = None
     #: Whether services may be coroutine functions.
     _has_loop = False
 
-    def _attach_calls(self, host: Host, config: NodeConfig) -> None:
-        self._calls_host = host
+    def _attach_calls(self, config: NodeConfig) -> None:
         self._calls_config = config
         self._calls_guard = threading.Lock()
         self._made_calls: Calls | None = None
@@ -82,15 +82,15 @@ class Offering:
             with self._calls_guard:
                 calls = self._made_calls
                 if calls is None:
-                    calls = Calls(self._calls_host, self._calls_config.limits, self._runner)
+                    calls = Calls(self._host, self._calls_config.limits, self._runner)
                     self._last_messages.add(calls.finish)
                     self._made_calls = calls
         return calls
 
     def _require_running(self, method: str) -> None:
-        if self._calls_host.life is not Life.RUNNING:
-            with self._calls_host.calling(method):  # raises the error of a stopped, killed or forked node
-                raise why_not(self._calls_host.life, method)
+        if self._host.life is not Life.RUNNING:
+            with self._host.calling(method):  # raises the error of a stopped, killed or forked node
+                raise why_not(self._host.life, method)
 
     def _request_timeout(self, timeout: float | None) -> float:
         if timeout is None:
@@ -206,12 +206,12 @@ class _Requesting(Offering, Generic[Replying]):
         self, peer: Any, service: Any, frames: tuple[Any, ...], group: str | None, one: bool,
         timeout: float | None, codec: str | Codec | None,
     ) -> _Question:  # fmt: skip
-        _check_arguments(peer, service, frames, group, one)
+        _check_arguments(peer, service, group, one)
         self._require_running("request")
         seconds = self._request_timeout(timeout)
         if group is None:
             content = encode_content(frames, codec)
-            return _Question(identify(self._calls_host, peer, "request"), "", check_service(service), content, seconds)
+            return _Question(identify(self._host, peer, "request"), "", check_service(service), content, seconds)
         if service is not ...:  # without a peer, ``peer`` has the service, and ``service`` the first frame
             peer, frames = (service, frames) if peer is ... else (peer, (service, *frames))
         group, name = check_group(group), check_service(peer)
@@ -225,7 +225,7 @@ class Caller(_Requesting["Reply"]):
         target, group, service, content, seconds = self._prepare(*arguments)
         from zyre.calls.requests import ask_peer, in_thread, run
 
-        new_parker = in_thread(self._calls_host)
+        new_parker = in_thread(self._host)
         if target is not None:
             return run(ask_peer(self._calls, target, service, content, seconds, new_parker, retry=retry))
         from zyre.calls.one_member import ask_any

@@ -15,13 +15,13 @@ from zyre.clock.barriers import Wait
 from zyre.clock.events import Jumped, event_of
 from zyre.clock.machine import GROUP, ClockMachine
 from zyre.clock.schedule import Timed
-from zyre.core.host import Host, Life, why_not
+from zyre.core.host import Host, require_started, why_not
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.timers import NEVER
 from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
-from zyre.errors import BarrierBroken, InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout, UsageError
+from zyre.errors import BarrierBroken, InvalidConfig, NodeStopped, RecvTimeout, UsageError
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker, take_in_task, take_in_thread
 from zyre.services.absence import add_refusal
@@ -338,8 +338,7 @@ class Clock:
         if isinstance(size, bool) or not isinstance(size, int) or not 1 <= size <= _MOST_NODES:
             raise InvalidConfig(f"size is {size!r}; it must be the number of nodes that wait, from 1 to {_MOST_NODES}")
         key = check_group(group), check_title("barrier", name)
-        if self._host.life is Life.NEW:
-            raise NodeNotStarted("barrier")
+        require_started(self._host, "barrier")
         if self._limit.is_large_cluster():  # nodes that will wait here may not have joined yet
             self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_in(group))))
         self._host.join(group)
@@ -392,8 +391,7 @@ class Clock:
 
     @contextmanager
     def _place(self, question: Callable[[], T | None]) -> Iterator[_Place[T]]:
-        if self._host.life is Life.NEW:
-            raise NodeNotStarted("clock.wait")
+        require_started(self._host, "clock.wait")
         place = _Place(self._host, question)
         with self._runner.use():  # at the end of this block, ``question`` is called
             self._places.append(place)

@@ -43,6 +43,7 @@ __all__ = [
     "ThreadKilled",
     "Waker",
     "identify",
+    "require_started",
     "stop_times",
     "why_ended",
     "why_not",
@@ -92,6 +93,13 @@ def why_not(life: Life, method: str) -> ZyreError:
     if life is Life.NEW:
         return NodeNotStarted(method)
     return ForkedNodeError(method) if life is Life.FORKED else NodeStopped(method)
+
+
+def require_started(host: Host, method: str) -> Host:
+    """Return the host. Raises NodeNotStarted."""
+    if host.life is Life.NEW:
+        raise NodeNotStarted(method)
+    return host
 
 
 def require_own_process(host: Host, used: str) -> Host:
@@ -305,6 +313,7 @@ class Host(ABC):
     sending: Sender
     event_queue: Inbox
     event_reader: EventReader
+    _store_path: object = None
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
 
@@ -399,6 +408,10 @@ class Host(ABC):
     @abstractmethod
     def roster(self) -> Roster:
         """All connected peers."""
+
+    def beside_store(self, ending: str) -> str | None:
+        """The path for the files of a service. None without a store, and for simulated nodes, which have no files."""
+        return None if self._store_path is None else f"{self._store_path}{ending}"
 
     @abstractmethod
     def statistics(self) -> Statistics:

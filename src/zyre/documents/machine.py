@@ -132,8 +132,6 @@ class DocumentMachine(GroupMachine[Exchange]):
 
     def __init__(self, own: PeerId) -> None:
         super().__init__()
-        self.invalid = 0
-        """Number of messages that could not be used."""
         self._own = own
 
     def open(self, name: str, replica: Replica, now: float) -> None:
@@ -166,7 +164,7 @@ class DocumentMachine(GroupMachine[Exchange]):
             if name in self.groups and self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
-            self.invalid += 1
+            self.refused += 1
 
 
 def _read_head(frames: Frames) -> tuple[int, int, str]:

@@ -15,11 +15,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.host import Life
+from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.documents.machine import DocumentMachine
 from zyre.documents.replica import DocReplica, first_update, new_document
-from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped, RecvTimeout
+from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
 from zyre.services.content_file import ContentFile
@@ -79,9 +79,7 @@ class Documents:
     """All documents of one node."""
 
     def __init__(self, node: BaseNode) -> None:
-        host = self._host = node._host
-        if host.life is Life.NEW:
-            raise NodeNotStarted("document")
+        host = self._host = require_started(node._host, "document")
         self._guard = ShieldedLock()
         self._documents: dict[str, SharedDoc] = {}
         self._files: dict[str, ContentFile] = {}

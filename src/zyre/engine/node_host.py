@@ -135,6 +135,7 @@ class NodeHost(Host):
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
         self._recorder = None if record is None else record(self.machine)
+        self._store_path = None if store is None else store.path
         self._store_link = new_keeping(store, self.event_queue, self._tell)
         self._alarm = EngineAlarm(partial(self._guarded, self._on_alarm))
         self._driver = new_driver(

@@ -9,9 +9,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from zyre.core.host import Life
+from zyre.core.host import require_started
 from zyre.engine.storage.identity import new_incarnation
-from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped
+from zyre.errors import InvalidConfig, NodeStopped
 from zyre.eventlog.agreed.disk import AgreedDisk
 from zyre.eventlog.agreed.journal import Memory
 from zyre.eventlog.agreed.log import AgreedLog
@@ -30,7 +30,6 @@ from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
-    from zyre.core.host import Host
     from zyre.node.base import BaseNode
 
 __all__ = ["EventLogs"]
@@ -44,8 +43,7 @@ class EventLogs:
     """The event logs of a node."""
 
     def __init__(self, node: BaseNode) -> None:
-        if node._host.life is Life.NEW:
-            raise NodeNotStarted("eventlog")
+        require_started(node._host, "eventlog")
         self._node = node
         self._host = host = node._host
         self._logs: dict[str, EventLog] = {}
@@ -53,7 +51,8 @@ class EventLogs:
         self._clock = node._open_clock().now
         self._bell = Bell(host)
         self._own = node.uuid, new_incarnation()  # a new stream at each start, so that no number is used twice
-        self._folder = _folder_of(host)
+        folder = host.beside_store(".eventlogs")
+        self._folder = None if folder is None else Path(folder)
         machine = LogMachine(self._own, node.name, self._clock)
         self._limit = machine.limit = GroupLimit(node, "node.eventlog")
         self._runner = Runner(host, machine, self._after)
@@ -175,10 +174,3 @@ class EventLogs:
         for log in list(self._logs.values()):
             log.wake_readers(self._runner.over)
         self._bell.ring()
-
-
-def _folder_of(host: Host) -> Path | None:
-    """The folder for the logs of a node with a store. Simulated nodes have no files."""
-    link = getattr(host, "_store_link", None)
-    path = getattr(getattr(link, "store", None), "path", None)
-    return None if path is None else Path(f"{path}.eventlogs")

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from zyre.core.host import Closed, Host, Life, Waker
-from zyre.errors import NodeNotStarted
+from zyre.core.host import Closed, Host, Waker, require_started
 from zyre.support.signals import ShieldedLock
 
 __all__ = ["Attention"]
@@ -40,8 +39,7 @@ class Attention:
         """Call ``waker`` once when there is a result, or when the node stops. If one of these has already happened,
         return False instead, and do not call ``waker``. Raises NodeNotStarted, because nothing happens before the
         start."""
-        if self._host.life is Life.NEW:
-            raise NodeNotStarted("group")
+        require_started(self._host, "group")
         with self._mutex:
             if self._is_there() or self._over is not None:
                 return False

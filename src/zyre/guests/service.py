@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
-from zyre.core.host import Life
-from zyre.errors import InvalidPeer, NodeNotStarted, NodeStopped, UsageError
+from zyre.core.host import require_started
+from zyre.errors import InvalidPeer, NodeStopped, UsageError
 from zyre.events import (
     Collision,
     Enter,
@@ -92,8 +92,7 @@ class Guests:
             time.time_ns(),
             on_event,
         )
-        if self._host.life is Life.NEW:
-            raise NodeNotStarted("guests.add")
+        require_started(self._host, "guests.add")
         with self._host.calling("guests.add") as driver:
             _put(driver, guest, guest.headers, guest.groups)
             self._end(identity)

@@ -88,8 +88,6 @@ class JobsMachine(GroupMachine[Section]):
         address_of: Callable[[PeerId], str | None] = lambda peer: None,
     ) -> None:
         super().__init__()
-        self.invalid = 0
-        """Number of messages that could not be decoded."""
         self.failure = ""
         """The reason why the latest changes could not be written, or an empty text."""
         self.silent: dict[PeerId, str] = {}
@@ -265,7 +263,7 @@ class JobsMachine(GroupMachine[Section]):
         try:
             self._receive(peer, frames, now)
         except DecodeError:
-            self.invalid += 1
+            self.refused += 1
         except sqlite3.Error as error:
             self._undo(error, now)
 

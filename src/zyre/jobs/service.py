@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from zyre.core.host import Life, why_not
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
-from zyre.errors import NodeNotStarted, NodeStopped, StoreError, WouldBlock
+from zyre.errors import NodeStopped, StoreError, WouldBlock
 from zyre.jobs.machine import JobsMachine, Section
 from zyre.jobs.store import MOST_IN_MEMORY, Book, State, Syncing
 from zyre.jobs.tables import LOST
@@ -29,7 +29,6 @@ from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 
 if TYPE_CHECKING:
-    from zyre.core.host import Host
     from zyre.identity import PeerId
     from zyre.jobs.all_jobs import Answers, Survey
     from zyre.jobs.worker import Task
@@ -54,11 +53,9 @@ class JobsService:
 
     def __init__(self, node: BaseNode) -> None:
         host = node._host
-        if host.life is Life.NEW:
-            raise NodeNotStarted("jobs")
-        if host.life.over:
+        if host.life is not Life.RUNNING:
             raise why_not(host.life, "jobs")
-        path = _path_of(host)
+        path = host.beside_store(".jobs")
         self.host = host
         self.own = node.uuid
         self.book = Book(path)
@@ -465,10 +462,3 @@ class Watcher:
             return self._jobs.take_changes(self)
         except NodeStopped:
             return []
-
-
-def _path_of(host: Host) -> str | None:
-    """The file for the jobs of a node with a store. Simulated nodes have no files."""
-    link = getattr(host, "_store_link", None)
-    path = getattr(getattr(link, "store", None), "path", None)
-    return None if path is None else f"{path}.jobs"

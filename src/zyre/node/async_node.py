@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Self, overload
 
 # Import this now. It takes time, and would block the event loop if the first node imported it.
 import zyre.engine.factory  # noqa: F401
@@ -42,8 +42,6 @@ if TYPE_CHECKING:
     from zyre.streams import AsyncStream
 
 __all__ = ["AsyncNode"]
-
-Self = TypeVar("Self", bound="AsyncNode")
 
 
 class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
@@ -102,7 +100,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """
         return await call_in_thread(lambda: super(AsyncNode, self).diagnose(seconds, peer=peer))
 
-    async def __aenter__(self: Self) -> Self:
+    async def __aenter__(self) -> Self:
         await self.start()
         return self
 

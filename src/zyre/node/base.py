@@ -8,7 +8,7 @@ import re
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from numbers import Real
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final, Self
 
 from zyre.calls.interface import Offering
 from zyre.config import DISCOVERY_PORT, PRIVATE, NodeConfig, require_room
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
 
 __all__ = ["BaseNode"]
 
-Self = TypeVar("Self", bound="BaseNode")
 
 #: Matches a duration that was passed as text. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
@@ -129,7 +128,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._private = PRIVATE in host.machine.extensions
         self._sending = host.sending
         self._peer_batches = self._sending.peer_batches if config.mode == "best_effort" else {}
-        self._attach_calls(host, config)
+        self._attach_calls(config)
         self._attach_services(config)
         self._choose_modes(config)
         self._handlers = Handlers()
@@ -137,7 +136,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
 
     @classmethod
-    def on_host(cls: type[Self], host: Host, config: NodeConfig) -> Self:
+    def on_host(cls, host: Host, config: NodeConfig) -> Self:
         """Create a node that does not use the real network. The simulator runs the real node classes in this way."""
         node = cls.__new__(cls)
         node._attach(host, config)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, Self, overload
 
 from zyre.calls.interface import Caller
 from zyre.core.host import Closed, Empty, Life, identify, stop_times, why_ended
@@ -26,8 +26,6 @@ __all__ = ["Node"]
 
 #: A constant of this module, because an attribute of an Enum would take measurable time for every event.
 _NEW: Final = Life.NEW
-
-Self = TypeVar("Self", bound="Node")
 
 
 class Node(BaseNode, Bulk, Caller):
@@ -115,7 +113,7 @@ class Node(BaseNode, Bulk, Caller):
             self._handlers.warn_if_unused(self.name)
         self._last_messages.stop_node(seconds, drain)
 
-    def __enter__(self: Self) -> Self:
+    def __enter__(self) -> Self:
         self._host.start()
         return self
 

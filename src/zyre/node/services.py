@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import threading
 from collections.abc import Callable, Collection
@@ -36,8 +35,6 @@ if TYPE_CHECKING:
 __all__ = ["Services"]
 
 T = TypeVar("T")
-
-_log = logging.getLogger("zyre")
 
 
 class Services:

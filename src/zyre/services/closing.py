@@ -14,10 +14,6 @@ __all__ = ["Closable"]
 class Closable(Closing):
     """An object that can be closed by a thread or a task, and at the end of a ``with`` or ``async with`` block."""
 
-    def close(self) -> None:
-        """Close the object. This can take a moment."""
-        raise NotImplementedError
-
     async def close_async(self) -> None:
         """Like ``close``, for a task of asyncio or trio."""
         await call_in_thread(self.close)

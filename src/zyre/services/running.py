@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
-from zyre.core.host import Life
-from zyre.errors import NodeNotStarted, NodeStopped, UsageError
+from zyre.core.host import require_started
+from zyre.errors import NodeStopped, UsageError
 from zyre.services.bell import Bell
 from zyre.services.custom_protocol import CustomServices, Exchange
 from zyre.services.group_limit import GroupLimit
@@ -30,9 +30,7 @@ class _Services:
     """The services of a program on one node. All of them share one thread."""
 
     def __init__(self, node: BaseNode) -> None:
-        self.host = node._host
-        if self.host.life is Life.NEW:
-            raise NodeNotStarted("start")
+        self.host = require_started(node._host, "start")
         self.guard = ShieldedLock()
         """Held while a service begins or ends, so that no thread leaves a group while another one needs it."""
         self.running: list[Running[Any]] = []

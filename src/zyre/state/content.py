@@ -247,7 +247,7 @@ class Content:
                 raise StoreError(f"the disk of the host cannot be written ({file.failure})")
         self._sync.write_confirmed(values, self._host.unadjusted_time(), time)
         if is_urgent:
-            self._sync.send_now(self._host.unadjusted_time())
+            self._sync.flush(self._host.unadjusted_time())
         self.tell(is_stored=True)
 
     def _check_room(self, replica: Replica, values: dict[Slot, bytes | None]) -> None:

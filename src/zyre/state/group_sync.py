@@ -119,7 +119,7 @@ class GroupSync(DigestExchange[StatePartner]):
     def handle_timeout(self, now: float) -> None:
         """Send the messages that are due."""
         if now >= self._flush_at:
-            self._flush(now)
+            self.flush(now)
         super().handle_timeout(now)
         if now >= self._retry_at:
             refused, self._refused, self._retry_at = self._refused, {}, NEVER
@@ -169,13 +169,13 @@ class GroupSync(DigestExchange[StatePartner]):
         self._unsent.update(dict.fromkeys(values))
         self._flush_at = max(now, self._flushed_at + _FLUSH_INTERVAL)
         if self._flush_at <= now:
-            self._flush(now)
+            self.flush(now)
 
     def restore(self, stored: Replica, now: float, rescued: Changes | None = None) -> None:
         """Add the content of this node's store. It is merged like the state of a member that was disconnected, so an
         old store neither replaces newer values nor restores deleted keys. ``rescued`` has the writes after a damaged
         part of the store."""
-        self._flush(now)
+        self.flush(now)
         is_empty = not self.replica.known
         self.replica.merge(stored.changes_since({}, Flag(0)), 0)
         if not is_empty:
@@ -187,24 +187,21 @@ class GroupSync(DigestExchange[StatePartner]):
         for peer in self.members:
             self.greet(peer, now)
 
-    def send_now(self, now: float) -> None:
-        """Send the writes that wait to be sent together with later ones."""
-        self._flush(now)
-
     def request_reports(self, now: float) -> None:
         """Ask all partners which writes of this node they have."""
-        self._flush(now)
+        self.flush(now)
         self.wants_reports = True
         for peer in self.partners:
             self.greet(peer, now)
 
     def close(self, now: float) -> None:
         """Send the last writes of this node, and tell all members that it takes part no longer."""
-        self._flush(now)
+        self.flush(now)
         for peer in self.members:
             self._send(peer, Closed())
 
-    def _flush(self, now: float) -> None:
+    def flush(self, now: float) -> None:
+        """Send the writes that wait to be sent together with later ones."""
         self._flush_at = NEVER
         if not self._unsent:
             return
@@ -227,7 +224,7 @@ class GroupSync(DigestExchange[StatePartner]):
             return
         # Send own writes before adding those of the partner: the message reports which of the partner's writes this
         # node knew.
-        self._flush(now)
+        self.flush(now)
         partner = self.partner(peer, now)
         digest = self.replica.digest
         if isinstance(body, Check):

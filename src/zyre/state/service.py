@@ -7,8 +7,8 @@ from contextlib import suppress
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.host import Life
-from zyre.errors import NodeNotStarted, NodeStopped
+from zyre.core.host import require_started
+from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
@@ -30,9 +30,7 @@ class States:
     """All shared states of one node."""
 
     def __init__(self, node: BaseNode) -> None:
-        host = node._host
-        if host.life is Life.NEW:
-            raise NodeNotStarted("state")
+        host = require_started(node._host, "state")
         clock = node.clock.now
         seed = f"{node.uuid} {clock()!r}".encode()
         life = int.from_bytes(blake2b(seed, digest_size=8).digest())

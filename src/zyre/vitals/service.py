@@ -11,10 +11,10 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.host import Life
+from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.engine.node_host import NodeHost
-from zyre.errors import NodeNotStarted, UsageError
+from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.machine import Frames, ServiceMachine
@@ -163,8 +163,7 @@ class Watch(Closing):
     """
 
     def __init__(self, node: BaseNode) -> None:
-        if node._host.life is Life.NEW:
-            raise NodeNotStarted("zyre.vitals.Watch")
+        require_started(node._host, "zyre.vitals.Watch")
         self._service = node._vitals
         self._viewer = self._service.begin_viewing()
 
