@@ -262,12 +262,12 @@ def test_on_asyncio_and_trio():
 @pytest.mark.parametrize(
     ("key", "value", "match"),
     [
-        ("", "v", "1 to 255"),
+        ("", "v", "is empty"),
         ("é" * 128, "v", "takes 256 bytes"),
         ("k\0", "v", "NUL"),
         ("k", "v\0", "NUL"),
-        (b"k", "v", "bytes, but must be a str"),
-        ("k", 7, "int, but must be a str"),
+        (b"k", "v", "must be a str, not bytes"),
+        ("k", 7, "must be a str, not int"),
         ("k", "\ud800", "valid Unicode"),
     ],
 )

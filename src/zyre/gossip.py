@@ -12,6 +12,7 @@ import os
 import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
 from copy import deepcopy
+from sys import maxsize
 from types import TracebackType
 from typing import Self
 
@@ -33,7 +34,6 @@ from zyre.errors import (
     InternalError,
     InvalidConfig,
     InvalidEndpoint,
-    InvalidName,
     RecvTimeout,
     UsageError,
     WouldBlock,
@@ -46,7 +46,7 @@ from zyre.security.keys import decode_key
 from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
 from zyre.support.disk.textfiles import user_path
-from zyre.wire.discovery.zgossip import MOST_KEY
+from zyre.valid_names import check_text
 from zyre.wire.zpl import Setting
 
 __all__ = ["AsyncGossip", "BaseGossip", "Delivery", "Gossip"]
@@ -150,7 +150,8 @@ class BaseGossip:
             InvalidName: if the key is empty, contains a NUL, or takes more than 255 bytes; if the value contains a NUL.
             UsageError: if there are too many key-value pairs, or the value is longer than ``GossipConfig.value``.
         """
-        _check_tuple(key, value)
+        check_text("key", key)
+        check_text("value", value, least=0, most=maxsize)  # the table has a limit of its own
         if ttl is not None and (lasting or not isinstance(ttl, (int, float)) or not ttl > 0):
             raise UsageError(
                 f"publish(ttl={ttl!r}, lasting={lasting!r}): ttl must be a number of seconds above 0, and not combined "
@@ -172,7 +173,7 @@ class BaseGossip:
 
         The key-value pair comes back if another service still publishes it. Raises InvalidName.
         """
-        _check_tuple(key, "")
+        check_text("key", key)
         return self._host.step(f"unpublish {key}", lambda machine, now: machine.unpublish(key, now))
 
     def status(self) -> int:
@@ -445,17 +446,3 @@ def _ended(closed: Closed) -> BaseException:
     if isinstance(closed.defect, SystemExit):
         return closed.defect
     return InternalError(f"a bug in zyre ended this gossip service, please report it: {closed.defect!r}")
-
-
-def _check_tuple(key: object, value: object) -> None:
-    for kind, text in (("key", key), ("value", value)):
-        if not isinstance(text, str):
-            raise InvalidName(kind, text, f"is {type(text).__name__}, but must be a str")
-        if "\0" in text:
-            raise InvalidName(kind, text, "contains a NUL character, where CZMQ would truncate it")
-        try:
-            size = len(text.encode())
-        except UnicodeEncodeError:
-            raise InvalidName(kind, text, "is not valid Unicode text: it contains lone surrogates") from None
-        if kind == "key" and not 0 < size <= MOST_KEY:
-            raise InvalidName(kind, text, f"takes {size} bytes; a key must have 1 to {MOST_KEY}")

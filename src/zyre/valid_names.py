@@ -17,7 +17,7 @@ __all__ = [
     "check_headers",
     "check_name",
     "check_service",
-    "check_title",
+    "check_text",
 ]
 
 #: Largest length of a name in 36/ZRE, in bytes: its length field has one byte.
@@ -26,7 +26,8 @@ STRING_MAX = 255
 RESERVED_PREFIX: Final = "X-ZYRE-"
 
 
-def _check_text(kind: str, value: object, *, least: int, most: int) -> str:
+def check_text(kind: str, value: object, *, least: int = 1, most: int = STRING_MAX) -> str:
+    """Return ``value`` if it has ``least`` to ``most`` bytes of UTF-8 without NUL. Raises InvalidName."""
     if not isinstance(value, str):
         raise InvalidName(kind, value, f"must be a str, not {type(value).__name__}")
     if "\0" in value:
@@ -44,12 +45,12 @@ def _check_text(kind: str, value: object, *, least: int, most: int) -> str:
 
 def check_name(value: object) -> str:
     """Return ``value`` if it is a valid node name: 1 to 255 bytes of UTF-8 without NUL. Raises InvalidName."""
-    return _check_text("name", value, least=1, most=STRING_MAX)
+    return check_text("name", value)
 
 
 def check_group(value: object) -> str:
     """Return ``value`` if it is a valid group name: 1 to 255 bytes of UTF-8 without NUL. Raises InvalidName."""
-    return _check_text("group", value, least=1, most=STRING_MAX)
+    return check_text("group", value)
 
 
 def check_collection(argument: str, names: object) -> tuple[str, ...]:
@@ -63,21 +64,14 @@ def check_collection(argument: str, names: object) -> tuple[str, ...]:
     return tuple(names)
 
 
-def check_title(kind: str, value: object) -> str:
-    """Return ``value`` if it is a valid name for something that members share, such as a timeline: 1 to 255 bytes of
-    UTF-8 without NUL. Raises InvalidName, with ``kind`` in its message.
-    """
-    return _check_text(kind, value, least=1, most=STRING_MAX)
-
-
 def check_cluster(value: object) -> str:
     """Return ``value`` if it is a valid cluster name: 1 to 255 bytes of UTF-8 without NUL. Raises InvalidName."""
-    return _check_text("cluster", value, least=1, most=STRING_MAX)
+    return check_text("cluster", value)
 
 
 def check_service(value: object) -> str:
     """Return ``value`` if it is a valid service name: 1 to 255 bytes of UTF-8 without NUL. Raises InvalidName."""
-    return _check_text("service", value, least=1, most=STRING_MAX)
+    return check_text("service", value)
 
 
 def check_header(name: object, value: object, limit: int) -> tuple[str, str]:
@@ -92,8 +86,8 @@ def check_header(name: object, value: object, limit: int) -> tuple[str, str]:
     if isinstance(name, str) and name != name.strip():
         warnings.warn(f"the header name {name!r} has blanks around it: peers look for {name.strip()!r}", stacklevel=2)
     return (
-        _check_text("header name", name, least=1, most=STRING_MAX),
-        _check_text("header value", value, least=0, most=limit),
+        check_text("header name", name),
+        check_text("header value", value, least=0, most=limit),
     )
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.core.invariants import check_machine
 from tests.core.rig import Foreign, Rig, check_lives, names, read
 from zyre.core.effects import LinkAnswered, LinkLost, LinkRefused, Send
-from zyre.core.states import PHASES, TRANSITIONS, Action, Input, PeerState, Phase, Violation
+from zyre.core.states import TRANSITIONS, Action, Input, PeerState, Phase, Violation
 from zyre.events import Exit
 from zyre.wire import zre
 from zyre.wire.incarnations import INCARNATION_HEADER, format_incarnation
@@ -41,7 +41,7 @@ def test_only_a_known_peer_can_be_removed(state):
 
 
 def test_phases_follow_each_other():
-    assert PHASES == (Phase.ALIVE, Phase.EVASIVE, Phase.SILENT, Phase.EXPIRED)
+    assert tuple(Phase) == (Phase.ALIVE, Phase.EVASIVE, Phase.SILENT, Phase.EXPIRED)
 
 
 def test_violations_are_named_by_their_own_names():

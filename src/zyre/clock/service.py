@@ -29,7 +29,7 @@ from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 from zyre.support.deadline import deadline_of, seconds_until
-from zyre.valid_names import check_group, check_title
+from zyre.valid_names import check_group, check_text
 
 if TYPE_CHECKING:
     from zyre.clock.system_time import SystemTime
@@ -337,7 +337,7 @@ class Clock:
     def _approach(self, group: str, name: str, size: int) -> tuple[str, str]:
         if isinstance(size, bool) or not isinstance(size, int) or not 1 <= size <= _MOST_NODES:
             raise InvalidConfig(f"size is {size!r}; it must be the number of nodes that wait, from 1 to {_MOST_NODES}")
-        key = check_group(group), check_title("barrier", name)
+        key = check_group(group), check_text("barrier", name)
         require_started(self._host, "barrier")
         if self._limit.is_large_cluster():  # nodes that will wait here may not have joined yet
             self._limit.require_count(group, max(self._limit.count(group), size - 1 - len(self._guests_in(group))))

@@ -34,6 +34,7 @@ from zyre.compute.scratch import Scratch
 from zyre.config import peer_ports
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
+from zyre.support.plain_text import counted
 
 __all__ = ["Machine", "News", "Settings", "cores_for_work", "divide"]
 
@@ -273,9 +274,9 @@ class Machine:
             self._announce(report["port"], report["dashboard"])
         elif event == "workers":
             number, waiting = report["workers"], report["waiting"]
-            sentence = f"the cluster has {_count(number, 'worker')} with {_count(report['threads'], 'thread')}"
+            sentence = f"the cluster has {counted(number, 'worker')} with {counted(report['threads'], 'thread')}"
             if waiting and not number:
-                sentence = f"no worker is left; {_count(waiting, 'task')} wait for the next one"
+                sentence = f"no worker is left; {counted(waiting, 'task')} wait for the next one"
             self._tell("workers", sentence, workers=number, threads=report["threads"], waiting=waiting)
         elif event == "ended":
             if self._own is None:
@@ -424,7 +425,7 @@ class Machine:
         threads = self._settings.processes * self._settings.threads
         is_own = scheduler.node == self._node.uuid
         link = f"; dashboard: {scheduler.dashboard}" if scheduler.dashboard and not is_own else ""
-        sentence = f"this machine works with {_count(threads, 'thread')}"
+        sentence = f"this machine works with {counted(threads, 'thread')}"
         sentence += "" if is_own else f" for {scheduler.name}{link}"
         details = {"scheduler": scheduler.name, "address": scheduler.address, "dashboard": scheduler.dashboard}
         self._tell("working", sentence, threads=threads, **details)
@@ -470,10 +471,6 @@ class Machine:
 def _tag(node: PeerId) -> str:
     """The part of a worker's name that identifies its machine."""
     return node[:12].lower()
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def _is_over(deadline: float | None) -> bool:

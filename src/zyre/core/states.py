@@ -24,7 +24,6 @@ __all__ = [
     "ON_FOUND",
     "ON_HELLO",
     "PENDING",
-    "PHASES",
     "READY",
     "REASONS",
     "TRANSITIONS",
@@ -191,8 +190,6 @@ class Phase(IntEnum):
 
 #: A shortcut for code that runs for every message.
 ALIVE: Final = Phase.ALIVE
-#: All values of Phase, in the order in which a silent peer passes through them.
-PHASES: Final = tuple(Phase)
 
 
 class Violation(StrEnum):

@@ -28,7 +28,7 @@ from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
-from zyre.valid_names import check_title
+from zyre.valid_names import check_text
 from zyre.wire.services import DOCUMENT
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class Documents:
 
     def open(self, name: str, initial: str = "", store: str | os.PathLike[str] | None = None) -> SharedDoc:
         """Return the document with a name. The first call creates it. Raises StoreError, UsageError, NodeStopped."""
-        check_title("document", name)
+        check_text("document", name)
         if not isinstance(initial, str):
             raise InvalidConfig(f"initial= is a text, not {type(initial).__name__}")
         with self._guard:

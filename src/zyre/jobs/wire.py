@@ -31,7 +31,7 @@ from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
 from zyre.wire.codec import Codec, Count, Number1, Number2, Number4, Number8, ShortStr, number, raw
-from zyre.wire.fields import Cursor, pack_string
+from zyre.wire.fields import Cursor, pack_frames, pack_string
 
 __all__ = [
     "AUDIT",
@@ -292,9 +292,8 @@ def _entries(cursor: Cursor, entry: struct.Struct, count: int) -> Iterable[tuple
     return entries
 
 
-def pack_content(frames: Sequence[bytes]) -> bytes:
-    """Encode the frames of a job, a result or a progress report: count, 4 bytes | sizes, 4 each | frames."""
-    return struct.pack(f">{len(frames) + 1}I", len(frames), *map(len, frames)) + b"".join(frames)
+#: Encodes the frames of a job, a result or a progress report.
+pack_content: Final = pack_frames
 
 
 def unpack_content(data: bytes) -> tuple[bytes, ...]:

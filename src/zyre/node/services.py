@@ -12,7 +12,7 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.node.last_messages import LastMessages
 from zyre.support.replaceable import replaceable
-from zyre.valid_names import check_group, check_title
+from zyre.valid_names import check_group, check_text
 
 if TYPE_CHECKING:
     from zyre.clock import Clock
@@ -162,7 +162,7 @@ class Services:
         """
         from zyre.timeline.service import Timeline, Timelines
 
-        return Timeline(self._service("timeline", Timelines), check_title("timeline", name))
+        return Timeline(self._service("timeline", Timelines), check_text("timeline", name))
 
     def _send_at(
         self, peers: Collection[PeerId], group: str, content: tuple[bytes, ...], at: float, settings: tuple[object, ...]

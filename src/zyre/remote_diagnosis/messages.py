@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError
 from zyre.remote_diagnosis.report import BROADCAST, LARGE, MULTICAST, UNICAST
+from zyre.support.event_json import json_object
 from zyre.wire.discovery.knock import KNOCK_SIZE, KNOCK_START
 
 __all__ = [
@@ -123,10 +124,4 @@ def read_json(data: bytes) -> dict[str, Any]:
     """Decode a question or an answer. Raises DecodeError."""
     if len(data) > LONGEST_LETTER:
         raise DecodeError("the message is too long")
-    try:
-        message = json.loads(data)
-    except (ValueError, RecursionError):
-        raise DecodeError("the message is no JSON") from None
-    if not isinstance(message, dict):
-        raise DecodeError("the message is no JSON object")
-    return message
+    return json_object(data)

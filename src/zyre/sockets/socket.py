@@ -14,7 +14,7 @@ from zyre.sockets.connecting import EndpointVerbs
 from zyre.sockets.errors import Fault, WrongUse
 from zyre.sockets.guard import current_guards
 from zyre.sockets.handle import RECEIVE, SEND, Handle
-from zyre.sockets.message import FrameLike
+from zyre.sockets.message import Content, FrameLike
 from zyre.sockets.option_access import OptionVerbs
 from zyre.sockets.option_types import OptionValue
 from zyre.sockets.thread_wait import taking_turns
@@ -35,7 +35,6 @@ TYPES: Final[dict[str, zmq.SocketType]] = {
 LINGER: Final = 1000
 
 _Class: TypeAlias = type[BaseException] | None
-_Some: TypeAlias = FrameLike | Iterable[FrameLike]
 
 
 class Socket(EndpointVerbs, OptionVerbs, ThreadVerbs, TaskVerbs):
@@ -67,7 +66,7 @@ class Socket(EndpointVerbs, OptionVerbs, ThreadVerbs, TaskVerbs):
         identity: FrameLike | None = None,
         bind: str | Iterable[str] = (),
         connect: str | Iterable[str] = (),
-        subscribe: _Some = (),
+        subscribe: Content = (),
         linger: int | None = None,
         context: zmq.Context[Any] | None = None,
         **options: OptionValue,
@@ -92,7 +91,7 @@ class Socket(EndpointVerbs, OptionVerbs, ThreadVerbs, TaskVerbs):
             self.close(linger=0)
             raise
 
-    def _prepare(self, options: dict[str, OptionValue], subscribe: _Some) -> None:
+    def _prepare(self, options: dict[str, OptionValue], subscribe: Content) -> None:
         for name, value in options.items():
             self.set_option(name, value)
         topics = (subscribe,) if isinstance(subscribe, (bytes, str, bytearray, memoryview)) else tuple(subscribe)

@@ -15,11 +15,21 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
+from zyre.errors import DecodeError
 from zyre.events import Collision, Event, Leader, Leaderless, NetworkChanged, Refused, Shout, Whisper
 from zyre.roster import Peer
 from zyre.support.plain_text import safe_json
 
-__all__ = ["Record", "content_record", "event_record", "json_line", "peer_record", "read_json", "timestamp"]
+__all__ = [
+    "Record",
+    "content_record",
+    "event_record",
+    "json_line",
+    "json_object",
+    "peer_record",
+    "read_json",
+    "timestamp",
+]
 
 Record = dict[str, Any]
 
@@ -97,3 +107,14 @@ def _plain(value: object) -> object:
     if isinstance(value, frozenset):
         return sorted(value)
     return str(value) if isinstance(value, str) else value
+
+
+def json_object(data: str | bytes, what: str = "the message") -> Record:
+    """Decode the JSON object of a peer. Raises DecodeError."""
+    try:
+        record = json.loads(data)
+    except (ValueError, RecursionError):
+        record = None
+    if not isinstance(record, dict):
+        raise DecodeError(f"{what} is not a JSON object")
+    return record

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
+from zyre.support.event_json import json_object
 
 __all__ = ["PeerLink", "Vitals", "decode_values", "encode_values"]
 
@@ -166,10 +167,5 @@ def encode_values(values: Mapping[str, Any]) -> bytes:
 
 def decode_values(data: bytes) -> dict[str, Any]:
     """Decode the counters in a message, by the attributes of ``Vitals``. Raises DecodeError."""
-    try:
-        named = json.loads(data)
-    except (ValueError, RecursionError):
-        raise DecodeError("counters that are no JSON") from None
-    if not isinstance(named, dict):
-        raise DecodeError("counters that are no JSON object")
+    named = json_object(data, "the report")
     return {_FIELDS[key][0]: _FIELDS[key][1](value) for key, value in named.items() if key in _FIELDS}

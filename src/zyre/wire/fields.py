@@ -7,12 +7,12 @@ dictionaries.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from zyre.errors import DecodeError
 
-__all__ = ["Cursor", "pack_dictionary", "pack_longstr", "pack_string", "pack_strings", "short_text"]
+__all__ = ["Cursor", "pack_dictionary", "pack_frames", "pack_longstr", "pack_string", "pack_strings", "short_text"]
 
 T = TypeVar("T")
 
@@ -51,6 +51,11 @@ def pack_dictionary(items: Mapping[str, str]) -> bytes:
     return _U32.pack(len(pairs)) + b"".join(pairs)
 
 
+def pack_frames(frames: Sequence[bytes]) -> bytes:
+    """Encode the frames of a message: count, 4 bytes | sizes, 4 each | frames."""
+    return struct.pack(f">{len(frames) + 1}I", len(frames), *map(len, frames)) + b"".join(frames)
+
+
 def short_text(raw: bytes) -> str:
     """Decode a text of at most 255 bytes. Invalid bytes are replaced. Each replacement character takes three bytes, so
     the text is cut to 255 bytes, the most that this node can send on."""
@@ -71,7 +76,7 @@ class Cursor:
         self._data = data
         self._position = position
 
-    def _take(self, size: int, field: str) -> bytes:
+    def raw(self, size: int, field: str) -> bytes:
         end = self._position + size
         if end > len(self._data):
             raise DecodeError(f"{field} is truncated")
@@ -85,19 +90,16 @@ class Cursor:
         return len(self._data) - self._position
 
     def number1(self, field: str) -> int:
-        return self._take(1, field)[0]
+        return self.raw(1, field)[0]
 
     def number2(self, field: str) -> int:
-        return int(_U16.unpack(self._take(2, field))[0])
+        return int(_U16.unpack(self.raw(2, field))[0])
 
     def number4(self, field: str) -> int:
-        return int(_U32.unpack(self._take(4, field))[0])
+        return int(_U32.unpack(self.raw(4, field))[0])
 
     def number8(self, field: str) -> int:
-        return int(_U64.unpack(self._take(8, field))[0])
-
-    def raw(self, size: int, field: str) -> bytes:
-        return self._take(size, field)
+        return int(_U64.unpack(self.raw(8, field))[0])
 
     def value(self, take: Callable[[bytes, int], tuple[T, int]]) -> T:
         """Read a value with the function ``take`` of a form in zyre.wire.codec."""
@@ -106,11 +108,11 @@ class Cursor:
 
     def string(self, field: str) -> str:
         """Read a text that begins with its length in one byte."""
-        return short_text(self._take(self.number1(field), field))
+        return short_text(self.raw(self.number1(field), field))
 
     def longstr(self, field: str) -> str:
         """Read a text that begins with its length in four bytes."""
-        return self._take(self.number4(field), field).decode("utf-8", "replace")
+        return self.raw(self.number4(field), field).decode("utf-8", "replace")
 
     def strings(self, field: str) -> list[str]:
         """Read a list of texts, each of which begins with its length in four bytes."""

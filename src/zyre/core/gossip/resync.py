@@ -8,14 +8,13 @@ and requests those that it lacks itself.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from zyre.core.gossip.tuple_table import TupleTable, bucket_of
 from zyre.wire.discovery.gossip import Entry, Listing, Tuple
 
 __all__ = ["Difference", "compare", "in_frames", "listings"]
 
-T = TypeVar("T")
 
 #: Approximate maximum size of a message in bytes. Larger ones would delay the messages behind them.
 _FRAME: Final = 65536

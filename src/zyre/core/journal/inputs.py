@@ -52,6 +52,7 @@ from zyre.wire.bundle import BUNDLE, Content
 from zyre.wire.chunk import CHUNK, decode_chunk
 from zyre.wire.direct import LINK, without_secrets
 from zyre.wire.durable import LETTERS
+from zyre.wire.fields import pack_frames
 from zyre.wire.services import MARK
 from zyre.wire.zre import HEADER_SIZE
 
@@ -114,10 +115,6 @@ def _json(value: object) -> bytes:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
 
 
-def _pack_frames(frames: Sequence[bytes]) -> bytes:
-    return struct.pack(f">{len(frames) + 1}I", len(frames), *map(len, frames)) + b"".join(frames)
-
-
 def _pack_sizes(frames: Sequence[bytes], kept: int) -> bytes:
     """Encode the first ``kept`` frames with their contents, and only the sizes of the others."""
     sizes = (len(frame) if at < kept else len(frame) | _ELIDED for at, frame in enumerate(frames))
@@ -147,8 +144,8 @@ def _without_secrets(frames: Sequence[bytes]) -> Sequence[bytes]:
 
 def encode_answer(number: int, messages: Sequence[Sequence[bytes]], contents: bool) -> bytes:
     """Encode the payload of an ANSWER record: a number, and the messages that a broken direct connection returns."""
-    packed = (_pack_frames(frames) if contents else _pack_sizes(_without_relayed(frames), 1) for frames in messages)
-    return _U64.pack(number) + _pack_frames(tuple(packed))
+    packed = (pack_frames(frames) if contents else _pack_sizes(_without_relayed(frames), 1) for frames in messages)
+    return _U64.pack(number) + pack_frames(tuple(packed))
 
 
 def _unpack_answer(data: bytes) -> tuple[Any, ...]:
@@ -401,8 +398,8 @@ def input_encoders(contents: bool) -> dict[str, tuple[Kind, Encoder]]:
 
     With ``contents`` False, only the sizes of the application's messages are recorded.
     """
-    pack = _pack_frames if contents else lambda frames: _pack_sizes(frames, 0)
-    arrived = _pack_frames if contents else _pack_arrived
+    pack = pack_frames if contents else lambda frames: _pack_sizes(frames, 0)
+    arrived = pack_frames if contents else _pack_arrived
 
     def pack_contents(contents: Sequence[Content]) -> bytes:
         return _U16.pack(len(contents[0])) + pack([frame for content in contents for frame in content])

@@ -7,7 +7,6 @@ it, and also the peers to which it connects. libzyre checks only the peers that 
 
 from __future__ import annotations
 
-import ipaddress
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
@@ -19,7 +18,7 @@ import zmq
 from zyre.config import Limits
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.effects import KeysChanged, KeysComing, PeerJudged, PeerRefused, Report
-from zyre.core.own_addresses import Interface
+from zyre.core.own_addresses import Interface, is_address, without_scope
 from zyre.core.profile import NodeProfile
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
@@ -283,7 +282,7 @@ class Protection(ABC):
         """
         key = self.key_at(endpoint)
         if key is None:
-            has_rules = bool(endpoint.key) and _is_address(endpoint.host)
+            has_rules = bool(endpoint.key) and is_address(without_scope(endpoint.host))
             reason = self.judge_from_memory(endpoint.host, endpoint.key) if has_rules else None
             self.refuse(reason or "unknown key", endpoint.host)
             return False
@@ -398,16 +397,7 @@ def _open_store(access: Access) -> CertificateStore:
 
 def _judge_at(access: Access, host: str, known: Mapping[str, Certificate], key: str) -> RefusalCode | None:
     """Apply the rules to a peer at ``host``. This may be a name or a path, for which there are no rules."""
-    return judge(access, known, host, key) if _is_address(host) else judge_key(access, known, key)
-
-
-def _is_address(host: str) -> bool:
-    """Whether ``host`` is an IP address. It can also be a name or a path, and then rules for addresses do not apply."""
-    try:
-        ipaddress.ip_address(host.partition("%")[0])
-    except ValueError:
-        return False
-    return True
+    return judge(access, known, host, key) if is_address(without_scope(host)) else judge_key(access, known, key)
 
 
 def _key_bytes(keys: KeyPair) -> tuple[bytes, bytes]:

@@ -24,6 +24,7 @@ import struct
 from typing import Any, Final
 
 from zyre.errors import DecodeError, InvalidConfig, PeerError
+from zyre.support.event_json import json_object
 from zyre.support.installation import how_to_install
 
 __all__ = [
@@ -118,14 +119,9 @@ class Exchange:
 
         cipher, nonce = self._next(not self._inviting)
         try:
-            message = json.loads(cipher.decrypt(nonce, sealed, None))
+            return json_object(cipher.decrypt(nonce, sealed, None), "the message of an enrolment")
         except InvalidTag:
             raise EnrolmentFailed("the codes are not the same") from None
-        except (ValueError, RecursionError):
-            raise DecodeError("that is no message of an enrolment") from None
-        if not isinstance(message, dict):
-            raise DecodeError("that is no message of an enrolment")
-        return message
 
     def _next(self, of_inviting: bool) -> tuple[Any, bytes]:
         """Return the cipher for the next message, and a nonce, which is used only once. The nonce is the number of

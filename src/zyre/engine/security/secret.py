@@ -14,7 +14,6 @@ from __future__ import annotations
 import logging
 import math
 import secrets
-import socket
 import time
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -27,6 +26,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.discovery.beacon_sockets import BeaconSockets, Datagram
+from zyre.engine.network.routes import own_address_toward
 from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.certificate_files import new_pair, pair_from
 from zyre.engine.security.curve_protection import LOOK_AGAIN, AccessDecision, Protection
@@ -270,7 +270,7 @@ class SealedBeacons(BeaconSockets):
         """Encrypt a beacon, together with a list of the addresses from which it is sent. So a receiver notices if an
         attacker sends a copy from another address.
         """
-        ways = (_source_toward(target, self.port) for target in self.targets)
+        ways = (own_address_toward(target) for target in self.targets)
         addresses = dict.fromkeys((*(interface.address for interface in self.interfaces), *filter(None, ways)))
         envelope, plain = open_envelope(beacon)
         return envelope + self._seal.seal(plain, tuple(addresses), time.time())
@@ -306,16 +306,6 @@ class SealedBeacons(BeaconSockets):
 @lru_cache(maxsize=1024)
 def _public_key_text(key: bytes) -> str:
     return encode_key(key)
-
-
-def _source_toward(target: str, port: int) -> str:
-    """Return the address from which this computer would send to a host. Empty if there is no route. Nothing is sent."""
-    try:
-        with socket.socket(socket.AF_INET6 if ":" in target else socket.AF_INET, socket.SOCK_DGRAM) as asked:
-            asked.connect((target, port))
-            return str(asked.getsockname()[0])
-    except OSError:
-        return ""
 
 
 def _fixed_place(config: NodeConfig) -> str | None:

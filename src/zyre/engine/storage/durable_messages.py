@@ -23,11 +23,12 @@ from typing import Any, Final, TypeAlias
 from zyre.core.effects import Discard, Keep, Mark, NotPersisted, Persisted, Restored, StoredMessage
 from zyre.engine import clock
 from zyre.engine.storage.downtime import Moment, downtime, this_moment
-from zyre.engine.storage.message_tables import CLOCKS, FORMAT, LETTERS, STREAMS, TAKEN, pack_frames, unpack_frames
+from zyre.engine.storage.message_tables import CLOCKS, FORMAT, LETTERS, STREAMS, TAKEN, unpack_frames
 from zyre.engine.storage.sqlite_file import SqliteFile
 from zyre.engine.storage.sqlite_rows import Table
 from zyre.errors import StoreError
 from zyre.identity import PeerId
+from zyre.wire.fields import pack_frames
 
 __all__ = ["SqliteStore"]
 

@@ -14,8 +14,9 @@ from zyre.engine.storage.identity import new_incarnation
 from zyre.engine.storage.sqlite_format import Format, FormerRows
 from zyre.engine.storage.sqlite_rows import Damaged, Table
 from zyre.engine.storage.sqlite_tables import SealedTables
+from zyre.wire.fields import pack_frames
 
-__all__ = ["CLOCKS", "FORMAT", "LETTERS", "STREAMS", "TAKEN", "pack_frames", "unpack_frames"]
+__all__ = ["CLOCKS", "FORMAT", "LETTERS", "STREAMS", "TAKEN", "unpack_frames"]
 
 _NAME: Final = "zyre messages"
 
@@ -29,10 +30,6 @@ STREAMS: Final = Table(_NAME, "streams", integers="stream next", blobs="peer")
 TAKEN: Final = Table(_NAME, "taken", integers="stream number highest", blobs="peer")
 #: One row with the age of the store in seconds, and the ``Moment`` at which it had this age.
 CLOCKS: Final = Table(_NAME, "clocks", integers="is_synchronised", reals="age date uptime", texts="boot")
-
-
-def pack_frames(content: Sequence[bytes]) -> bytes:
-    return struct.pack(f">{len(content) + 1}I", len(content), *map(len, content)) + b"".join(content)
 
 
 def unpack_frames(data: bytes) -> tuple[bytes, ...]:

@@ -13,7 +13,7 @@ from typing import Final
 
 from zyre.errors import DecodeError
 
-__all__ = ["LENGTHS", "MAX_SIZE", "STARTS", "Beacon", "decode_beacon", "encode_beacon"]
+__all__ = ["MAX_SIZE", "STARTS", "Beacon", "decode_beacon", "encode_beacon"]
 
 _BEACON = struct.Struct(">4s16sH")
 _PLAIN: Final = b"ZRE\x01"
@@ -21,8 +21,6 @@ _SECURE: Final = b"ZRE\x03"
 _KEY_SIZE: Final = 32
 _SIZE: Final = _BEACON.size
 
-#: The possible sizes of a beacon in bytes, and its possible first four bytes.
-LENGTHS: Final = (_SIZE, _SIZE + _KEY_SIZE)
 STARTS: Final = (_PLAIN, _SECURE)
 #: Size of the longest beacon in bytes. Sockets read one byte more, to notice datagrams that are too long.
 MAX_SIZE: Final = _SIZE + _KEY_SIZE
