@@ -5,7 +5,7 @@ from tests.services.test_runner import Greeter
 from tests.support.nodes import until
 from zyre.core.timers import NEVER
 from zyre.services.runner import Runner
-from zyre.services.sending import send_to
+from zyre.services.sending import send_outbox, send_to
 from zyre.services.work_thread import WorkThread
 from zyre.wire.services import MARK
 
@@ -41,7 +41,7 @@ def test_the_thread_works_when_its_timer_is_due_and_sends_the_messages(lan):
 
     def advance():
         sender.send(bob.uuid, b"%d" % len(due))
-        thread.send(sender)
+        send_outbox(alice._host, sender)
         return due.pop()
 
     thread = WorkThread(alice._host, advance, now)

@@ -125,7 +125,6 @@ class _Work:
         self._control = control
         self._order: dict[str, Any] | None = None
         self._changed = asyncio.Event()
-        self._worker: _Worker | None = None
 
     def obey(self, order: dict[str, Any]) -> None:
         """Follow an order: ``connect`` to a scheduler, ``rest`` until there is one, or ``leave``."""
@@ -145,7 +144,7 @@ class _Work:
 
     async def _work(self, order: dict[str, Any]) -> bool:
         """Work for a scheduler until it is gone or an order arrives. Returns whether this process can be used again."""
-        worker = self._worker = self._create(order)
+        worker = self._create(order)
         starting = asyncio.ensure_future(worker.start())
         if not await self._before_change(starting):
             starting.cancel()

@@ -136,10 +136,7 @@ class DocumentMachine(GroupMachine[Exchange]):
 
     def open(self, name: str, replica: Replica, now: float) -> None:
         """Begin to synchronise a document with the other nodes."""
-        self.admit(CLUSTER, now)
-        exchange = self.groups[name] = Exchange(name, self._own, replica, partial(self.send_within, name), now)
-        for peer in self.members(CLUSTER):
-            exchange.enter(peer, now)
+        self.add(CLUSTER, Exchange(name, self._own, replica, partial(self.send_within, name), now), now, name)
 
     def close(self, name: str) -> None:
         """End the exchange of a document, and tell all peers."""

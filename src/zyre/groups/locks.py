@@ -78,10 +78,6 @@ class _Follower(Attention, Generic[T]):
                 raise why_ended(self._over, self._verb)
         raise WouldBlock
 
-    def close(self) -> None:
-        """Stop following the node's events."""
-        self._host.unsubscribe(self)
-
 
 class LeaderWatch(_Follower[Leadership]):
     """Waits for the leader of a group. ``value`` is None until there is one."""
@@ -105,7 +101,7 @@ def leader_watch(host: Host, group: str, timeout: float | None) -> Iterator[Lead
     except RecvTimeout:
         raise LockTimeout(group, LEADER, timeout or 0.0) from None
     finally:
-        watch.close()
+        host.unsubscribe(watch)
 
 
 class _Holding(_Follower[int]):
@@ -215,7 +211,7 @@ class BaseLock:
             if request is None or (request.waiting and not self.held):
                 return
             del self._requests.by_lock[self.group, self.name]
-            request.holding.close()
+            self._host.unsubscribe(request.holding)
             try:
                 self._host.unclaim(self.group, self.name)
             except NodeStopped:

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, Final, TypeAlias
 
 from zyre.core.host import ThreadKilled
-from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, UsageError, WouldBlock
+from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout, UsageError, WouldBlock, require_function
 from zyre.jobs.all_jobs import Answers
 from zyre.jobs.job import Job, begin_job, reason_of
 from zyre.jobs.nested_jobs import doing
@@ -205,8 +205,7 @@ class Jobs:
         begins.
 
         Raises UsageError if ``function`` cannot be called, or is a coroutine function."""
-        if not callable(function):
-            raise UsageError(f"work needs a function that it can call with each job, not {function!r}")
+        require_function("work", function)
         if inspect.iscoroutinefunction(function):
             raise UsageError(f"{function!r} is a coroutine function: await it in a loop, 'async for job in jobs'")
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):

@@ -15,7 +15,7 @@ from zyre.engine.threads import spawn
 from zyre.errors import RecvTimeout, UsageError, WouldBlock
 from zyre.identity import PeerId
 from zyre.support.deadline import deadline_of
-from zyre.support.event_loop import running_trio
+from zyre.support.event_loop import checkpoint, running_trio
 
 __all__ = [
     "SILENCE",
@@ -144,17 +144,6 @@ def new_async_parker() -> AsyncParker:
             "AsyncNode needs a running asyncio or trio event loop: call it from a coroutine, or use zyre.Node in "
             "threads"
         ) from None
-
-
-async def checkpoint() -> None:
-    """Let other tasks run. If this task was cancelled, the exception is raised here."""
-    trio = running_trio()
-    if trio is not None:
-        await trio.lowlevel.checkpoint()
-    else:
-        import asyncio
-
-        await asyncio.sleep(0)
 
 
 async def call_in_thread(function: Callable[[], T]) -> T:

@@ -27,7 +27,7 @@ from zyre.recording.merged_histories import OFF
 from zyre.recording.reporter import Reporter
 from zyre.security.access_rules import ANYONE
 from zyre.services.machine import Frames, ServiceMachine
-from zyre.services.sending import EXTENSION
+from zyre.services.sending import EXTENSION, send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.event_json import Record, json_line
 
@@ -76,7 +76,7 @@ class RecordingService:
                     machine.peer_exited(peer, now)
             if machine.next_timeout <= now:
                 machine.handle_timeout(now)
-            self._thread.send(machine)
+            send_outbox(self._host, machine)
         following = min(machine.next_timeout for machine in self._machines)
         return following if following == NEVER else min(following, now + _LOOK)
 

@@ -33,15 +33,13 @@ from zyre.remote_diagnosis.probe_sockets import Station
 from zyre.remote_diagnosis.report import EndReport, HostAddress
 from zyre.remote_diagnosis.sentences import HERE, finding_of
 from zyre.services.machine import Frames
-from zyre.services.sending import EXTENSION, send_to
-from zyre.wire.services import DIAGNOSIS, MARK
+from zyre.services.sending import EXTENSION, send_outbox
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
 
 __all__ = ["RemoteDiagnosis", "examine_with"]
 
-_MARK: Final = MARK + bytes((DIAGNOSIS,))
 #: Largest number of messages that wait to be processed. Beyond it, a new message replaces the oldest.
 _MOST_WAITING: Final = 256
 #: Largest number of knocks (requests to accept questions) to process at once. The engine's thread has other work, too,
@@ -197,9 +195,7 @@ class RemoteDiagnosis:
 
     def _after(self, now: float) -> None:
         machine = self._machine
-        messages, machine.outbox[:] = machine.outbox[:], []
-        for peer, content in messages:
-            send_to(self.host, peer, (_MARK, *content))  # if the queue is full, the question is repeated
+        send_outbox(self.host, machine)  # if the queue is full, the question is repeated
         while machine.tasks:
             task = machine.tasks.pop()
             examination = Examination(task.examination, 1, task.mine, task.other)

@@ -197,10 +197,7 @@ class CustomServices(GroupMachine[Exchange]):
         if any(other.name == exchange.name for other in self.protocols(group)):
             raise UsageError(f"the group {group!r} already has a service with the name {exchange.name!r} on this node")
         service._exchange = exchange
-        self.admit(group, now)
-        self.groups[f"{group}\0{exchange.name}"] = exchange
-        for peer in self.members(group):
-            exchange.enter(peer, now)
+        self.add(group, exchange, now, f"{group}\0{exchange.name}")
         exchange.call(service.started)
         return exchange
 

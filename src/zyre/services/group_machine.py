@@ -106,10 +106,10 @@ class GroupMachine(ServiceMachine, Generic[P]):
             self._admit_by = min(self._admit_by, now + _LONGEST_WAIT)
             self._admit_at = min(self._admit_by, now + _CALM)
 
-    def add(self, group: str, protocol: P, now: float) -> None:
-        """Begin the exchange in a group, which this node has joined."""
+    def add(self, group: str, protocol: P, now: float, name: str = "") -> None:
+        """Begin the exchange in a group, which this node has joined. If a group has several, each needs a ``name``."""
         self.admit(group, now)
-        self.groups[group] = protocol
+        self.groups[name or group] = protocol
         for peer in self.members(group):
             protocol.enter(peer, now)
 

@@ -8,9 +8,10 @@ from typing import Final
 from zyre.core.host import Host
 from zyre.errors import NodeNotStarted, NodeStopped
 from zyre.identity import PeerId
-from zyre.services.machine import Frames
+from zyre.services.machine import Frames, ServiceMachine
+from zyre.wire.services import MARK
 
-__all__ = ["EXTENSION", "send_to", "send_to_all"]
+__all__ = ["EXTENSION", "send_outbox", "send_to", "send_to_all"]
 
 #: The protocol extension of peers that understand messages of services.
 EXTENSION: Final = "services"
@@ -28,3 +29,12 @@ def send_to_all(host: Host, peers: Sequence[PeerId], content: Frames) -> Sequenc
         return host.sending.tell(peers, tuple(map(bytes, content)))
     except (NodeStopped, NodeNotStarted):
         return ()
+
+
+def send_outbox(host: Host, machine: ServiceMachine) -> None:
+    """Send the new messages of a state machine. Messages to peers with full queues are dropped. The machine must be
+    able to repeat them."""
+    messages, machine.outbox[:] = machine.outbox[:], []
+    mark = MARK + bytes([machine.service])
+    for peer, frames in messages:
+        send_to(host, peer, (mark, *frames))

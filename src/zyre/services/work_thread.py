@@ -8,10 +8,7 @@ from collections.abc import Callable
 from zyre.core.host import Host, Life, Waker
 from zyre.core.timers import NEVER
 from zyre.errors import NodeStopped
-from zyre.services.machine import ServiceMachine
-from zyre.services.sending import send_to
 from zyre.support.signals import ShieldedLock
-from zyre.wire.services import MARK
 
 __all__ = ["WorkThread"]
 
@@ -66,11 +63,3 @@ class WorkThread:
             parker.park(max(0.0, next_timeout - self._clock()))
             with self._guard:
                 self._waker = None
-
-    def send(self, machine: ServiceMachine) -> None:
-        """Send the new messages of a state machine. Messages to peers with full queues are dropped. The machine must be
-        able to repeat them."""
-        messages, machine.outbox[:] = machine.outbox[:], []
-        mark = MARK + bytes([machine.service])
-        for peer, frames in messages:
-            send_to(self._host, peer, (mark, *frames))

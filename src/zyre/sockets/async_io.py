@@ -12,12 +12,13 @@ from typing import Final, Self, TypeVar
 
 import zmq
 
-from zyre.sockets.async_wait import park_task, pass_turn
+from zyre.sockets.async_wait import park_task
 from zyre.sockets.blocking_io import BATCH
 from zyre.sockets.errors import SocketClosed
 from zyre.sockets.handle import CLOSED, RECEIVE, SEND, Handle
 from zyre.sockets.message import Content, Message, as_frame, as_text, encode, only_frame
 from zyre.sockets.waiting import TURN
+from zyre.support.event_loop import checkpoint
 
 __all__ = ["TaskVerbs"]
 
@@ -114,4 +115,4 @@ class TaskVerbs(Handle):
 
     async def _pass_turn(self) -> None:
         self._turn = 0
-        await pass_turn()
+        await checkpoint()

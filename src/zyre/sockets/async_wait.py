@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 from zyre.support.event_loop import running_trio
 
-__all__ = ["park_task", "pass_turn"]
+__all__ = ["park_task"]
 
 
 class _TaskWaiter(LoopWaiter, Protocol):
@@ -33,15 +33,6 @@ async def park_task(wants: Wants) -> None:
     with ExitStack() as stack:
         if not enlisted(stack, waiter, wants):
             await waiter.parked()
-
-
-async def pass_turn() -> None:
-    """Let the other tasks of this event loop run once."""
-    trio = running_trio()
-    if trio is not None:
-        await trio.lowlevel.checkpoint()
-    else:
-        await asyncio.sleep(0)
 
 
 def _new_waiter() -> _TaskWaiter:

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
-from zyre.sockets.async_wait import park_task, pass_turn
+from zyre.sockets.async_wait import park_task
 from zyre.sockets.errors import Fault, SocketClosed, WouldBlock, WrongUse
 from zyre.sockets.handle import RECEIVE, SEND
 from zyre.sockets.message import Message
@@ -21,6 +21,7 @@ from zyre.sockets.select import Selectable, check_for_task, descriptor_of, ready
 from zyre.sockets.socket import Socket
 from zyre.sockets.thread_wait import park
 from zyre.sockets.waiting import Source
+from zyre.support.event_loop import checkpoint
 
 __all__ = ["Capture", "ProxyEnd", "aproxy", "proxy"]
 
@@ -79,7 +80,7 @@ async def aproxy(
             if waits:
                 await park_task([*waits, *wants_of(stops)])
             else:
-                await pass_turn()
+                await checkpoint()
         run.reason = "until"
     return run.end()
 

@@ -1,11 +1,11 @@
-"""Detects whether the calling code runs in a trio task, without importing trio."""
+"""Works with the event loop of the caller, asyncio or trio, without importing the other one."""
 
 from __future__ import annotations
 
 import sys
 from typing import Any
 
-__all__ = ["running_trio"]
+__all__ = ["checkpoint", "running_trio"]
 
 
 def running_trio() -> Any:
@@ -22,3 +22,14 @@ def running_trio() -> Any:
     except (AttributeError, RuntimeError):  # trio is still being imported, or the caller is not in a trio task
         return None
     return trio
+
+
+async def checkpoint() -> None:
+    """Let other tasks run. If this task was cancelled, the exception is raised here."""
+    trio = running_trio()
+    if trio is not None:
+        await trio.lowlevel.checkpoint()
+    else:
+        import asyncio
+
+        await asyncio.sleep(0)

@@ -18,7 +18,7 @@ from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.machine import Frames, ServiceMachine
-from zyre.services.sending import EXTENSION
+from zyre.services.sending import EXTENSION, send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.closing import Closing
 from zyre.vitals.measuring import Measuring
@@ -92,7 +92,7 @@ class VitalsService:
         for machine in machines:
             if machine.next_timeout <= now:
                 machine.handle_timeout(now)
-            self._thread.send(machine)
+            send_outbox(self._host, machine)
         if self._reporter.next_timeout == NEVER:
             self._measuring.end()
         next_look = NEVER if self._viewer is None else now + _LOOK
@@ -150,7 +150,7 @@ class VitalsService:
         with self._thread.lock:
             if self._viewer is not None:
                 self._viewer.stop()
-                self._thread.send(self._viewer)
+                send_outbox(self._host, self._viewer)
                 self._viewer = None
 
 
