@@ -45,11 +45,12 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.files.swarm import Share
 from zyre.identity import PeerId
+from zyre.support.event_json import json_object
 
 __all__ = [
     "CHANGED",
@@ -132,7 +133,7 @@ def encode(message: Message) -> bytes:
 
 def decode(frame: bytes) -> Message:
     """Decode a message. Raises DecodeError."""
-    known = {name: value for name, value in _object(frame).items() if name in _KINDS}
+    known = {name: value for name, value in json_object(frame).items() if name in _KINDS}
     for name, value in known.items():
         if type(value) is not _KINDS[name]:
             raise DecodeError(f"the field {name} of a file transfer has the wrong type")
@@ -209,13 +210,3 @@ def decode_entries(frame: bytes) -> list[Entry]:
         if not sound:
             raise DecodeError("an entry in a list of files has a field of the wrong type")
     return entries
-
-
-def _object(frame: bytes) -> dict[str, Any]:
-    try:
-        fields = json.loads(frame)
-    except (ValueError, RecursionError):
-        fields = None
-    if not isinstance(fields, dict):
-        raise DecodeError("a message of a file transfer is not a JSON object")
-    return fields

@@ -18,7 +18,6 @@ it to look for a device at a known address.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -27,6 +26,7 @@ from ipaddress import ip_address
 from typing import Any, Final
 
 from zyre.errors import DecodeError
+from zyre.support.event_json import json_object
 
 __all__ = [
     "API",
@@ -138,15 +138,7 @@ def split_address(text: str) -> tuple[str, int]:
     return host, int(port or PORT)
 
 
-def decode_object(data: bytes) -> dict[str, Any]:
-    """Decode a JSON object. Raises DecodeError."""
-    try:
-        fields = json.loads(data)
-    except (ValueError, RecursionError):
-        fields = None
-    if not isinstance(fields, dict):
-        raise DecodeError("the message is not a JSON object")
-    return fields
+decode_object: Final = json_object
 
 
 def decode_device(fields: object, address: str, port: int = PORT, encrypted: bool = True) -> RemoteDevice:

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from typing import Any, Final, TypeAlias
 
 from zyre.errors import DecodeError
+from zyre.support.event_json import json_object
 
 __all__ = ["Frame", "Record", "decode_frame", "encode_frame", "is_internal", "json_text", "number_field", "text_field"]
 
@@ -48,26 +49,16 @@ def _without_surrogates(text: str) -> str:
 def decode_frame(frame: Frame) -> tuple[Record, tuple[bytes, ...]]:
     """Return the object in a frame, and the frames of its message. Raises DecodeError."""
     if isinstance(frame, str):
-        record = _object(frame)
+        record = json_object(frame)
         return record, _texts(record.get("content", []))
     if len(frame) < _LENGTH.size:
         raise DecodeError("a binary frame is shorter than its length field")
     start = _LENGTH.size + _LENGTH.unpack_from(frame)[0]
     try:
-        record = _object(frame[_LENGTH.size : start].decode())
+        record = json_object(frame[_LENGTH.size : start].decode())
     except UnicodeDecodeError:
         raise DecodeError("the object in a binary frame is not UTF-8") from None
     return record, _cut(frame, start, record.get("sizes"))
-
-
-def _object(text: str) -> Record:
-    try:
-        record = json.loads(text)
-    except (ValueError, RecursionError):
-        raise DecodeError("a frame is not JSON") from None
-    if not isinstance(record, dict):
-        raise DecodeError("a frame is not a JSON object")
-    return record
 
 
 def _texts(content: object) -> tuple[bytes, ...]:
