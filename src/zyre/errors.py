@@ -101,7 +101,7 @@ class ZyreError(Exception):
     def __init_subclass__(cls, **options: object) -> None:
         super().__init_subclass__(**options)
         if describe := vars(cls).get("__str__"):
-            cls.__str__ = lambda self: safe(describe(self))  # type: ignore[method-assign,assignment,misc]
+            cls.__str__ = lambda self: safe(describe(self))  # type: ignore[method-assign]
 
     def __str__(self) -> str:
         return safe(super().__str__())

@@ -48,7 +48,7 @@ def all_commands(command=cli, words=()):
 
 
 class Running:
-    """A command whose output goes to a ``terminal``, to a ``pipe`` for ASCII, or as ``json`` to a pipe."""
+    """A command that prints to a ``terminal``, to a ``pipe`` for ASCII, or as ``json`` to a pipe."""
 
     def __init__(self, arguments, mode, typed):
         self._mode, self._data = mode, b""

@@ -64,7 +64,7 @@ def repeat(start, *texts):
 def messages(scene):
     listen, ping = scene.join("listen", GROUP), scene.join("ping")
     script = 'printf %s "$ZYRE_NAME$ZYRE_CONTENT" > "$0"'
-    on = scene.join("on", "whisper", "--count", 1, "--", "sh", "-c", script, scene.folder / "told")
+    on = scene.join("on", "whisper", "--from", "nam*", "--count", 1, "--", "sh", "-c", script, scene.folder / "told")
     for command in ("listen", "on"):
         scene.peer.whisper(scene.meet(command), f"{TEXT}\0")
     listen.shows(NAME, GROUP, HEADER, TEXT)

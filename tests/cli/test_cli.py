@@ -167,6 +167,15 @@ def test_names_in_error_messages_cannot_control_the_terminal(error, capsys):
     assert "evil\\x1b[2J" in capsys.readouterr().err
 
 
+def test_an_error_of_a_nested_command_keeps_its_own_line_breaks(capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setattr("sys.stderr.isatty", lambda: True)
+    with pytest.raises(click.ClickException) as caught, exit_codes(), exit_codes():
+        raise zyre.UsageError("word " * 20)
+    caught.value.show()
+    assert capsys.readouterr().err.split() == ["Error:", *["word"] * 20]
+
+
 @pytest.mark.slow
 def test_run_as_a_module():
     assert run("--version") == (0, [f"zyre {zyre.__version__}"], "")

@@ -20,7 +20,7 @@ _own_commands: Final[set[str]] = set()
 
 
 class SafeText(str):
-    """A text whose line breaks and colours come from zyre, so ``safe`` keeps them. Any change gives a plain str."""
+    """A text with line breaks and colours from zyre, which ``safe`` keeps. Any change gives a plain str."""
 
 
 def counted(count: int, noun: str) -> str:

@@ -80,6 +80,9 @@ class WrongUsage(click.UsageError):
         """The message, as click prints it after "Error: "."""
         return fit(f"Error: {self.message}", sys.stderr).removeprefix("Error: ")
 
+    def show(self, file: IO[Any] | None = None) -> None:
+        super().show(file or sys.stderr)  # in the encoding of the terminal; see ``say``
+
 
 @contextmanager
 def exit_codes() -> Iterator[None]:
@@ -96,7 +99,7 @@ def exit_codes() -> Iterator[None]:
             message += " To pass a text that begins with '-', put '--' before it."
         raise WrongUsage(message, error.ctx) from None
     except click.UsageError as error:
-        if type(error).show is not click.UsageError.show:  # prints the help instead of a message
+        if type(error).show is not click.UsageError.show:  # converted already, or prints the help
             raise
         # click lists the choices of a missing argument on several lines
         raise WrongUsage(error.format_message().replace("\n\t", " "), error.ctx) from None

@@ -53,7 +53,7 @@ class _PagesOrFolder(click.Group):
 
 
 class _Unnamed(click.Command):
-    """A subcommand whose first argument stands in the place of its name."""
+    """A subcommand with its first argument in the place of its name."""
 
     def format_usage(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         formatter.write_usage("zyre web", "FILE|FOLDER [OPTIONS]")
