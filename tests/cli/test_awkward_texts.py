@@ -221,7 +221,8 @@ def sockets(scene):
 
 @case("dask", is_full=True)
 def dask(scene):
-    scene.join("dask", "--name", TEXT, "--scope", "host", "--cores", 1).shows(TEXT)
+    scene.join("dask", "--name", TEXT, "--scope", "host", "--cores", 1)
+    scene.join("dask", "--no-scheduler", "--scope", "host", "--cores", 1).shows(TEXT)
 
 
 def sees_peer(node):
@@ -277,8 +278,10 @@ def mqtt(scene):
 
 @case("web folder")
 def own_pages(scene):
+    scene.file.with_name(TEXT.replace("\n", "")).touch()
     web = scene.join("web folder", "--http", 0, "--no-wifi", "--events", words=["web", scene.file.parent])
-    assert "<i>" not in fetch(web.shows(NAME, GROUP, HEADER).find(LINK), FILE)
+    assert "<i>" not in fetch(web.shows(NAME, GROUP, HEADER).find(LINK), TEXT)
+    web.shows(FILE)  # a name with a line break is not served
 
 
 @case("web home")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -17,10 +18,11 @@ UNKNOWN = "-"
 
 @dataclass(frozen=True)
 class Entry:
-    """A node as it is shown."""
+    """A node as it is shown. ``clean`` converts its texts; the screen escapes them in any case."""
 
     peer: Peer
     vitals: Vitals | None
+    clean: Callable[[str], str] = str
     is_silent: bool = False
     """Whether the node does not answer at the moment."""
     is_losing: bool = False
@@ -36,17 +38,17 @@ class Entry:
         package, which cannot."""
         return self.peer.via is None and "services" in self.peer.extensions
 
-    @property
+    @cached_property
     def name(self) -> str:
-        return self.peer.name
+        return self.clean(self.peer.name)
 
     @cached_property
     def led_groups(self) -> list[str]:
-        return sorted(self.peer.groups.intersection(self._leads))
+        return [self.clean(group) for group in sorted(self.peer.groups.intersection(self._leads))]
 
     @cached_property
     def other_groups(self) -> list[str]:
-        return sorted(self.peer.groups.difference(self._leads))
+        return [self.clean(group) for group in sorted(self.peer.groups.difference(self._leads))]
 
     @property
     def _leads(self) -> tuple[str, ...]:
@@ -61,7 +63,7 @@ class Entry:
 
     @cached_property
     def headers(self) -> list[str]:
-        return [f"{name}={value}" for name, value in sorted(self.peer.headers.items())]
+        return [f"{self.clean(name)}={self.clean(value)}" for name, value in sorted(self.peer.headers.items())]
 
     @property
     def bytes_rate(self) -> float | None:

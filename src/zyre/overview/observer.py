@@ -51,7 +51,7 @@ class Observer:
                 before, at = self._losses.get(peer.uuid, (vitals.lost, -_RECENT))
                 losses[peer.uuid] = vitals.lost, now if vitals.lost > before else at
                 is_losing = now < losses[peer.uuid][1] + _RECENT
-            found.append(Entry(peer, vitals, peer.uuid in self._silent, is_losing))
+            found.append(Entry(peer, vitals, is_silent=peer.uuid in self._silent, is_losing=is_losing))
         self._losses = losses
         return found
 

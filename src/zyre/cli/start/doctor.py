@@ -9,7 +9,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
-from zyre.cli.common.output import JsonOutput
+from zyre.cli.common.output import JsonOutput, counted
 from zyre.cli.common.terminal import say, warn
 from zyre.diagnosis import Diagnosis, Finding
 from zyre.errors import AddressInUse
@@ -51,7 +51,7 @@ def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str
         _print_sentences(diagnosis, peer)
     if not diagnosis.healthy:
         worst = [finding.code for finding in diagnosis if finding.severity != "note"]
-        raise NoResult(f"{len(worst)} problem{'s' if len(worst) > 1 else ''} found: {', '.join(worst)}")
+        raise NoResult(f"{counted(len(worst), 'problem')} found: {', '.join(worst)}")
 
 
 def _findings_about(bridge: str) -> tuple[Finding, ...]:
@@ -86,8 +86,7 @@ def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
     if diagnosis.interfaces:
         console.print(table)
     if peer is None:
-        nodes = "node" if diagnosis.heard == 1 else "nodes"
-        console.print(f"{diagnosis.heard} other {nodes} heard, {diagnosis.peers} connected")
+        console.print(f"{counted(diagnosis.heard, 'other node')} heard, {diagnosis.peers} connected")
     for finding in diagnosis:
         console.print()
         console.print(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity], soft_wrap=True)

@@ -21,7 +21,7 @@ from zyre.sim.reports.plots import require_pictures, save_pictures
 from zyre.sim.scenarios.scenario import Scenario, load
 from zyre.sim.scenarios.scenario_run import Result, run_scenario
 from zyre.sim.world import World
-from zyre.support.plain_text import safe_join
+from zyre.support.plain_text import counted, safe_join
 
 if TYPE_CHECKING:
     from rich.table import Table
@@ -177,8 +177,7 @@ def _print(scenario: Scenario, results: list[Result]) -> None:
     seeds = f"seed {summaries[0]['seed']}" if len(results) == 1 else f"{len(results)} seeds"
     if scenario.about:
         console.print(safe_join(scenario.about.split("\n")))
-    count = len(scenario.history.members)
-    nodes = "1 node" if count == 1 else f"{count} nodes"
+    nodes = counted(len(scenario.history.members), "node")
     console.print(f"{nodes}, {summaries[0]['seconds']:g} virtual seconds, {seeds}")
     table = make_table("", "min", "median", "max")
     for column in table.columns[1:]:
