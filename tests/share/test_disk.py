@@ -181,7 +181,7 @@ def test_a_drive_that_goes_during_a_scan_deletes_nothing(tmp_path, monkeypatch):
             drive.rename(tmp_path / "elsewhere")
         return False
 
-    monkeypatch.setattr(disk.rules, "ignores", disconnect)
+    monkeypatch.setattr(disk.rules, "ignores_folder", disconnect)
     with pytest.raises(OSError):
         disk.scan({})
 

@@ -78,8 +78,8 @@ class Source:
                     else:
                         left_out[name] = "a symbolic link that leads out of the folder"
                 elif os.access(path, os.R_OK | os.X_OK if is_folder else os.R_OK):
-                    is_executable = bool(about.st_mode & stat.S_IXUSR)
-                    entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, stamp=stamp))
+                    is_executable = about.st_mode & stat.S_IXUSR != 0
+                    entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, "", stamp))
                     paths.append(path)
                 elif os.path.lexists(path):  # otherwise, it was deleted a moment ago
                     unreadable[name] = "you lack the permission"
@@ -103,7 +103,7 @@ class Source:
             yield root, top, about
             for name, inner in walk if stat.S_ISDIR(about.st_mode) else ():
                 path = f"{root}{os.sep}{name}"
-                if self._listings and stat.S_ISDIR(inner.st_mode) and self._is_copy(top, name):
+                if top and self._listings and stat.S_ISDIR(inner.st_mode) and self._is_copy(top, name):
                     walk.left_out[name] = "it has appeared during the transfer, and seems to be the receiver's copy"
                 else:
                     yield path, f"{top}/{name}", inner
@@ -184,18 +184,22 @@ class FixedSource(Source):
     read from its new place."""
 
     def __init__(self, paths: Iterable[str | os.PathLike[str]]) -> None:
-        super().__init__(paths)
-        entries, listed = self._listings[0]
-        self._identities = [_identity(path) for path in listed]
-        self._places = {
-            identity: (path, entry.stamp)
-            for identity, path, entry in zip(self._identities, listed, entries, strict=True)
-        }
+        self._identities: dict[str, tuple[int, ...]] = {}
+        self._places: dict[tuple[int, ...], tuple[str, int]] = {}
         """The path and the stamp of each file at the last search."""
+        super().__init__(paths)
+
+    def _walk(
+        self, root: str, top: str, left_out: dict[str, str], unreadable: dict[str, str]
+    ) -> Iterator[tuple[str, str, os.stat_result]]:
+        for path, name, about in super()._walk(root, top, left_out, unreadable):
+            self._identities.setdefault(path, identity := _identity(path, about))
+            self._places[identity] = path, state_of(about)[2]
+            yield path, name, about
 
     def _locate(self, look: int, number: int) -> tuple[Entry, str]:
         entry, path = super()._locate(look, number)
-        identity = self._identities[number]
+        identity = self._identities[path]
         if not identity or os.path.lexists(path):  # an editor that saves a file may rename its outdated version
             return entry, path
         with self._guard:
@@ -208,16 +212,14 @@ class FixedSource(Source):
         self._places = {}
         for root in self._current_roots():
             with suppress(InvalidConfig):
-                for path, _, about in self._walk(root, "", {}, {}):
-                    if stat.S_ISREG(about.st_mode):
-                        self._places[_identity(path)] = path, state_of(about)[2]
+                list(self._walk(root, "", {}, {}))
 
 
-def _identity(path: str) -> tuple[int, ...]:
+def _identity(path: str, about: os.stat_result | None = None) -> tuple[int, ...]:
     """Return the properties that a rename keeps, or nothing if they are unknown. The inode alone is not enough, because
     a new file can get that of a deleted one."""
     try:
-        about = os.stat(path)
+        about = about or os.stat(path)
     except OSError:
         return ()
     return (about.st_dev, about.st_ino, about.st_size, about.st_mtime_ns) if about.st_ino else ()
@@ -244,6 +246,8 @@ def _different(names: list[str]) -> list[str]:
 def _with_composed_names(entries: list[Entry]) -> list[Entry]:
     """Compose each name, unless another file in its folder has the result."""
     names = {entry.name: entry.name for entry in entries if not entry.name.isascii()}
+    if not names:
+        return entries
     taken = set(names)
     for name in names:
         folder, slash, last = name.rpartition("/")

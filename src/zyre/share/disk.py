@@ -105,10 +105,10 @@ class Disk:
         places: dict[str, str] = {}
         clashes: dict[str, str] = {}
         self._plain = {""}
-        walk = Walk(self._start, mark=self._name)
+        walk, has_rules = Walk(self._start, mark=self._name), self.rules.has_any
         for place, about in self._files(walk):
             path = self.places.path_of(place)
-            if self.rules.ignores(path):
+            if (has_rules or path != place) and self.rules.ignores(path):
                 continue
             if path in places:
                 usual = self.places.irregular(path) or path
@@ -138,7 +138,8 @@ class Disk:
         for place, about in walk:
             if is_system_file(place.rpartition("/")[2]):
                 system_files.append(place)
-            if stat.S_ISREG(about.st_mode):
+                walk.left_out[place] = ""
+            elif stat.S_ISREG(about.st_mode):
                 yield place, about
             elif self.rules.ignores_folder(composed(place)):
                 walk.left_out[place] = ""

@@ -160,6 +160,11 @@ class Rules:
                 found.setdefault(line.number, f"{start}: write {line.pattern!r}")
         return "; ".join(found.values())
 
+    @property
+    def has_any(self) -> bool:
+        """Whether more than the files of the system may be ignored."""
+        return self._spec is not None or bool(self.inner)
+
     def ignores(self, path: str) -> bool:
         parts = path.split("/")
         if any(map(is_system_file, parts)):

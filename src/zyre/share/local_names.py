@@ -32,7 +32,7 @@ class Places:
 
     def path_of(self, place: str) -> str:
         """Return the path that nodes exchange for the file with this name on this disk."""
-        known = self._paths.get(self._key(place))
+        known = self._paths.get(self._key(place)) if self._paths else None
         if known is not None and self._is_name_of(place, known):
             return known
         path = composed(place)
@@ -68,7 +68,8 @@ class Places:
 
     def remember(self, path: str, place: str) -> None:
         """Store ``place``, the name that the file ``path`` has on this disk."""
-        self.forget(path)
+        if self._places or self._paths:
+            self.forget(path)
         # On Windows, ``%3A`` in a name stands for a colon. A name that really contains ``%`` is stored to tell them
         # apart.
         is_special = place != path or (self._windows and "%" in place)

@@ -86,7 +86,7 @@ class Walk:
         names = sorted(filter(self.wants, os.listdir(self._start + folder)), key=self.order, reverse=True)
         if all(map(is_litter, names)):
             self.empty.add(folder[:-1])
-        own = {name for name in names if name.startswith(OWN)}
+        own = {name for name in names if OWN in name and name.startswith(OWN)}  # the first test is faster
         self.own += [folder + name for name in own]
         if not own.isdisjoint(MARK_FILES):
             self.marks |= {(mark, folder + place) for mark, place in marks_in(self._start + folder)}
