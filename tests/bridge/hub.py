@@ -1,13 +1,14 @@
 """A message broker in virtual time. It replaces the client libraries, the threads and the clock of real bridges, which
 run on simulated nodes."""
 
+import random
 import threading
 from functools import partial
 from types import SimpleNamespace
 
 from paho.mqtt import client as paho
 
-from zyre.bridge import broker
+from zyre.bridge import broker, broker_outbox
 from zyre.bridge.mqtt import bridge as mqtt
 from zyre.bridge.nats import bridge as nats
 
@@ -15,23 +16,28 @@ from zyre.bridge.nats import bridge as nats
 class Hub:
     """Speaks ``scheme``: mqtt or nats. All host names lead to it."""
 
-    def __init__(self, lan, monkeypatch, scheme):
-        self.lan, self.scheme = lan, scheme
+    def __init__(self, lan, monkeypatch, scheme, name="hub"):
+        self.lan, self.scheme, self.name, self.monkeypatch = lan, scheme, name, monkeypatch
         self.clients, self.messages, self.retained = {}, [], {}
 
         def thread(target, args=(), **options):
             return SimpleNamespace(start=partial(lan.spawn, target, *args, on=None), join=lan.run_for)
 
         threads = SimpleNamespace(**{**vars(threading), "Thread": thread, "Event": partial(Event, lan)})
-        for module in (broker, mqtt, nats):
+        clock = SimpleNamespace(monotonic=lambda: lan.now, time_ns=lambda: int(lan.now * 1e9))
+        for module in (broker, mqtt):
             monkeypatch.setattr(module, "threading", threads)
-            monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: 1000 + lan.now))
-        monkeypatch.setattr(paho, "Client", partial(MqttClient, self))
-        monkeypatch.setattr(nats, "Connection", partial(NatsClient, self))
+        for module in (broker, broker_outbox, mqtt, nats):
+            monkeypatch.setattr(module, "time", clock)
+        chance = random.Random(self.name)
+        monkeypatch.setattr(broker, "random", chance)
+        monkeypatch.setattr(broker.secrets, "randbits", chance.getrandbits)
 
-    def bridge(self, site="east", groups=("lab-*",), host="hub", **options):
+    def bridge(self, site="east", groups=("lab-*",), host="hub", node=None, **options):
         """Start a node with a bridge in the cluster ``site``, and give the bridge time to become active."""
-        node = self.lan.node("gateway", cluster=site)
+        node = node or self.lan.node("gateway", cluster=site)
+        self.monkeypatch.setattr(paho, "Client", partial(MqttClient, self))
+        self.monkeypatch.setattr(nats, "Connection", partial(NatsClient, self))
         self.lan.run_for(0.5)
         kind, base = (mqtt.MqttBridge, "topic") if self.scheme == "mqtt" else (nats.NatsBridge, "subject")
         bridge = kind(node, f"{self.scheme}://{host}", groups, **{base: "zyre"}, **options)
@@ -46,7 +52,7 @@ class Hub:
         if retain:
             self.retained[topic] = SimpleNamespace(**{**vars(message), "retain": True})
         for client in self.clients:
-            if client is not sender:
+            if client is not sender or topic.startswith("zyre/bridge/"):
                 self.lan.world.after(0.001, partial(client.take, message))
 
     def payloads(self, topic):
@@ -120,18 +126,22 @@ class MqttClient(paho.Client):
 class NatsClient(nats.Connection):
     def __init__(self, hub, *arguments):
         super().__init__(*arguments)
-        self.hub, self.take, self.end = hub, self._on_message, partial(self._on_change, "the connection was lost")
+        self.hub, self.take, self.server_id = hub, self._on_message, hub.name
 
     def start(self):
         self.hub.clients[self] = None
+        self.outbox.window = 1
         self._on_change("")
+        self._open(self.outbox.connection)
 
-    def send(self, message):
-        is_accepted = super().send(message)
+    def end(self):
+        self.outbox.close()
+        self._on_change("the connection was lost")
+
+    def _wake_sender(self):
         while self in self.hub.clients and (waiting := self.outbox.next()):
-            self.hub.publish(waiting.subject, waiting.payload, waiting.headers, reply=waiting.reply, sender=self)
+            self.hub.publish(waiting.topic, waiting.payload, waiting.fields, reply=waiting.reply, sender=self)
             self.outbox.confirm(1)
-        return is_accepted
 
     def stop(self):
         self.hub.clients.pop(self, None)

@@ -15,9 +15,9 @@ ALL = Selection(("*",))
 class Bridge:
     """The relay of a real bridge on a simulated node."""
 
-    def __init__(self, lan, site, name, groups=ALL, prefix=""):
+    def __init__(self, lan, site, name, groups=ALL, prefix="", node=None):
         self.lan = lan
-        self.node = lan.node(name, cluster=site)
+        self.node = node or lan.node(name, cluster=site)
         self.lines = []
         self.is_alive = True
         self._is_awake = False

@@ -126,7 +126,7 @@ def test_the_command_connects_a_group_until_it_is_interrupted(start, bridge, tmp
 @BROKERS
 def test_last_messages_before_a_bridge_stops_arrive(start, bridge, tmp_path, monkeypatch):
     """Regression test: most of them were lost."""
-    for timeout in ("broker._LAST_MESSAGES", "mqtt.bridge._FAREWELL", "nats.connection._FAREWELL"):
+    for timeout in ("mqtt.bridge.FAREWELL", "nats.connection.FAREWELL"):
         monkeypatch.setattr(f"zyre.bridge.{timeout}", PATIENCE)
     with two_clusters(start(tmp_path), bridge) as (lamp, _, gateway, standby):
         sent = [str(number) for number in range(300)]

@@ -112,10 +112,7 @@ def test_one_of_two_bridges_is_active_and_the_other_one_replaces_it(hub, lan, la
 
 
 def test_a_bridge_has_its_own_guest_again_when_the_other_one_has_left_its_broker(hub, lan, lamp):
-    bridges = hub.bridge(), hub.bridge(host="alias")
-    other, adapted = sorted(bridges, key=lambda bridge: bridge._own_uuid)
-    other.stop()
-    other = hub.bridge(host=other._name.split()[1])
+    adapted, other = hub.bridge(), hub.bridge(host="alias")
     lan.run_for(100)
     assert (other.active, adapted.active) == (True, False), "regular signs keep them together"
     hub.cut(other)
@@ -137,8 +134,8 @@ def test_only_the_active_bridge_gives_a_sign_every_30_seconds(hub, lan):
 def test_a_bridge_stays_active_if_its_guest_is_described_as_a_peer(hub):
     """Regression test: the bridge replaced its own guest, and passed no message on from then on."""
     bridge = hub.bridge()
-    describe(hub, bridge._uuid, guest="00" * 16)
-    assert bridge.node.peers[bridge._own_uuid].name == f"{hub.scheme} hub"
+    describe(hub, bridge._uuid)
+    assert bridge.node.peers[bridge._uuid].name == f"{hub.scheme} hub"
 
 
 def test_a_far_peer_is_not_described_if_another_bridge_represents_it(hub, lan, lamp):
@@ -153,16 +150,16 @@ def test_a_far_peer_is_not_described_if_another_bridge_represents_it(hub, lan, l
 
 
 def test_only_so_many_far_peers_become_guests(hub, lamp, monkeypatch):
-    monkeypatch.setattr(f"zyre.bridge.{hub.scheme}.bridge.MOST_PEERS", 3)
-    monkeypatch.setattr("zyre.bridge.broker.MOST_PEERS", 2)
+    monkeypatch.setattr("zyre.bridge.broker_peers.MOST_PEERS", 2)
     bridge = hub.bridge(groups=["lab-2"])
     for number in range(5):
         describe(hub, PeerId(f"{number:032X}"), bridge=f"{number + 10:032X}")
-    assert (len(bridge._records), [peer.name for peer in lamp.peers].count("far")) == (3, 2)
+    assert (len(bridge._peers.far), [peer.name for peer in lamp.peers].count("far")) == (2, 2)
 
 
 def test_the_broker_leaves_empty_groups_to_make_room(hub, lan, lamp, monkeypatch):
-    monkeypatch.setattr("zyre.bridge.broker.GROUPS", 3)
+    for module in ("broker", "mqtt.bridge"):
+        monkeypatch.setattr(f"zyre.bridge.{module}.GROUPS", 3)
     hub.bridge(groups=["chat", "lab-*"])
     for left, joined in (("lab-1", "lab-2"), ("lab-2", "lab-3")):
         lamp.leave(left)
@@ -207,7 +204,7 @@ def test_a_list_of_peers_loses_its_headers_if_it_is_too_long(hub, lan, lamp):
         hub.publish("zyre.@peers", b"", reply="inbox")
         lan.run_for(0.1)
         found = json.loads(hub.payloads("inbox")[-1])
-        peer = {"uuid": lamp.uuid, "name": "lamp", "groups": ["lab-1"], "headers": headers}
+        peer = {"uuid": lamp.uuid, "name": "lamp", "groups": ["lab-1"], "headers": headers, "routes": True}
         assert (found["bridge"], found["peers"]) == (bridge.node.uuid, [peer])
         bridge._connection.longest = len(hub.payloads("inbox")[-1]) - missing
 
@@ -219,10 +216,10 @@ def test_a_wrong_description_is_corrected(hub, lan, lamp):
     lamp.guests.add("far", FAR, groups=["lab-1"])
     lan.run_for(0.5)
     describe(hub, FAR)
-    wrong, right, repeated = (json.loads(payload)["bridge"] for payload in hub.payloads(f"zyre/peer/{FAR}"))
-    assert (wrong, right, repeated) == (bridge.node.uuid, FAR_BRIDGE, FAR_BRIDGE)
+    assert [json.loads(one)["bridge"] for one in hub.payloads(f"zyre/peer/{FAR}")] == [bridge.node.uuid, FAR_BRIDGE]
+    assert FAR not in bridge._peers.own
     describe(hub, FAR, bridge=lamp.uuid, guest="00" * 16)
-    assert bridge._records[FAR].bridge == FAR_BRIDGE, "the other bridge made the same mistake"
+    assert bridge._peers.far[FAR].bridge == FAR_BRIDGE, "the other bridge made the same mistake"
     assert bridge._uuid == "00" * 16, "the bridges recognize each other nevertheless"
 
 
@@ -334,3 +331,19 @@ def test_buttons_of_home_assistant_call_only_the_listed_services(hub, lan, lamp,
         button = json.loads(hub.payloads("homeassistant/button/zyre_lamp/open/config")[-1])
         assert (button["command_topic"], button["payload_press"]) == (f"zyre/press/{lamp.uuid}", "open")
         assert hub.payloads("homeassistant/button/zyre_lamp/close/config")[-1] == b""
+
+
+def test_two_brokers_with_one_address_both_get_the_messages(hub, lan, lamp, monkeypatch):
+    hubs = hub, Hub(lan, monkeypatch, hub.scheme, "other")
+    assert all(bridge.active for bridge in [one.bridge(host="localhost") for one in hubs])
+    lamp.shout("lab-1", "on")
+    assert heard(lan, lamp) == []
+    assert [one.payloads(one.topic("lab-1")) for one in hubs] == [[b"on"]] * 2
+
+
+@MQTT
+def test_a_bridge_that_stands_by_names_a_group_that_the_active_one_lacks(hub, lan, caplog):
+    for group in ("door", "lamp"):
+        hub.bridge(groups=[group])
+    lan.run_for(2)
+    assert ["the group door: another bridge" in message for message in caplog.messages] == [True]

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 import zyre
 from zyre.bridge import wire
+from zyre.bridge.equal_shouts import EqualShouts
 from zyre.bridge.flow_control import Pace
 from zyre.bridge.outbox import Outbox, Urgency
 from zyre.bridge.relay import SiteStatus
@@ -163,12 +164,16 @@ def test_groups_of_the_other_site_can_have_a_prefix():
 
 def test_a_shout_has_the_same_number_at_all_gateways():
     one, other = (PeerId(f"{number:032X}") for number in (1, 2))
-    numbers = ShoutNumbers(count(1).__next__)
+    counter = count(1)
+    numbers = ShoutNumbers(lambda *message: next(counter))
     shouts = [(b"a",), (b"b",)]
     twice = [*shouts, *shouts]  # the same objects again
     assert [numbers.number_of("G", content, one) for content in twice] == [1, 2, 3, 4]
     assert [numbers.number_of("G", content, other) for content in twice] == [1, 2, 3, 4]
     assert numbers.number_of("H", shouts[0], one) == 5
+    numbers.take_back("H", shouts[0], one)
+    numbers.age()
+    assert numbers.number_of("H", shouts[0], one) == 5, "also after a long wait for a full queue"
 
 
 def test_the_shortest_route_wins_and_both_directions_agree():
@@ -184,7 +189,7 @@ def test_a_peer_is_offered_on_a_shorter_route_of_at_most_8_connections(connectio
     route = tuple(f"{number:032X}" for number in range(18))
     peer = Peer(A, "alice", "", {ROUTE_HEADER: " ".join(route[: 2 * connections])}, frozenset("G"), "gateway")
     described = {A: FarPeer(1, A, "alice", {}, ("G",), route[: 2 * known])}
-    found = offered([peer], Crossing(ALL, ALL), talkers=(), far=B, described=described)
+    found = offered([peer], Crossing(ALL, ALL).there, talkers=(), far=B, described=described)
     assert list(found.values()) == [FarPeer(0, A, "alice", {}, ("G",), route[: 2 * connections])] * is_offered
     assert [returns(described[A], here.__eq__) for here in (A, route[1], B)] == [True, True, False]
 
@@ -293,3 +298,13 @@ def test_the_command_tells_bridges_with_the_same_name_apart():
     printed = [call.args[1] for call in output.result.call_args_list]
     assert printed == ["pi: 1 peer, 1 group cross: G", "pi: 2 peers, 1 group cross: G"]
     assert node.recv_nowait.call_count == 7, "messages of joined groups do not fill the memory"
+
+
+def test_copies_without_a_number_are_counted_for_each_way(monkeypatch):
+    monkeypatch.setattr("zyre.bridge.equal_shouts._MOST", 3)
+    shouts, shout = EqualShouts(), Shout(A, "G", (b"open",))
+    assert [shouts.is_copy(shout, way, 0, 1) for way in "aabbba"] == [False, False, True, True, False, True]
+    assert not shouts.is_copy(shout, "new", 2, 3), "this way began after the others were sent"
+    for number in range(3):
+        shouts.is_copy(Shout(A, "G", (b"%d" % number,)), "a", 0, 4)
+    assert [shouts.is_behind(shout, way, 0) for way in ("a", "slow")] == [False, True]

@@ -15,7 +15,7 @@ from zyre.bridge.wire import COMPLETE, FarPeer, Shout, Whisper, encode
 @pytest.fixture
 def parts():
     """A relay, its link to a site with the peer B, and its node, which delivers nothing."""
-    node, link = Mock(identity=A), Link(connected_sites()[0])
+    node, link = Mock(identity=A, dropped=0), Link(connected_sites()[0])
     answers = {"take": Heard([], False, []), "represent": (), "peers": [], "behind": {B}, "deliver": False}
     node.configure_mock(**{f"{method}.return_value": answer for method, answer in answers.items()})
     link.site.peers[B] = FarPeer(1, B, "bob", {}, ("G",), ())
@@ -64,45 +64,15 @@ def test_messages_are_collected_until_the_other_bridge_has_handed_over_or_the_ti
     assert not link.site.outbox.is_collecting
 
 
-@pytest.mark.parametrize(("seconds", "order"), [(3.5, [[0], [0, 7]]), (4, [[7, 0], [7, 0]])])
-def test_messages_that_their_senders_still_repeat_take_the_other_way_later(parts, seconds, order):
+def test_the_messages_of_a_broken_connection_take_the_other_way_once(parts):
     relay, link, node = parts
     for number in (7, 0):
         link.site.outbox.put(encode(Shout(A, "G", (b"hello",), number)), Urgency.MESSAGE)
     relay.disconnected(link, 100)
-    node.behind.return_value = set()
-    for now, numbers in zip((100 + seconds, 100.5 + seconds), order, strict=True):
+    node.behind.return_value, node.guest.return_value = set(), None
+    for now in (101, 101.5):
         relay.look(now)
-        assert passed_on(node) == numbers
-
-
-def test_earlier_shouts_come_first_when_the_other_bridge_has_found_a_longer_way(parts, monkeypatch):
-    """They were delivered when this bridge took the sender over, and so after later ones."""
-    monkeypatch.setattr("zyre.bridge.relay._MOST_COPIES", 4)
-    relay, link, node = parts
-    for number, (now, sender) in enumerate([(99, B), (100, B), (101, A), (105, B), (105, B), (105, B), (105, B)], 1):
-        node.is_reached_over = lambda peer, connections, is_found=number > 5: is_found and connections == 1
-        relay.receive(link, encode(Shout(sender, "G", (b"hello",), number)), now)
-        assert len(link.copies) == [1, 2, 3, 3, 4, 4, 4][number - 1], "at most 4, and for 5 s"
-    assert passed_on(node) == [2, 4, 5, 6, 7]
-
-
-@pytest.mark.parametrize(("now", "numbers"), [(109.5, [1]), (110, [])])
-def test_shouts_are_passed_on_for_10_seconds_after_another_bridge_took_their_sender_over(parts, now, numbers):
-    relay, link, node = parts
-    relay.look(100)
-    node.is_reached_over.return_value, node.behind.return_value = False, set()
-    relay.look(now)
-    relay.receive(link, encode(Shout(B, "G", (b"hello",), 1)), now)
-    assert (passed_on(node), len(link.held)) == (numbers, len(numbers))
-
-
-def test_a_bridge_that_takes_a_sender_over_delivers_its_copies_once(parts):
-    relay, link, node = parts
-    link.copies += [(100, Shout(sender, "G", (b"hello",), 1)) for sender in (A, B)]
-    for now in (100, 100.5):
-        relay.look(now)
-    assert [call.args[0].sender for call in node.deliver.call_args_list] == [B]
+        assert passed_on(node) == [7, 0]
 
 
 @pytest.mark.parametrize(("seconds", "successor", "is_passed"), [(4, A, True), (1, A, False), (4, None, False)])

@@ -148,11 +148,11 @@ def test_messages_that_the_neighbouring_bridge_does_not_accept_count_as_lost(lan
     first, second = (Bridge(lan, "office", f"office {number}") for number in range(2))
     lan.run_until(lambda: second.node.uuid in first.node.peers)
     message = Whisper(lan.node("alice").uuid, second.node.uuid, (b"hello",))
-    first.relay._pass_on(message, second.node.uuid)
+    first.relay._own_node.pass_on(message, second.node.uuid, message.receiver)
     assert first.relay.statistics().dropped == 0
     second.kill()
     lan.run_until(lambda: second.node.uuid not in first.node.peers)
-    first.relay._pass_on(message, second.node.uuid)
+    first.relay._own_node.pass_on(message, second.node.uuid, message.receiver)
     assert first.relay.statistics().dropped == 1
 
 

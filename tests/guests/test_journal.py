@@ -5,9 +5,12 @@ import random
 import pytest
 
 from tests.sim.recorded import record
+from zyre.core.guests.numbers import Numbers
+from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.identity import PeerId
 from zyre.sim import LOSSY_WIFI, World
 from zyre.sim.replay import Replay
+from zyre.wire.guests import ROUTE_HEADER
 
 pytestmark = pytest.mark.slow
 
@@ -67,3 +70,16 @@ def test_a_gateway_replays_from_a_checkpoint(tmp_path):
 def test_a_gateway_replays_without_contents(tmp_path):
     for node in history(tmp_path, 7, contents=False):
         assert [type(event) for event in replayed(tmp_path / node.name)] == [type(event) for event in node.events]
+
+
+def test_a_checkpoint_has_the_messages_that_wait_for_earlier_ones_but_not_their_contents():
+    driver, far, source = World(1).node("bridge", groups=["G"]).driver, PeerId("FA" * 16), Numbers(1)
+    driver.put_guest(far, "far", {ROUTE_HEADER: "A B"}, ["G"], 1)
+    first, missing, third = (source.next("G", ()) for _ in range(3))
+    for number in (first, first, third):
+        driver.number_message(number)
+        driver.shout_from(far, "G", (b"secret",))
+    machine = thaw(freeze(driver.machine, contents=False))
+    machine.guests.messages.next_number = missing
+    machine.guests.messages.shout_from(far, "G", (b"late",))
+    assert [event.content for event in machine.events[:2]] == [(b"late",), (bytes(6),)]

@@ -5,68 +5,63 @@ a *guest*, which this node represents. So the node itself need not join the grou
 them. If a cluster has several bridges to one broker, they share this guest. Only one node at a time can represent a
 guest, so only one bridge is active: the last one that added the guest. The other bridges wait until the guest is gone.
 
-If several clusters have a bridge to the same broker, the peers of each cluster appear as guests in the others.
+If several clusters have a bridge to the same broker, the peers of each cluster appear as guests in the others, by the
+rules of ``route``. The broker's guest has the same identity in all of them: the smallest one that a bridge proposes.
 """
 
 from __future__ import annotations
 
-import hashlib
 import logging
-import os
+import random
 import secrets
-import socket
-import ssl
 import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Any, ClassVar, Final, NamedTuple, Protocol, Self
-from urllib.parse import urlsplit
+from contextlib import suppress
+from math import inf
+from typing import ClassVar, Final, NamedTuple, Protocol, Self
 
 import zyre
 from zyre.bridge.broker_numbering import Numbering
-from zyre.bridge.broker_records import Labels, PeerRecord, join_frames, split_frames
-from zyre.bridge.route import Crossing, Selection
+from zyre.bridge.broker_outbox import BrokerOutbox, Message
+from zyre.bridge.broker_peers import MOST_PEERS, BrokerPeers
+from zyre.bridge.broker_records import Labels, PeerRecord, join_frames, read_identity, split_frames
+from zyre.bridge.broker_transit import Transit
+from zyre.bridge.own_node import OwnNode, Way
+from zyre.bridge.route import WEAKEST, Crossing, Selection, claim_of, offered, route_of
+from zyre.bridge.wire import FarPeer, Shout, Whisper
 from zyre.config import SAME_UUID
-from zyre.core.guests.limits import GROUPS, within_limit
-from zyre.errors import InvalidConfig, NodeStopped, UsageError, ZyreError
-from zyre.events import Event, Exit, Shout, Whisper
-from zyre.guests import Guest, Guests
+from zyre.core.guests.limits import GROUPS, GROUPS_BYTES
+from zyre.core.host import Life
+from zyre.errors import NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.valid_names import check_collection, check_group
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, is_far
 
-__all__ = [
-    "CONNECTING",
-    "MOST_PEERS",
-    "RETURN",
-    "SIGN",
-    "SILENCE",
-    "BrokerBridge",
-    "BrokerStatistics",
-    "parse_address",
-    "refusal_of",
-    "tls_context",
-]
+__all__ = ["CONNECTING", "FAREWELL", "RETURN", "SILENCE", "BrokerBridge", "BrokerStatistics"]
 
 _log = logging.getLogger("zyre")
 
-#: Seconds between two checks whether another bridge is still active.
-_CHECK: Final = 1.0
+#: Intervals in seconds of the bridge's timers, and of its checks of the peers and of the active bridge.
+_TICK, _CHECK = 0.2, 0.5
+#: Seconds by which news can be faster on one way than on another.
+_LEAD: Final = 1.0
+#: Seconds for which the representative of a sender expects copies of shouts without a number on its own way.
+_COPIES: Final = 60.0
 #: Interval in seconds at which an active bridge shows the others that it is there.
 SIGN: Final = 30.0
 #: If an active bridge gives no sign for this number of seconds, it counts as gone. It is more than three intervals,
 #: because messages can be lost.
 SILENCE: Final = 3 * SIGN + 5
-#: Largest number of peers of other clusters that this bridge shows in its own cluster as guests.
-MOST_PEERS: Final = 500
 #: Value of ``BrokerBridge.problem`` until the first attempt to connect has ended.
 CONNECTING: Final = "not connected yet"
 #: Delay in seconds before a bridge sends its waiting messages to a restarted broker. The broker delivers them only to
 #: clients that have connected again, and other bridges need up to 2 s for that (their longest retry delay).
 RETURN: Final = 3.0
-#: Timeout in seconds: a bridge that stops first waits until the last messages of the groups are processed.
-_LAST_MESSAGES: Final = 5.0
+#: Longest time in seconds that ``stop`` waits until the broker has confirmed the last messages.
+FAREWELL: Final = 3.0
 #: Characters that make a group name a pattern.
 _WILDCARDS: Final = frozenset("*?[")
 
@@ -79,8 +74,7 @@ class BrokerStatistics(NamedTuple):
     received: int
     """Messages passed from the broker to the groups."""
     dropped: int
-    """Messages that were lost because a queue was full: the queue to the broker, or the queue from the node to this
-    bridge."""
+    """Messages that were lost because the broker refused them, or because a queue of this bridge was full."""
     missed: int
     """Messages of other bridges that did not arrive here, for instance because a queue of the broker was full."""
 
@@ -96,28 +90,33 @@ class _Topics(Protocol):
 
 
 class BrokerBridge(ABC):
-    """Connects groups with a message broker. Each protocol, such as MQTT, has a subclass."""
+    """Connects groups with a message broker. Each protocol, such as MQTT, has a subclass. Private methods are called
+    with the lock ``_guard`` held; see ``_take``."""
 
     _labels: ClassVar[Labels]
     _topics: _Topics
+    _outbox: BrokerOutbox
 
-    def __init__(
-        self, node: zyre.Node, name: str, place: str, groups: Collection[str], others: Iterable[str] = ()
-    ) -> None:
+    def __init__(self, node: zyre.Node, name: str, groups: Collection[str], others: Iterable[str] = ()) -> None:
         """``name`` is the name of the guest, the peer that stands for the broker in this cluster. ``groups`` are names
         or patterns of the connected groups. ``others`` are further groups that the guest joins; their messages are not
-        sent to the broker. ``place`` identifies the broker: bridges of one cluster with an equal ``place`` share the
-        guest."""
+        sent to the broker."""
         self.node = node
         self.problem = CONNECTING
         """The reason why there is no connection to the broker; empty if there is one."""
         self._name = name
-        self._own_uuid = self._uuid = PeerId.parse(hashlib.sha256(place.encode()).digest()[:16])
-        """The identity of the guest that stands for the broker. ``_meet`` can replace it by that of another bridge."""
+        self._uuid = _new_identity()
+        """The identity of the guest that stands for the broker; see ``_meet``."""
+        self._has_signs: bool | None = None
+        """Whether the broker's access rules let bridges hear of each other. The bridge waits until this is known."""
+        self._heard: dict[str, float] = {}
+        """For the node of each other bridge, the time of its latest sign."""
         self._is_next = True
         """Whether this bridge must become active even if another one is."""
-        self._met_at = 0.0
-        """The latest time at which this bridge has heard of another one in its cluster from the broker."""
+        self._former: str | None = None
+        """The node of the bridge that this one has replaced."""
+        self._claim = 0
+        self._active_at = self._check_at = self._sign_at = self._closed_at = 0.0
         self._groups = frozenset(map(check_group, check_collection("groups", groups)))
         selection = Selection(tuple(self._groups))
         self._crossing = Crossing(selection, selection)
@@ -125,55 +124,46 @@ class BrokerBridge(ABC):
         """The groups that were given by name, and not by a pattern."""
         self._guest_groups = self._names.union(others)
         """The groups that the guest for the broker is always in."""
-        self._guest: Guest | None = None
-        self._far: dict[PeerId, Guest | None] = {}
-        """For each peer of another cluster, the guest that represents it here; None while that guest is being added."""
-        self._leaving: set[PeerId] = set()
-        """Peers of other clusters whose guests are removed, until their Exit is processed. Their last messages may
-        still wait among the events, and must not return to the broker."""
-        self._talkers: set[PeerId] = set()
-        """Peers of this cluster that are in no connected group, but have sent messages to the broker."""
-        self._records: dict[PeerId, PeerRecord] = {}
-        """The descriptions of peers that this bridge has received from other bridges, or has published itself."""
+        self._left_out: list[str] = []
+        self._peers = BrokerPeers(self._is_node_here)
+        self._talkers: dict[PeerId, Peer] = {}
+        """Peers that have sent messages to the broker. They are described even if they are in no connected group."""
+        self._elsewhere: dict[PeerId, float] = {}
+        """Peers that other ways lead to, each with the time until which this bridge does not add it if it leaves."""
+        self._strangers: dict[PeerId, tuple[float, list[Whisper | Shout]]] = {}
+        """Unknown senders, each with the time until which its messages wait for its description."""
+        self._transit = Transit()
+        self._lead = _LEAD * random.uniform(1.0, 1.5)  # random, so that two bridges do not act at once
         self._numbering = Numbering(secrets.token_hex(4))
+        self._sent = self._received = self._missed = 0
         self._guard = threading.RLock()
-        self._over = threading.Event()
-        self._has_last = threading.Event()
-        """Set when the last messages of the groups are processed; see ``_take_last_messages``."""
-        self._guests: Guests | None = None
-        """The object ``node.guests``, with which this bridge adds guests. None until this bridge becomes active for the
-        first time."""
-        self._dropped_before = 0
-        """Number of messages to guests that the node had already dropped when this bridge became active. ``statistics``
-        does not count them."""
-        self._counts = {"sent": 0, "received": 0, "dropped": 0, "missed": 0}
-        self._thread = threading.Thread(target=self._watch, name="zyre-bridge", daemon=True)
+        self._over, self._bell = threading.Event(), threading.Event()
+        self._own_node = OwnNode(node, self._bell.set, self._gets_itself)
+        self._thread = threading.Thread(target=self._run, name="zyre-bridge", daemon=True)
 
     @abstractmethod
     def start(self) -> None:
         """Connect in the background, and again whenever the connection is lost."""
 
     @abstractmethod
-    def stop(self) -> None:
-        """Remove the peers that this bridge has added to the cluster, and disconnect. A second call does nothing."""
+    def _disconnect(self) -> None:
+        """Send the waiting messages if that is possible in time, and disconnect. Called without the lock."""
 
     @abstractmethod
-    def _on_membership(self, event: Event) -> None:
-        """Process an event, other than a message, for the guest that stands for the broker. Called in the thread that
-        handles the events of the node's guests."""
+    def _publish(self, message: Message) -> None:
+        """Send a message to the broker, now or when there is a connection."""
 
     @abstractmethod
-    def _introduce(self, uuid: PeerId) -> None:
-        """Describe the sender of a message to the other bridges, unless they know it already. Without the description,
-        the other clusters could neither name the sender nor answer it."""
+    def _announce(self, changed: Collection[PeerRecord], gone: Collection[PeerId]) -> None:
+        """Publish changes of this bridge's descriptions."""
 
     @abstractmethod
-    def _publish(self, topic: str, payload: bytes, fields: dict[str, str]) -> bool:
-        """Send a message to the broker, now or when there is a connection. Returns False if it is dropped."""
+    def _give_sign(self) -> None:
+        """Tell the other bridges on the broker that this one is there, and the identity of its guest."""
 
-    @abstractmethod
     def _on_active(self) -> None:
-        """Called with the lock ``_guard`` held, when this bridge has become the active one."""
+        """Called when this bridge has become the active one."""
+        self._peers.own, self._peers.near = self._peers.near, {}
 
     def __enter__(self) -> Self:
         self.start()
@@ -182,334 +172,338 @@ class BrokerBridge(ABC):
     def __exit__(self, *error: object) -> None:
         self.stop()
 
+    def stop(self) -> None:
+        """Send the last messages, remove this bridge's peers here and on the broker, and disconnect. Messages that
+        could not be sent count as dropped. A second call does nothing."""
+        with self._guard:
+            if self._over.is_set():
+                return
+            with suppress(NodeStopped):
+                self._own_node.attend()  # the node passes on the messages that it has collected
+                self._pass_messages(time.monotonic())
+                self._check(time.monotonic())
+            self._over.set()
+            self._bell.set()
+            self._set_descriptions({})
+            with suppress(NodeStopped):
+                self._own_node.close()
+        self._disconnect()
+
     @property
     def active(self) -> bool:
         """Whether this bridge passes messages on. If a cluster has several bridges to one broker, only one of them is
         active."""
-        guest = self._guest
-        return guest is not None and guest.is_here
+        return self._own_node.owner_of(self._uuid) is self and not self._own_node.is_ended
 
     def statistics(self) -> BrokerStatistics:
         """Return the counters of this bridge."""
-        counts = BrokerStatistics(**self._counts)
-        dropped = 0 if self._guests is None else self._guests.dropped - self._dropped_before
-        return counts._replace(dropped=counts.dropped + dropped)
-
-    def _watch(self) -> None:
-        """Make this bridge active as soon as no other bridge is active. Runs in a thread of its own."""
-        warned, sign_at = "", 0.0
-        while not self._over.wait(0.05 if self._is_next else _CHECK):
-            if self.active and not self.problem and time.monotonic() >= sign_at:
-                sign_at = time.monotonic() + SIGN
-                self._give_sign()
-            if self.problem or self.active or (not self._is_next and self._is_represented()):
-                self._leave_silent_bridge()
-                continue
-            try:
-                self._activate()
-            except NodeStopped:
-                return
-            except UsageError as error:
-                if warned != (warned := str(error)):
-                    _log.warning("the bridge to %s cannot start: %s", self._name, error)
-
-    def _meet(self, bridge: str, guest: str) -> None:
-        """Process a sign of another bridge on the broker, for which that bridge uses the guest ``guest``.
-
-        If that bridge is in this cluster, but has another guest, the two know one broker by different addresses, or
-        their brokers are connected. Each message would arrive twice, or go round in circles. So both must use one
-        guest: the one with the smaller identity. The bridge that changes its guest becomes the active one, as if it had
-        just started."""
-        with self._guard:
-            if not guest or not self._is_node_here(bridge):
-                return
-            self._met_at = time.monotonic()
-            if (uuid := PeerId.parse(guest)) < self._uuid:
-                former, self._guest, self._uuid = self._guest, None, uuid
-                if former is not None:
-                    self._is_next = former.is_here
-                    former.remove()
-
-    def _leave_silent_bridge(self) -> None:
-        """Use this bridge's own guest again if the other bridge is not heard on this broker any more."""
-        with self._guard:
-            if self._uuid != self._own_uuid and not self.active and time.monotonic() > self._met_at + SILENCE:
-                self._uuid = self._own_uuid
-
-    @abstractmethod
-    def _give_sign(self) -> None:
-        """Show the other bridges on the broker that this one is there. Called every 30 s while it is active."""
-
-    def _is_represented(self) -> bool:
-        """Whether another bridge is active. False if the node of that bridge has died, although its guest stays visible
-        for some seconds: this bridge can take over the guest at once."""
-        guest = self.node.peers.get(self._uuid)
-        return guest is not None and self._is_node_here(guest.via)
-
-    def _activate(self) -> None:
-        with self._guard:  # events of the guest must wait until ``_guest`` is set
-            if self._over.is_set():
-                return
-            self._is_next = False
-            self._leaving.clear()  # the new guest gets no Exit of them
-            if self._guests is None:
-                self._guests = self.node.guests
-                self._dropped_before = self._guests.dropped
-            self._guest = self._guests.add(self._name, self._uuid, groups=self._first_groups(), on_event=self._on_event)
-            self._on_active()
-
-    def _admits(self, group: str) -> bool:
-        """Whether a group is connected with the broker."""
-        return group in self._groups or self._crossing.admits(group)
-
-    def _first_groups(self) -> frozenset[str]:
-        """The groups that the guest for the broker joins when this bridge becomes active: its fixed groups, and all
-        existing groups that match a pattern. If this bridge replaces another one, it thus misses no message."""
-        present = {group for peer in self.node.peers for group in peer.groups if self._admits(group)}
-        room = max(0, GROUPS - len(self._guest_groups))
-        return self._guest_groups.union(sorted(present - self._guest_groups)[:room])
-
-    def _join(self, groups: Iterable[str]) -> None:
-        """Let the guest that stands for the broker join those of the ``groups`` that match a pattern."""
-        with self._guard:
-            wanted = set() if self._guest is None else set(filter(self._admits, groups)) - self._guest.groups
-            if self._guest is None or not wanted:
-                return
-            if len(self._guest.groups) + len(wanted) > GROUPS:
-                self._leave_empty_groups()
-            try:
-                self.node.guests.change(self._guest, joined=wanted)
-            except UsageError as error:
-                _log.warning("the bridge cannot connect the group %s: %s", ", ".join(sorted(wanted)), error)
-
-    def _leave_empty_groups(self) -> None:
-        """Let the guest that stands for the broker leave groups without other members, because a guest can be in 1,000
-        groups at most."""
-        with self._guard:
-            if self._guest is not None:
-                present = {group for peer in self._guest.peers for group in peer.groups}
-                if empty := self._guest.groups - self._guest_groups - present:
-                    self.node.guests.change(self._guest, left=empty)
-
-    def _take_last_messages(self) -> None:
-        """Wait until the messages that were sent to the groups before this call have been passed to the broker."""
-        if (guest := self._guest) is not None and guest.whisper(self._uuid):  # the guest gets it after all others
-            self._has_last.wait(_LAST_MESSAGES)
-
-    def _remove_guests(self) -> None:
-        """Remove the guests that represent the broker and the peers of other clusters."""
-        with self._guard:
-            guests = [self._guest, *self._far.values()]
-            self._guest = None
-        for guest in guests:
-            if guest is not None:
-                guest.remove()
-
-    def _peer(self, uuid: PeerId) -> Peer | None:
-        """Return the peer with this identity if it shares a group with the guest that stands for the broker; otherwise
-        None."""
-        with self._guard:
-            guest = self._guest
-        return None if guest is None else guest.peers.get(uuid)
-
-    # -- from the groups to the broker: called in the thread of the node's guests --------------------------------------
-
-    def _on_event(self, event: Event) -> None:
-        """Process an event for the guest that stands for the broker."""
-        if isinstance(event, Shout):
-            if self._admits(event.group):
-                self._send(self._topics.group(event.group), event)
-        elif isinstance(event, Whisper):
-            if event.peer == self._uuid:
-                self._has_last.set()
-            else:
-                self._send(self._topics.whisper(self._uuid), event)
-        else:
-            if isinstance(event, Exit):
-                self._talkers.discard(event.peer)
-                self._leaving.discard(event.peer)
-            self._on_membership(event)
-
-    def _on_far_event(self, uuid: PeerId, event: Event) -> None:
-        """Process an event for a guest that represents a peer of another cluster. Shouts to this guest are ignored,
-        because the guest that stands for the broker gets them, too."""
-        if isinstance(event, Whisper):
-            self._send(self._topics.whisper(uuid), event)
-
-    def _send(self, topic: str, event: Shout | Whisper) -> None:
-        """Pass a message of a peer of this cluster to the broker."""
-        # If a node of this cluster has replaced a guest at the moment of its removal, no Exit follows.
-        if self._is_far(event.peer) or (event.peer in self._leaving and not self._is_node_here(event.peer)):
-            return
-        self._introduce(event.peer)
-        payload, sizes = join_frames(event.content)
-        fields = {self._labels.sender: str(event.peer), self._labels.number: self._numbering.next(topic)}
-        if sizes:
-            fields[self._labels.frames] = sizes
-        self._counts["sent"] += 1  # counted before sending: a receiver may read the counters at once
-        if not self._publish(topic, payload, fields):
-            self._counts["sent"] -= 1
-            self._counts["dropped"] += 1
-
-    def _record_of(self, peer: Peer) -> PeerRecord | None:
-        """Return the description of a peer for other clusters. The result is None if other clusters need not know the
-        peer."""
-        groups = frozenset(filter(self._admits, peer.groups))
-        if self._is_far(peer.uuid) or not (groups or peer.uuid in self._talkers):
-            return None
-        is_lasting = SAME_UUID in peer.extensions
-        return PeerRecord(peer.uuid, peer.name, groups, peer.headers, self.node.uuid, self._uuid, is_lasting)
-
-    # -- from the broker to the groups -----------------------------------------------------------------------------
+        lost, unsent = self._outbox.dropped, self._own_node.dropped
+        if self._over.is_set():
+            lost += len(self._outbox.left())
+            unsent += sum(map(len, self._transit.waiting.values()))
+        return BrokerStatistics(self._sent - lost, self._received, lost + unsent, self._missed)
 
     def _take(self, topic: str, job: Callable[[], object]) -> None:
-        """Process a message of the broker with ``job``. Any program can publish on a broker, so errors are only
-        logged."""
+        """Call ``job`` with the lock held. Any program can publish on a broker, so errors are only logged."""
         try:
-            job()
+            with self._guard, suppress(NodeStopped):
+                if not self._over.is_set():
+                    job()
         except ZyreError as error:
             _log.warning("the bridge ignores a message on %s: %s", topic, error)
         except Exception:
             _log.exception("the bridge failed for a message on %s", topic)
 
-    def _deliver(self, topic: str, payload: bytes, fields: Mapping[str, str], target: str | PeerId) -> None:
-        """Pass a message to a group or a peer of this cluster, unless it has arrived before."""
+    def _run(self) -> None:
+        while not self._over.is_set():
+            self._bell.wait(_TICK)
+            self._bell.clear()
+            self._take(self._name, lambda: self._look(time.monotonic()))
+
+    def _look(self, now: float) -> None:
+        if self._pass_messages(now) or now >= self._check_at:
+            self._check(now)
+        if self.active and not self.problem and now >= self._sign_at:
+            self._sign_at = now + SIGN
+            self._give_sign()
+
+    def _check_soon(self) -> None:
+        self._check_at = 0.0
+        self._bell.set()
+
+    # -- the guests ------------------------------------------------------------------------------------------------
+
+    def _meet(self, guest: str, bridge: str = "") -> None:
+        """Process a sign of another bridge, which proposes the identity ``guest``. Bridges that hear each other have
+        one broker, or connected ones, whatever their addresses are."""
+        now = time.monotonic()
+        if bridge and (bridge in self._heard or len(self._heard) < MOST_PEERS):
+            self._heard[bridge] = now
+        if guest and guest != self._uuid and (uuid := PeerId.parse(guest)) < self._uuid:
+            was_active, self._uuid, self._sign_at = self.active, uuid, 0.0
+            if was_active:
+                self._activate(now)
+            elif not self._is_next:
+                self._check_at = now + _CHECK  # the active bridge changes its guest first
+
+    def _active_bridge(self) -> str | None:
+        """The node with the active bridge of this cluster. None if it has died, although its guest stays visible for
+        some seconds, and if the guest has come from another site."""
+        guest = self._own_node.guest(self._uuid)
+        if guest is None or route_of(guest.headers) or not self._is_node_here(guest.peer.via):
+            return None
+        return guest.peer.via
+
+    def _check(self, now: float) -> None:
+        """Become active if no other bridge is. Update the guests and the descriptions."""
+        if self.active:
+            self._check_at = now + _CHECK
+            self._represent(now)
+            self._describe(self._own_node.peers(), now)
+            return
+        self._own_node.represent([Way(self, {}, ()), Way(self._peers, {}, ())], now)
+        self._peers.own = {}
+        if now < self._check_at or self.problem or self._has_signs is None or self.node._host.life is Life.NEW:
+            return
+        self._check_at, other = now + _CHECK, self._active_bridge()
+        is_silent = other is not None and now > max(self._heard.get(other, self._active_at), self._closed_at) + SILENCE
+        if is_silent and self._has_signs and not self._is_next:
+            self._uuid, other = _new_identity(), None  # that bridge is not on this broker any more
+        if other is None or self._is_next:
+            self._is_next, self._active_at, self._sign_at = False, now, 0.0
+            self._activate(now)
+            self._on_active()
+            self._describe(self._own_node.peers(), now)
+        elif guest := self._own_node.guest(self._uuid):
+            reason = "another bridge to this broker is active; give both the same groups"
+            self._leave_out(sorted(self._guest_groups - guest.groups), reason)
+
+    def _activate(self, now: float) -> None:
+        known = self._own_node.guest(self._uuid)
+        self._claim = max(time.time_ns(), claim_of(()), 0 if known is None else known.claim + 1)
+        self._former = self._active_bridge()
+        self._represent(now)
+
+    def _represent(self, now: float) -> None:
+        """Show the broker and the peers of other clusters in this one."""
+        own = FarPeer(0, self._uuid, self._name, {NO_NODE_HEADER: BROKER}, self._joined_groups(), ())
+        ways = [Way(self, {self._uuid: own}, (), self._claim)]
+        self._elsewhere = {uuid: until for uuid, until in self._elsewhere.items() if now < until}
+        by_claim: dict[int | None, dict[PeerId, FarPeer]] = {None: {}}
+        for uuid, record in self._peers.far.items():
+            if self._own_node.gateway_of(uuid):
+                self._elsewhere[uuid] = now + _LEAD
+            if self._own_node.guest(uuid) or uuid not in self._elsewhere:  # otherwise it has just left
+                by_claim.setdefault(self._claim_to(record), {})[uuid] = record.far_peer()
+        # The broker stands twice in the route, like a broken connection. So each working route of trunks is better.
+        ends = str(self.node.uuid), str(self._uuid), str(self._uuid)
+        ways += [Way(self._peers, peers, ends, claim, admits=self._admits) for claim, peers in by_claim.items()]
+        self._own_node.represent(ways, now, self._former)
+
+    def _claim_to(self, record: PeerRecord) -> int | None:
+        """See ``Way.claim``. A broken trunk keeps a peer if it connects more of its groups: the messages wait there."""
+        known = self._own_node.guest(record.uuid)
+        if self.problem or (known is not None and not known.is_at_broker and not known.groups <= record.groups):
+            return WEAKEST
+        return None if record.knows_routes else claim_of(())
+
+    def _joined_groups(self) -> tuple[str, ...]:
+        """The fixed groups of the broker's guest, and those with members that match a pattern, within its limits."""
+        # Groups of nodes come first, because the guests of two brokers keep each other in groups that are empty.
+        members = [self.node.groups, *(peer.groups for peer in self.node.peers.nodes)]
+        members += [peer.groups for peer in self.node.peers if peer.via and peer.uuid != self._uuid]
+        members += [record.groups for record in self._peers.far.values() if record.uuid != self._uuid]
+        present = dict.fromkeys(group for groups in members for group in sorted(groups))
+        groups, left_out = list(dict.fromkeys([*sorted(self._guest_groups), *filter(self._admits, present)])), []
+        size = len("".join(groups).encode())
+        while len(groups) > GROUPS or size > GROUPS_BYTES:
+            left_out.append(groups.pop())
+            size -= len(left_out[-1].encode())
+        self._leave_out(left_out, "too many groups match its patterns")
+        return tuple(groups)
+
+    def _leave_out(self, groups: list[str], reason: str) -> None:
+        if groups and groups != self._left_out:
+            _log.warning("the bridge cannot connect the group %s: %s", groups[-1], reason)
+        self._left_out = groups
+
+    def _admits(self, group: str) -> bool:
+        """Whether a group is connected with the broker."""
+        return group in self._groups or self._crossing.admits(group)
+
+    def _is_node_here(self, uuid: str) -> bool:
+        """Whether a node of this cluster has this identity."""
+        return uuid == self.node.uuid or ((peer := self.node.peers.get(uuid)) is not None and peer.via is None)
+
+    # -- from the groups to the broker -----------------------------------------------------------------------------
+
+    def _delay(self) -> float:
+        """Seconds to wait whether a bridge of another site publishes something."""
+        return 0.0 if self._has_signs and all(map(self._is_node_here, self._heard)) else self._lead
+
+    def _describe(self, present: Iterable[Peer], now: float, sender: PeerId | None = None) -> None:
+        """Publish the changes of the peers that other clusters must know."""
+        peers = {peer.uuid: peer for peer in present}
+        if left := self._talkers.keys() - peers.keys():  # a sender stays described while its messages wait
+            waiting = {message.fields[self._labels.sender] for message in self._outbox.left()}
+            for uuid in left - waiting - {sender for sender, _ in self._transit.waiting}:
+                del self._talkers[uuid]
+        peers = self._talkers | peers
+        self._talkers = {  # a peer that leaves the connected groups is gone for the other clusters
+            uuid: peers[uuid]
+            for uuid, former in self._talkers.items()
+            if any(map(self._admits, peers[uuid].groups)) or not any(map(self._admits, former.groups))
+        }
+        records = []
+        for uuid, far in offered(
+            peers.values(),
+            lambda group: group if self._admits(group) else None,
+            talkers=self._talkers,
+            far=self._uuid,
+            described={},
+            unreached=self._own_node.with_claim(WEAKEST),
+        ).items():
+            headers = {**far.headers, ROUTE_HEADER: " ".join(far.route)} if far.route else far.headers
+            origin = self.node.uuid, self._uuid, SAME_UUID in peers[uuid].extensions
+            records.append(PeerRecord(uuid, far.name, frozenset(far.groups), headers, *origin))
+        self._set_descriptions(self._peers.choose(records, sender, self._delay(), now))
+
+    def _set_descriptions(self, records: dict[PeerId, PeerRecord]) -> None:
+        before, self._peers.own = self._peers.own, records
+        if before != records:
+            changed = [record for uuid, record in records.items() if before.get(uuid) != record]
+            for record in changed:
+                self._peers.forget(record.uuid)
+            self._announce(changed, [uuid for uuid in before if uuid not in records])
+
+    def _pass_messages(self, now: float) -> bool:
+        """Pass on the messages of the node, and those that have waited. Returns whether peers have changed."""
+        heard = self._own_node.take(now)
+        passed = [(self._own_node.owner_of(towards), message) for message, towards, *_ in heard.passed_on if towards]
+        # The broker's guest gets each shout, so the copies for its peers and from other bridges are not needed.
+        for owner, message in [*(pair for pair in passed if isinstance(pair[1], Whisper)), *heard.messages]:
+            if isinstance(message, Whisper) and owner is not None:
+                self._send(self._topics.whisper(message.receiver), message)
+            elif isinstance(message, Shout) and owner is self and self._admits(message.group):
+                self._on_shout(message, now)
+        if not self._outbox.is_open:
+            self._closed_at = now
+            self._transit.leave_to_others()
+        for stream in list(self._transit.waiting):
+            delay = self._delay() * (2 if stream[0] in self._peers.far else 1)  # the nearest bridge comes first
+            is_returning = delay and self._outbox.connection and now < self._closed_at + RETURN + delay
+            for shout in self._transit.due(stream, inf if is_returning else delay, now):
+                self._send(self._topics.group(shout.group), shout)
+        for sender in list(self._strangers):
+            self._release(sender, now)
+        return heard.has_changed
+
+    def _on_shout(self, shout: Shout, now: float) -> None:
+        sender = self._talker(shout.sender)
+        if sender is None or (sender.via and (is_far(sender.headers) or shout.sender in self._peers.far)):
+            self._transit.offer(shout, self._active_at, now)
+        elif self._transit.is_new(shout):
+            self._send(self._topics.group(shout.group), shout)
+
+    def _talker(self, sender: PeerId) -> Peer | None:
+        """Remember the sender of a message, because it may leave while the message waits."""
+        if sender not in self._talkers and not self._own_node.is_ended:
+            self._talkers |= {peer.uuid: peer for peer in self._own_node.peers_with(sender) if peer.uuid == sender}
+        return self._talkers.get(sender)
+
+    def _send(self, topic: str, message: Whisper | Shout) -> None:
+        sender = message.sender
+        if sender not in self._peers.own and sender not in self._peers.far and self.active and self._talker(sender):
+            # Without a description, the other clusters could neither name the sender nor answer it.
+            self._describe([self._talkers[sender], *self._own_node.peers_with(sender)], time.monotonic(), sender)
+        labels, (payload, sizes) = self._labels, join_frames(message.content)
+        fields = {labels.sender: str(message.sender), labels.number: self._numbering.next(topic)}
+        fields[labels.identity] = f"{message.number:016x} {self._uuid}"
+        if sizes:
+            fields[labels.frames] = sizes
+        self._sent += 1
+        self._publish(Message(topic, payload, fields))
+
+    # -- from the broker to the groups -----------------------------------------------------------------------------
+
+    def _on_record(self, record: PeerRecord) -> None:
+        if record.uuid == self._uuid and self._is_node_here(record.bridge):
+            self._announce((), [record.uuid])  # described before the bridges knew that they have the same broker
+        elif (better := self._peers.hear(record)) is not None:
+            self._announce([better], ())
+        if record.uuid in self._strangers:
+            self._release(record.uuid, time.monotonic())
+        self._check_soon()
+
+    def _gets_itself(self, shout: Shout) -> bool:
+        """Whether a shout comes from a device of this broker, on a topic that this bridge receives."""
+        return shout.sender == self._uuid and self._admits(shout.group)
+
+    def _receive(self, topic: str, payload: bytes, fields: Mapping[str, str], target: str | PeerId) -> None:
+        """Process a message to a group or a peer."""
         missed = self._numbering.missed_before(topic, fields.get(self._labels.number, ""))
         if missed is None:
             return
-        self._counts["missed"] += missed
-        frames, sender = split_frames(payload, fields.get(self._labels.frames, "")), fields.get(self._labels.sender, "")
-        if isinstance(target, PeerId):
-            self._whisper(target, frames, sender)
+        self._missed += missed
+        number, guest = read_identity(fields.get(self._labels.identity, ""))
+        self._meet(guest)
+        frames = split_frames(payload, fields.get(self._labels.frames, ""))
+        sender = PeerId.parse(fields.get(self._labels.sender) or self._uuid)
+        if not isinstance(target, PeerId):
+            shout = Shout(sender, check_group(target), frames, number)
+            is_known = sender != self._uuid and self._transit.hear(shout, time.monotonic())
+            if not is_known or self._own_node.guest(sender):  # otherwise it came by another way, and its sender left
+                self._deliver(shout)
+        elif self._leads_to(target):
+            self._deliver(Whisper(sender, target, frames, number))
+
+    def _leads_to(self, receiver: PeerId) -> bool:
+        """Whether this bridge must deliver a whisper, and not that of another site."""
+        if receiver in self._peers.own or self._is_node_here(receiver):
+            return True
+        return receiver not in self._peers.far and self._own_node.gateway_of(receiver) is not None
+
+    def _deliver(self, message: Whisper | Shout) -> None:
+        sender, now = message.sender, time.monotonic()
+        if not self.active or (self._own_node.guest(sender) is None and self._is_node_here(sender)):
+            return
+        if sender in self._strangers or not self._knows(sender, now):
+            if sender not in self._strangers and len(self._strangers) >= MOST_PEERS:
+                self._release(oldest := next(iter(self._strangers)), now, is_forced=True)
+                self._strangers.pop(oldest, None)
+            self._strangers.setdefault(sender, (now + _LEAD, []))[1].append(message)
+            self._release(sender, now)
         else:
-            self._shout(target, frames, sender)
+            self._speak(message, now)
 
-    def _shout(self, group: str, frames: tuple[bytes, ...], sender: str) -> None:
-        guest = self._speaker(sender)
-        if guest is not None:
-            self._counts["received"] += 1
-            guest.shout(group, *frames)
+    def _knows(self, sender: PeerId, now: float) -> bool:
+        """Whether a sender is a guest in this cluster. It is added now if it was described a moment ago."""
+        if self._own_node.guest(sender) is None and sender in self._peers.far and self.active:
+            self._elsewhere.pop(sender, None)
+            self._represent(now)
+        return self._own_node.guest(sender) is not None
 
-    def _whisper(self, receiver: PeerId, frames: tuple[bytes, ...], sender: str) -> None:
-        if receiver == self._uuid or receiver in self._far or not self._is_here(receiver):
-            return  # another bridge delivers it
-        guest = self._speaker(sender)
-        if guest is not None:
-            self._counts["received"] += 1
-            guest.whisper(receiver, *frames)
+    def _release(self, sender: PeerId, now: float, *, is_forced: bool = False) -> None:
+        """Deliver the waiting messages of an unknown sender: in its name if possible, or else in the broker's."""
+        until, waiting = self._strangers[sender]
+        if is_known := bool(waiting) and self._knows(sender, now):
+            del self._strangers[sender]
+        if is_known or is_forced or now >= until:
+            for message in waiting:
+                if is_known:
+                    self._speak(message, now)
+                else:
+                    self._speak(message._replace(sender=self._uuid, number=0), now)
+            waiting.clear()
 
-    def _speaker(self, sender: str) -> Guest | None:
-        """Return the guest that must send a message from the broker to this cluster: the guest for the original sender
-        or, if the sender is unknown, the guest for the broker. Returns None if the message comes from this cluster, or
-        if another bridge is active."""
-        with self._guard:  # wait while this bridge becomes active: its guest is visible before ``_guest`` is set
-            guest = self._guest
-        if sender:
-            uuid = PeerId.parse(sender)
-            if uuid in self._far:
-                guest = self._far[uuid] or guest
-            elif self._is_here(uuid):
-                return None
-        return guest if self.active else None
-
-    def _is_far(self, uuid: PeerId) -> bool:
-        """Whether a peer belongs to another cluster. This bridge represents such a peer here, or another bridge of this
-        cluster does. False if the peer belonged to another cluster earlier, but is now a node of this one."""
-        with self._guard:  # wait while this bridge becomes active: ``_far`` is incomplete until then
-            if uuid in self._far and ((guest := self._far[uuid]) is None or guest.is_here):
-                return True
-            record = self._records.get(uuid)
-            return record is not None and not self._is_node_here(record.bridge) and not self._is_node_here(uuid)
-
-    def _is_here(self, uuid: PeerId) -> bool:
-        """Whether a peer belongs to the cluster of this node."""
-        return uuid == self.node.uuid or self.node.peers.get(uuid) is not None
-
-    def _is_node_here(self, uuid: str | None) -> bool:
-        """Whether a node of this cluster has this identity."""
-        return uuid == self.node.uuid or (uuid is not None and self.node.peers.nodes.get(uuid) is not None)
-
-    def _represent(self, record: PeerRecord) -> None:
-        """Like ``_add_far_peer``, but only log an error, so that other peers are still added."""
-        try:
-            self._add_far_peer(record)
-        except ZyreError as error:
-            _log.warning("the bridge cannot add the peer %s: %s", record.name, error)
-
-    def _add_far_peer(self, record: PeerRecord) -> None:
-        """Make a peer of another cluster visible here as a guest. If another bridge of this cluster represents the
-        peer, this bridge takes it over."""
-        uuid = record.uuid
-        with self._guard:
-            if uuid in (self._uuid, self._own_uuid):
-                return  # a bridge that knows this broker by another name has taken its guest for an ordinary peer
-            is_new = uuid not in self._far
-            known = self._is_node_here(uuid) or self._is_node_here(record.bridge)
-            if (
-                not self.active
-                or record.bridge == self.node.uuid
-                or (is_new and (known or len(self._far) >= MOST_PEERS))
-            ):
-                return
-            self._far.setdefault(uuid, None)
-        # Messages in these groups reach this bridge only if the guest that stands for the broker is a member.
-        self._join(record.groups)
-        try:
-            self._far[uuid] = self.node.guests.add(
-                record.name,
-                uuid,
-                within_limit(record.headers),
-                record.groups,
-                lambda event: self._on_far_event(uuid, event),
-            )
-        except ZyreError:
-            self._far.pop(uuid)
-            raise
-
-    def _remove_far_peer(self, uuid: PeerId) -> None:
-        guest = self._far.get(uuid)
-        if guest is not None:
-            if guest.is_here and self.active:
-                self._leaving.add(uuid)
-            guest.remove()
-            self._far.pop(uuid, None)
+    def _speak(self, message: Whisper | Shout, now: float) -> None:
+        since = self._active_at if self._own_node.gateway_of(message.sender) else max(self._active_at, now - _COPIES)
+        self._received += 1  # counted first: a receiver may read the counters at once
+        way = self if message.sender == self._uuid else self._peers
+        if not self._own_node.deliver(message, way, since, now):
+            self._received -= 1
 
 
-def parse_address(url: str, *schemes: str) -> Any:
-    """Split the address of a broker, such as ``mqtt://HOST``, into its parts. Raises InvalidConfig."""
-    try:
-        parts = urlsplit(url)
-        parts.port  # noqa: B018  # raises ValueError
-    except ValueError as error:
-        raise InvalidConfig(f"{url!r} is no address of a broker: {error}") from None
-    plain, encrypted = schemes
-    if parts.scheme not in schemes or not parts.hostname or parts.path not in ("", "/"):
-        forms = f"{plain}://HOST, {plain}://HOST:PORT or {encrypted}://HOST"
-        raise InvalidConfig(f"{url!r} is no address of a broker; give {forms}")
-    return parts
-
-
-def tls_context(parts: Any, encrypted: str, ca: str | os.PathLike[str] | None) -> ssl.SSLContext | None:
-    """Return the TLS settings for an address with the scheme ``encrypted``; None for other schemes. ``ca`` is a file
-    with the certificates to trust, instead of those of the system. Raises InvalidConfig."""
-    if parts.scheme != encrypted:
-        if ca is not None:
-            raise InvalidConfig(f"certificates are for encrypted connections: give {encrypted}://HOST")
-        return None
-    try:
-        return ssl.create_default_context(cafile=None if ca is None else os.fspath(ca))
-    except OSError as error:  # also ssl.SSLError
-        reason = error.strerror if isinstance(error, FileNotFoundError) else "it has no certificate in PEM format"
-        raise InvalidConfig(f"{os.fspath(ca or '')} cannot be used: {reason}") from None
-
-
-def refusal_of(error: BaseException | None, host: str, port: int, broker: str) -> str:
-    """Return a sentence for the user: why connecting to a broker has failed, and what to do."""
-    if isinstance(error, ssl.SSLCertVerificationError):
-        remedy = "if that is right, give the file with the certificate of its authority as --ca"
-        return f"the certificate of {host} is not accepted ({error.verify_message}); {remedy}"
-    if isinstance(error, ssl.SSLError):
-        return f"no encrypted connection to {host}:{port}: {error.reason or error}"
-    if isinstance(error, socket.gaierror):
-        return f"no address is known for {host}: check its spelling, or use an address in digits"
-    return f"no {broker} answers at {host}:{port}"
+def _new_identity() -> PeerId:
+    """Propose an identity for a broker. It is greater than earlier ones, so that running bridges keep theirs."""
+    return PeerId(f"FFFF{time.time_ns():016X}{secrets.randbits(48):012X}")

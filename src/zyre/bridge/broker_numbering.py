@@ -1,5 +1,5 @@
-"""Numbers the messages that bridges exchange through a message broker. The receiving bridge uses the numbers to notice
-lost messages and duplicates."""
+"""Counts the messages between two bridges on a broker, as trunks count those on their connection. The receiving bridge
+notices what the broker has lost or repeated."""
 
 from __future__ import annotations
 

@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, NamedTuple
 
+from zyre.bridge.route import MOST_CONNECTIONS, claim_of, route_of
+from zyre.bridge.wire import FarPeer
 from zyre.errors import ZyreError
 from zyre.identity import PeerId
 from zyre.valid_names import check_group, check_name
+from zyre.wire.guests import BROKER, NO_NODE_HEADER
 
-__all__ = ["Labels", "PeerRecord", "join_frames", "split_frames"]
+__all__ = ["Labels", "PeerRecord", "join_frames", "read_identity", "split_frames"]
+
+_IDENTITY = re.compile(r"([0-9a-f]{16}) ([0-9A-F]{32})")
 
 
 class Labels(NamedTuple):
@@ -19,9 +25,11 @@ class Labels(NamedTuple):
     sender: str
     """The field with the sender's UUID."""
     number: str
-    """The field with the number of the message; see Numbering."""
+    """The field that counts the messages of the bridge on the topic; see Numbering."""
     frames: str
     """The field with the sizes of the frames, if there are several."""
+    identity: str
+    """The field with the number that the message has on all ways, and the UUID of the broker's guest."""
 
 
 class PeerRecord(NamedTuple):
@@ -38,10 +46,25 @@ class PeerRecord(NamedTuple):
     has_same_uuid: bool = False
     """Whether the peer has the same uuid after a restart. False for peers of other clusters, which are not described in
     so much detail."""
+    knows_routes: bool = True
+    """False if the bridge has an earlier version, which takes all peers away from the trunks of its site."""
+
+    @property
+    def route(self) -> tuple[str, ...]:
+        return route_of(self.headers)
+
+    @property
+    def rank(self) -> tuple[int, bool, str]:
+        """Of several descriptions of a peer, the one with the greatest rank counts."""
+        return claim_of(self.route), NO_NODE_HEADER not in self.headers, self.bridge
+
+    def far_peer(self) -> FarPeer:
+        headers = {**self.headers, NO_NODE_HEADER: BROKER}
+        return FarPeer(0, self.uuid, self.name, headers, tuple(sorted(self.groups)), (*self.route, self.bridge))
 
     def fields(self) -> dict[str, Any]:
         """Return the description as values for JSON, without the UUIDs of the peer, the bridge and the guest."""
-        return {"name": self.name, "groups": sorted(self.groups), "headers": dict(self.headers)}
+        return {"name": self.name, "groups": sorted(self.groups), "headers": dict(self.headers), "routes": True}
 
     @classmethod
     def read(cls, uuid: object, fields: Any, bridge: object, admits: Callable[[str], bool]) -> PeerRecord | None:
@@ -50,8 +73,13 @@ class PeerRecord(NamedTuple):
         try:
             groups = frozenset(filter(admits, map(check_group, fields["groups"])))
             headers = {str(name): str(value) for name, value in dict(fields["headers"]).items()}
-            guest = str(fields.get("guest", ""))
-            return cls(PeerId.parse(uuid), check_name(fields["name"]), groups, headers, str(bridge), guest)
+            for name, value in headers.items():  # raise for texts that cannot be sent to nodes
+                check_name(name)
+                value.encode()
+            if len([PeerId.parse(step) for step in route_of(headers)]) > 2 * MOST_CONNECTIONS:
+                return None
+            known = PeerId.parse(uuid), check_name(fields["name"]), groups, headers, PeerId.parse(bridge)
+            return cls(*known, str(fields.get("guest", "")), knows_routes="routes" in fields)
         except (ValueError, TypeError, KeyError, ZyreError):
             return None
 
@@ -68,6 +96,12 @@ class PeerRecord(NamedTuple):
             return cls.read(uuid, fields, fields["bridge"], admits)
         except (ValueError, TypeError, KeyError, RecursionError):
             return None
+
+
+def read_identity(text: str) -> tuple[int, str]:
+    """Read the field ``Labels.identity``. Messages of devices and of earlier versions have none: 0 and ""."""
+    found = _IDENTITY.match(text)
+    return (int(found[1], 16), found[2]) if found else (0, "")
 
 
 def join_frames(frames: Collection[bytes]) -> tuple[bytes, str]:

@@ -6,17 +6,26 @@ of this site see them like any other peer, and send messages for them to this no
 
 from __future__ import annotations
 
+import secrets
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from typing import Any, Final, NamedTuple
+from weakref import WeakValueDictionary
 
 from zyre import events, large_content
+from zyre.bridge.equal_shouts import EqualShouts
+from zyre.bridge.loans import Lender, Loans
 from zyre.bridge.route import STALLED, claim_of, returns, route_of
-from zyre.bridge.wire import Complete, FarPeer, Shout, Whisper, decode, encode
+from zyre.bridge.wire import Complete, FarPeer, Message, Shout, Whisper, decode, encode
+from zyre.core.admission.hello import is_group
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver, GuestData
 from zyre.core.guests.limits import GROUPS, within_limit
+from zyre.core.guests.numbers import Numbers
+from zyre.core.guests.table import GuestRecord
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.events import Collision, Enter, Event, Exit, Join, Leave, Updated
@@ -32,15 +41,24 @@ __all__ = ["OwnNode", "Way"]
 
 _MARK: Final = MARK + bytes((BRIDGE,))
 _MEMBERSHIP = (Enter, Exit, Join, Leave, Updated)
+#: A bridge keeps the messages of senders that another node represents, and delivers them if it takes a sender over.
+#: These are the limits for such copies: their age in seconds, and their number.
+_KEPT_COPIES: Final = 5.0
+_MOST_COPIES: Final = 5000
+#: Largest number of messages that wait for the thread of a bridge. Its queues take no more than this.
+_MOST_MESSAGES: Final = 200_000
 
 
 class PassedOn(NamedTuple):
     """A message that another bridge in this site has passed to this one."""
 
-    message: Whisper | Shout | Complete
-    """``Complete`` follows the messages that have waited for a broken connection."""
+    message: Whisper | Shout | Complete | FarPeer
+    """``Complete`` follows the messages that have waited for a broken connection; ``FarPeer`` is a loan."""
     towards: PeerId | None
     """Any peer of the site to which the message must go; None if it must be delivered in this site."""
+    bridge: str = ""
+    age: float = 0.0
+    """Seconds for which the connection that has brought the message exists."""
 
 
 class Heard(NamedTuple):
@@ -67,6 +85,8 @@ class Way(NamedTuple):
     are_lost: bool = False
     """Whether peers are missing in ``peers`` because the connection is lost. They may still run then. False if they
     have left."""
+    admits: Callable[[str], object] = bool
+    """Whether a group crosses on this connection."""
 
 
 class _Reached(NamedTuple):
@@ -80,17 +100,70 @@ class _Reached(NamedTuple):
     """Priority among the connections of this bridge. A stalled connection keeps its usual priority."""
 
 
+class _Return(NamedTuple):
+    """Stands for the owner of a shout to a lent group: the node of the lender, and a member behind it."""
+
+    node: PeerId
+    towards: PeerId
+
+
+class _Bridges:
+    """The state that all bridges on one node share. Used with the node's lock held."""
+
+    def __init__(self, driver: Driver) -> None:
+        self.all: list[OwnNode] = []
+        self.holders: dict[PeerId, OwnNode] = {}
+        """The bridge that represents each guest."""
+        self.shouts = EqualShouts()
+        self.loans = Loans()
+        self.table = driver.machine.guests.table
+        self.admits = driver.machine.guests.admits
+        self._alone = {driver.machine.identity}
+        self._numbers = Numbers(secrets.randbits(32))
+
+    def begin(self, answer: None) -> None:
+        """Do nothing. Each subscriber must have this method."""
+
+    def hear(self, news: list[Any]) -> None:
+        news = [self._numbered(event) if isinstance(event, events.Shout) else event for event in news]
+        for bridge in self.all:
+            bridge.hear(news)
+
+    def _numbered(self, shout: events.Shout) -> ForGuests | None:
+        """Give a number to a shout that this node has got as a member, unless another node passes it on, too."""
+        if shout.via is not None:
+            return None  # shouts of guests have a second event, with their number
+        if self.table.bridges(shout.group) != self._alone:
+            return ForGuests(None, shout)
+        return ForGuests(None, shout, self._numbers.next((shout.peer, shout.group), large_content.frames_of(shout)))
+
+    def ended(self, defect: BaseException | None) -> None:
+        for bridge in self.all:
+            bridge.ended()
+
+
+#: The bridges of each node, by the id() of its host. They keep the host alive.
+_BRIDGES: Final[WeakValueDictionary[int, _Bridges]] = WeakValueDictionary()
+
+
 class OwnNode:
     """Connects one bridge to its node, which represents peers of other sites as guests. The *owner* of a guest is the
-    connection to another bridge through which the guest is reached."""
+    connection to another bridge, or to a broker, through which the guest is reached. ``gets_itself`` tells whether the
+    bridge needs no copy of a shout from other bridges."""
 
-    def __init__(self, node: BaseNode, wake: Callable[[], object]) -> None:
+    def __init__(
+        self, node: BaseNode, wake: Callable[[], object], gets_itself: Callable[[Shout], bool] = lambda shout: False
+    ) -> None:
         self._host = node._host
         self._wake = wake
+        self._gets_itself = gets_itself
         self._guard = threading.Lock()
         self._messages: deque[tuple[object, Whisper | Shout]] = deque()
-        self._passed_on: deque[tuple[bytes, ...]] = deque()
+        self._passed_on: deque[PassedOn] = deque()
+        self._copies: deque[tuple[float, Whisper | Shout]] = deque(maxlen=_MOST_COPIES)
         self._has_changed = True
+        self.dropped = 0
+        """Number of lost messages: this bridge was too slow, or another one in this site did not accept them."""
         self._owners: dict[PeerId, object] = {}
         """The peers of other sites that this node represents, each with its owner: the connection that leads to the
         peer."""
@@ -102,45 +175,60 @@ class OwnNode:
         represents members of the group behind the connection. Shouts of nodes that do not know this change yet are not
         passed on, because these nodes repeat them later."""
         self._groups: dict[PeerId, tuple[str, ...]] = {}
+        self._lent: dict[tuple[PeerId, object], tuple[PeerId, FarPeer]] = {}
+        """For a peer and a connection that does not represent it: the node that does, and the loan to that node."""
+        self._borrowed: dict[str, dict[Lender, set[PeerId]]] = {}
+        """For each group, the ways that have lent it, with their members."""
         self._latest: dict[str, Peer] = {}
         """The result of the latest call of ``peers``."""
         self.is_ended = False
         self.identity = PeerId(node.uuid)
         with self._host.calling("bridge") as driver:
             driver.take_service_messages()
-        self._host.subscribe(self, lambda machine: None)
+            self._bridges = _BRIDGES.setdefault(id(self._host), new := _Bridges(driver))
+            self._bridges.all.append(self)
+        if self._bridges is new:
+            self._host.subscribe(new, lambda machine: None)
         self._host.attend()
 
     # -- events, with the node's lock held -----------------------------------------------------------------------
 
-    def begin(self, answer: None) -> None:
-        """Do nothing. Each subscriber must have this method."""
-
     def hear(self, news: list[Any]) -> None:
         """Process events of the node: store the messages for peers of other sites until ``take`` is called."""
         found: list[tuple[object, Whisper | Shout]] = []
-        passed_on: list[tuple[bytes, ...]] = []
+        passed_on: list[PassedOn] = []
         has_changed = False
         for event in news:
             if isinstance(event, _MEMBERSHIP):
                 has_changed = True
+                if isinstance(event, Exit) and event.via is None:
+                    self._bridges.loans.end(event.peer)
             elif isinstance(event, ForGuests) and event.guest is not None:
                 found += self._to_one(event.guest, event.event, event.number)
                 has_changed = has_changed or isinstance(event.event, Collision)
             elif isinstance(event, events.Whisper):
-                frames = large_content.frames_of(event)
-                if len(frames) == 3 and frames[0] == _MARK:
-                    passed_on.append((bytes(frames[1]), bytes(frames[2])))
+                for passed in _decoded(event):
+                    message, admits = passed.message, partial(self._bridges.admits, event.peer)
+                    if isinstance(message, FarPeer):
+                        groups = tuple(filter(admits, filter(is_group, message.groups)))
+                        self._bridges.loans.note(event.peer, message._replace(groups=groups))
+                        has_changed = True
+                    elif not isinstance(message, Shout) or admits(message.group):
+                        passed_on.append(passed)
             elif isinstance(event, ForGuests):
                 found += self._to_group(event.event, event.number, event.edition)
-            else:
-                found += self._to_group(event)
         if found or has_changed or passed_on:
             with self._guard:
                 self._passed_on.extend(passed_on)
                 self._has_changed = self._has_changed or has_changed
-                self._messages.extend(found)
-            self._wake()
+            self._keep(found)
+
+    def _keep(self, messages: list[tuple[object, Whisper | Shout]]) -> None:
+        with self._guard:
+            room = _MOST_MESSAGES - len(self._messages)
+            self._messages.extend(messages[:room])
+            self.dropped += len(messages[room:])
+        self._wake()
 
     def _to_one(self, guest: PeerId, event: Event, number: int) -> Iterable[tuple[object, Whisper]]:
         owner = self._owners.get(guest)
@@ -151,7 +239,7 @@ class OwnNode:
         elif isinstance(event, events.Whisper):
             yield owner, Whisper(PeerId(event.peer[:]), guest, _frames(event), number)
 
-    def _to_group(self, event: Any, number: int = 0, edition: int = 0) -> Iterable[tuple[object, Shout]]:
+    def _to_group(self, event: Any, number: int, edition: int) -> Iterable[tuple[object, Shout]]:
         if not isinstance(event, events.Shout) or event.group not in self._by_group:
             return
         sender = PeerId(event.peer[:])
@@ -159,21 +247,31 @@ class OwnNode:
         for owner in self._by_group[event.group]:
             if owner is not origin and (not edition or edition >= self._since[event.group, owner]):
                 yield owner, Shout(sender, event.group, _frames(event), number)
+        for lender, members in self._borrowed.get(event.group, {}).items():
+            if sender not in members:
+                yield _Return(lender.node, min(members)), Shout(sender, event.group, _frames(event), number)
 
-    def ended(self, defect: BaseException | None) -> None:
+    def ended(self) -> None:
         """Called when the node has stopped."""
         self.is_ended = True
         self._wake()
 
     # -- calls of the bridge -------------------------------------------------------------------------------------
 
-    def take(self) -> Heard:
-        """Return the events of the node since the last call."""
+    def take(self, now: float) -> Heard:
+        """Return the events of the node since the last call. Deliver the messages that other bridges have received from
+        the guests of this one."""
         with self._guard:
             messages, self._messages = self._messages, deque()
             passed_on, self._passed_on = self._passed_on, deque()
             has_changed, self._has_changed = self._has_changed, False
-        return Heard(list(messages), has_changed, list(_decoded(passed_on)))
+        for message, towards, bridge, age in passed_on:
+            if towards is None and isinstance(message, (Whisper, Shout)) and message.sender in self._owners:
+                self.deliver(message, bridge, now - age, now)
+        for owner, message in messages:
+            if isinstance(owner, _Return):
+                self.pass_on(message, *owner)
+        return Heard(list(messages), has_changed, [passed for passed in passed_on if passed.towards])
 
     def attend(self) -> None:
         """While many messages arrive, let the event loop of the calling thread read them for the node, unless the
@@ -209,20 +307,18 @@ class OwnNode:
         """The peers of other sites that this node represents, and that are reached through the connection ``owner``."""
         return {peer for peer, known in tuple(self._owners.items()) if known is owner}
 
-    def represent(self, ways: Sequence[Way]) -> set[object]:
+    def represent(self, ways: Sequence[Way], now: float, former: str | None = None) -> set[object]:
         """Make the node represent the peers of other sites as guests, except for those to which another bridge has a
         better route. ``ways`` are all connections of this bridge. Guests that no connection reaches are removed.
+        ``former`` is the node of a bridge that this one replaces.
 
         Returns the connections that now lead to peers of another bridge in this site whose own connection is broken or
         stalled."""
         with self._host.calling("bridge") as driver:
-            best = self._best(driver, ways)
-            for way in ways:
-                for peer in self.behind(way.owner) - best.keys():
-                    driver.remove_guest(peer, way.are_lost)
-                    self._forget(peer)
-            wanted = [guest for reached in best.values() if (guest := self._wanted(driver, reached)) is not None]
-            relieved = {best[peer].owner for peer, *_ in wanted if self._is_handed_over(driver, peer)}
+            best = self._borrow(self._best(driver, ways), ways)
+            wanted = [guest for reached in best.values() if (guest := self._wanted(driver, reached, former))]
+            new = {peer for peer, *_ in wanted if peer not in self._owners}
+            relieved = {best[peer].owner for peer in new if self._is_handed_over(driver, peer)}
             # First store the connections of the guests: as soon as the node represents a guest, it delivers waiting
             # messages for it.
             for peer, _, _, groups, _ in wanted:
@@ -230,23 +326,64 @@ class OwnNode:
             for guest, refusal in zip(wanted, driver.put_guests(wanted) if wanted else (), strict=True):
                 if refusal:
                     self._forget(guest[0])
+            for way in ways:
+                for peer in sorted(self.behind(way.owner) - best.keys()):
+                    driver.remove_guest(peer, way.are_lost)
+                    self._forget(peer)
+            while self._copies and now > self._copies[0][0] + _KEPT_COPIES:
+                self._copies.popleft()
+            for _, message in self._copies if new else ():
+                if message.sender in new:
+                    _speak(driver, message)
+            self._lend(driver, ways)
             return relieved
+
+    def _borrow(self, best: dict[PeerId, _Reached], ways: Sequence[Way]) -> dict[PeerId, _Reached]:
+        """Add the groups that only other ways connect to the peers of this bridge."""
+        self._borrowed, admits = {}, {way.owner: way.admits for way in ways}
+        for peer in best.keys() & self._owners.keys():
+            reached = best[peer]
+            if reached.route and (lent := dict(self._bridges.loans.needed(peer, admits[reached.owner]))):
+                best[peer] = reached._replace(far=reached.far._replace(groups=(*reached.far.groups, *lent)))
+                for group, lender in lent.items():
+                    self._borrowed.setdefault(group, {}).setdefault(lender, set()).add(peer)
+        return best
+
+    def _lend(self, driver: Driver, ways: Sequence[Way]) -> None:
+        """Tell the representatives of peers which of their groups the other connections of this bridge reach."""
+        before, self._lent = self._lent, {}
+        for way in ways:
+            for peer, far in way.peers.items():
+                known = None if self._owners.get(peer) is way.owner else self.guest(peer)
+                if known is not None and known.is_far and not _returns(driver, far):
+                    loan = FarPeer(0, peer, f"{id(way.owner):016x}", {}, far.groups, ())
+                    self._lent[peer, way.owner] = known.peer.via, loan
+        for key, (node, loan) in before.items():
+            if key not in self._lent or self._lent[key][0] != node:
+                self._tell(driver, node, loan._replace(groups=()), b"")
+        for key, (node, loan) in list(self._lent.items()):
+            if before.get(key) != (node, loan) and not self._tell(driver, node, loan, b""):
+                del self._lent[key]
+
+    def _tell(self, driver: Driver, node: PeerId, message: Message, *frames: bytes) -> bool:
+        """Send a message to the bridges on a node. Returns False if it has just left, or if its queue is full."""
+        content = _MARK, encode(message), *frames
+        if node == self.identity:
+            self._bridges.hear([events.new_whisper(node, "", content)])
+        return node == self.identity or driver.whisper(node, content) is Outcome.SENT
 
     @staticmethod
     def _is_handed_over(driver: Driver, peer: PeerId) -> bool:
-        """Whether another bridge in this site represents a peer, but has no working connection."""
+        """Whether another bridge in this site represents a peer, but has no working trunk."""
         guests = driver.machine.guests
         known = guests.table.by_id.get(peer)
-        return known is not None and known.claim <= STALLED and guests.messages.is_node(known.peer.via)
+        if known is None or known.is_at_broker:  # messages for a broker keep waiting for it
+            return False
+        return known.claim <= STALLED and guests.messages.is_node(known.peer.via)
 
     def _best(self, driver: Driver, ways: Sequence[Way]) -> dict[PeerId, _Reached]:
         """Return the peers of other sites that this bridge can reach, each with the best connection: the one with the
         greatest claim."""
-        identity, messages = driver.machine.identity, driver.machine.guests.messages
-
-        def is_here(peer: PeerId) -> bool:
-            return peer == identity or messages.is_node(peer)
-
         best: dict[PeerId, _Reached] = {}
         for way in ways:
             for far in way.peers.values():
@@ -254,24 +391,25 @@ class OwnNode:
                 claim = claim_of(route) if way.claim is None else way.claim
                 rank = claim_of(route) if claim == STALLED else claim
                 known = best.get(far.peer)
-                if (known is None or rank > known.rank) and not returns(far, is_here):
+                if (known is None or rank > known.rank) and not _returns(driver, far):
                     best[far.peer] = _Reached(claim, way.owner, far, route, rank)
         return best
 
-    def _wanted(self, driver: Driver, reached: _Reached) -> GuestData | None:
+    def _wanted(self, driver: Driver, reached: _Reached, former: str | None) -> GuestData | None:
         """Return the data with which this node must represent a peer of another site. Returns None if nothing has
         changed, or if another node represents the peer."""
         claim, _, far, route, _ = reached
         machine = driver.machine
         known = machine.guests.table.by_id.get(far.peer)
-        headers = within_limit({**far.headers, ROUTE_HEADER: " ".join(route)}, ROUTE_HEADER)
+        headers = within_limit({**far.headers, ROUTE_HEADER: " ".join(route)} if route else far.headers, ROUTE_HEADER)
         groups = far.groups[:GROUPS]
         if known is not None:
             is_own = known.peer.via == machine.identity
             is_taken = far.peer not in self._owners if is_own else machine.guests.messages.is_node(known.peer.via)
-            if is_taken and known.claim >= claim:
+            is_replaced = known.peer.via == former and _has_same_broker(known, route)
+            if is_taken and known.claim >= claim and not is_replaced:
                 return None
-            if is_own and (known.claim, dict(known.headers), known.groups, known.name) == (
+            if far.peer in self._owners and (known.claim, dict(known.headers), known.groups, known.name) == (
                 claim, headers, frozenset(groups), far.name
             ):  # fmt: skip
                 return None
@@ -281,11 +419,14 @@ class OwnNode:
         for group in groups:
             self._by_group.setdefault(group, Counter())[owner] += 1
             self._since.setdefault((group, owner), edition)
-        self._forget(peer)
+        self._bridges.holders.get(peer, self)._forget(peer)
+        self._bridges.holders[peer] = self
         self._owners[peer], self._groups[peer] = owner, tuple(groups)
 
     def _forget(self, peer: PeerId) -> None:
         owner = self._owners.pop(peer, None)
+        if owner is not None:
+            del self._bridges.holders[peer]
         for group in self._groups.pop(peer, ()):
             owners = self._by_group[group]
             owners[owner] -= 1
@@ -294,51 +435,60 @@ class OwnNode:
             if not owners:
                 del self._by_group[group]
 
-    def is_reached_over(self, peer: PeerId, connections: int) -> bool:
-        """Whether the route to a peer of another site consists of at least this number of ``connections`` between
-        bridges."""
-        with self._host.calling("bridge") as driver:
-            known = driver.machine.guests.table.by_id.get(peer)
-            return known is not None and len(route_of(known.headers)) >= 2 * connections
+    def guest(self, peer: PeerId) -> GuestRecord | None:
+        """A guest of any node in this site."""
+        return self._bridges.table.by_id.get(peer)
+
+    def is_lent(self, peer: PeerId, owner: object, group: str) -> bool:
+        return (peer, owner) in self._lent and group in self._lent[peer, owner][1].groups
 
     def owner_of(self, peer: PeerId) -> object | None:
         """The connection that leads to a peer of another site; None if this node does not represent the peer."""
         return self._owners.get(peer)
 
-    def is_from_here(self, message: Whisper | Shout) -> bool:
-        """Whether the sender of a message is a node of this site, and not a guest."""
-        with self._host.calling("bridge") as driver:
-            return message.sender not in driver.machine.guests.table.by_id
-
     def gateway_of(self, peer: PeerId) -> PeerId | None:
-        """The other bridge in this site that represents a peer of another site; None if there is none."""
-        with self._host.calling("bridge") as driver:
-            known = driver.machine.guests.table.by_id.get(peer)
-            return None if known is None or known.peer.via == self.identity else PeerId(known.peer.via)
+        """The node of the other bridge in this site that represents a peer of another site; None if there is none."""
+        known = self.guest(peer)
+        return None if known is None or peer in self._owners else PeerId(known.peer.via)
 
-    def pass_on(self, message: Whisper | Shout | Complete, bridge: PeerId, towards: PeerId | None = None) -> bool:
-        """Pass a message to ``bridge``, another bridge in this site. With ``towards``, that bridge sends the message on
-        to the site of the peer ``towards``. Without it, that bridge delivers the message to the nodes of this site.
-        Returns False if ``bridge`` has just left, or if its queue is full."""
-        content = _MARK, encode(message), b"" if towards is None else towards.octets
+    def pass_on(self, message: Whisper | Shout | Complete, bridge: PeerId, towards: PeerId) -> None:
+        """Let another bridge in this site, on the node ``bridge``, send a message to the site of the peer ``towards``.
+        The message counts as lost if that node has just left, or if its queue is full."""
         with self._host.calling("bridge") as driver:
-            return driver.whisper(bridge, content) is Outcome.SENT
+            if not self._tell(driver, bridge, message, towards.octets):
+                self.dropped += isinstance(message, (Whisper, Shout))
 
-    def deliver(self, message: Whisper | Shout, owner: object | None) -> bool:
-        """Deliver a message from a peer of another site to the nodes of this site. Returns False if this node does not
-        represent the sender, or if another connection than ``owner`` leads to the sender. If ``owner`` is None, any
-        connection is accepted."""
+    def deliver(self, message: Whisper | Shout, way: Hashable, since: float, now: float) -> bool:
+        """Deliver a message from another site or a broker to the nodes of this site. ``way`` identifies the connection,
+        which brings the messages since the time ``since``. Returns False if no bridge represents the sender.
+
+        The copies from all ways meet at the node that represents the sender."""
         with self._host.calling("bridge") as driver:
-            known = self._owners.get(message.sender)
-            if known is None or (owner is not None and known is not owner):
+            known, holder = self.guest(message.sender), self._bridges.holders.get(message.sender)
+            if holder is None and message.number:
+                self._copies.append((now, message))
+            if known is None or not known.is_far:
                 return False
-            if message.number:
-                driver.number_message(message.number)
-            if isinstance(message, Whisper):
-                driver.whisper_from(message.sender, message.receiver, message.content)
-            else:
-                driver.shout_from(message.sender, message.group, message.content)
+            if isinstance(message, Shout) and self._is_copy(message, way, since, now):
+                return True
+            if holder is not None:
+                owner = holder._owners[message.sender]
+                _speak(driver, message)
+                if way is not owner and isinstance(message, Shout) and message.number and route_of(known.headers)[2:]:
+                    holder._keep([(owner, message)])  # it has not passed the sites on the route, which may lack it
+                return True
+            # Earlier versions would deliver each copy of a shout without a number. They ignore those with the age.
+            age = [b"%f" % (now - since)] if isinstance(message, Shout) and not message.number else []
+            if not self._tell(driver, known.peer.via, message, b"", *age):
+                self.dropped += not message.number  # otherwise the receivers report it, unless a copy arrives
             return True
+
+    def _is_copy(self, shout: Shout, way: Hashable, since: float, now: float) -> bool:
+        holder, shouts = self._bridges.holders.get(shout.sender), self._bridges.shouts
+        is_detour = holder is not None and way is not holder._owners[shout.sender]
+        if holder and is_detour and (holder._gets_itself(shout) or shouts.is_behind(shout, way, since)):
+            return True
+        return shouts.is_copy(shout, way, since, now)
 
     def tell_site(self, site: str, peers: int) -> None:
         """Inform the nodes of this site that the connection to another site broke. ``peers`` is the number of peers
@@ -347,8 +497,13 @@ class OwnNode:
             driver.tell_site(site, peers)
 
     def close(self) -> None:
-        """Stop receiving events of the node."""
-        self._host.unsubscribe(self)
+        """Remove the guests of this bridge, and stop receiving events of the node. Raises NodeStopped."""
+        with self._host.calling("bridge") as driver:
+            self._lend(driver, ())
+            self._bridges.all.remove(self)
+            for peer in list(self._owners):
+                driver.remove_guest(peer)
+                self._forget(peer)
 
     def join(self, groups: Iterable[str]) -> None:
         """Let the node join those of the ``groups`` that have members without the extensions of this package. Such
@@ -364,15 +519,35 @@ class OwnNode:
                 driver.join(group)
 
 
-def _decoded(passed_on: Iterable[tuple[bytes, ...]]) -> Iterator[PassedOn]:
-    for encoded, towards in passed_on:
-        try:
-            message = decode(encoded)
-            receiver = PeerId.parse(towards) if towards else None
-        except (DecodeError, InvalidPeer):  # the other bridge has another version
-            continue
-        if isinstance(message, (Whisper, Shout, Complete)):
-            yield PassedOn(message, receiver)
+def _has_same_broker(known: GuestRecord, route: tuple[str, ...]) -> bool:
+    """Whether a guest may have come through the broker at the end of a route. Earlier versions give such guests no
+    route, and a time as their claim."""
+    if known.is_at_broker:
+        return route_of(known.headers)[-1:] == route[-1:]
+    return known.claim > claim_of(())
+
+
+def _returns(driver: Driver, far: FarPeer) -> bool:
+    return returns(far, lambda peer: peer == driver.machine.identity or driver.machine.guests.messages.is_node(peer))
+
+
+def _speak(driver: Driver, message: Whisper | Shout) -> None:
+    if message.number:
+        driver.number_message(message.number)
+    if isinstance(message, Whisper):
+        driver.whisper_from(message.sender, message.receiver, message.content)
+    else:
+        driver.shout_from(message.sender, message.group, message.content)
+
+
+def _decoded(event: events.Whisper) -> Iterator[PassedOn]:
+    frames = large_content.frames_of(event)
+    if len(frames) in (3, 4) and frames[0] == _MARK:
+        _, encoded, towards, *age = map(bytes, frames)
+        with suppress(DecodeError, InvalidPeer, ValueError):  # the other bridge has another version
+            if isinstance(message := decode(encoded), (Whisper, Shout, Complete, FarPeer)):
+                receiver = PeerId.parse(towards) if towards else None
+                yield PassedOn(message, receiver, event.peer, float(age[0]) if age else _KEPT_COPIES)
 
 
 def _frames(event: Any) -> tuple[bytes, ...]:

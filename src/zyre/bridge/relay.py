@@ -3,14 +3,13 @@ sockets and no clock, so simulated bridges can use it, too."""
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from typing import Final, NamedTuple
 
 from zyre.bridge.own_node import OwnNode, Way
 from zyre.bridge.route import STALLED, WEAKEST, Selection
 from zyre.bridge.site import Site
-from zyre.bridge.wire import COMPLETE, Bye, Complete, Hello, Shout, Whisper
+from zyre.bridge.wire import COMPLETE, Bye, Hello, Message, Shout, Whisper
 from zyre.identity import PeerId
 
 __all__ = ["AWAY", "Crossed", "Link", "Relay", "SiteStatus"]
@@ -30,9 +29,9 @@ _CHECK_EVERY: Final = 0.5
 #: Seconds after which a new bridge should know all peers of its site. Until then, the other site keeps the peers that
 #: it knew before.
 _DISCOVERY: Final = 3.0
-#: When another bridge has taken over a peer, messages of this peer can still arrive here. For this number of seconds,
-#: they are passed on to that bridge.
-_TRANSITION: Final = 10.0
+#: Seconds for which a connection that works again leaves its peers to the bridge that has taken them over. Its delayed
+#: messages arrive in this time, and only that bridge knows which of them were delivered.
+_RECOVERY: Final = 2.0
 #: A connection counts as broken for the choice of the route if the other bridge has confirmed none of the waiting
 #: messages for this number of seconds. It may be cut without a sign. This is less than the 5 s for which nodes repeat
 #: their messages.
@@ -41,16 +40,6 @@ _STALLED: Final = 3.0
 #: that wait there. These are older than those that the nodes send now. So all are collected until that bridge has
 #: passed on the last one, but at most for this number of seconds, and then sent in the order of their numbers.
 _HANDOVER: Final = 1.5
-#: When the route to another site changes, the nodes of this site repeat their messages of the last 5 s (see
-#: ``core.guests.resending``). If a connection has been broken for less than this number of seconds, they thus repeat
-#: all their messages that wait for it.
-_REPEATED: Final = 4.0
-
-#: If two bridges connect the same sites, both can receive a message, but only one delivers it. The other one keeps a
-#: copy, in case the first one loses its connection. These are the limits for copies: their age in seconds, and their
-#: number.
-_KEPT_COPIES: Final = 5.0
-_MOST_COPIES: Final = 5000
 
 
 class SiteStatus(NamedTuple):
@@ -98,14 +87,16 @@ class Link:
         self.site = site
         self.is_up = False
         self.down_since = 0.0
-        self.held: dict[PeerId, float] = {}
-        """The peers of the other site that this node represents or has represented in the last ten seconds, each with
-        the latest time at which this node represented it."""
+        self.since = 0.0
+        """Time since which shouts take this connection. Earlier ones have no copy on it."""
+        self.recovers_until = 0.0
         self.is_stalled = False
         """Whether the other bridge has stopped to confirm messages, although the connection is up, or was up until it
         broke."""
         self.is_used = False
         """Whether this node represents peers behind the connection."""
+        self.has_lent = False
+        """Whether the connection is the only way for some groups, so that its messages must wait for it."""
         self.was_weak = False
         """Whether other bridges could take over these peers at the last check, because the connection was broken or
         stalled."""
@@ -116,14 +107,6 @@ class Link:
         self._progress_at = 0.0
         self.is_reported = False
         """Whether the nodes of this site know that the connection is broken."""
-        self.copies: deque[tuple[float, Whisper | Shout]] = deque()
-        """Recent messages from the other site that another bridge in this site delivers. If that bridge loses its
-        connection, this one delivers them again. Each message has a number, by which nodes recognise duplicates."""
-        self.passed: set[PeerId] = set()
-        """Senders in the other site with recent shouts that were already passed on to another bridge in this site."""
-        self.postponed: deque[tuple[float, Whisper | Shout]] = deque()
-        """Messages that waited for this broken connection, and that their senders should repeat now. At the given time,
-        they are sent by another route; those that were repeated are then duplicates, and are dropped."""
 
     def check_progress(self, now: float) -> None:
         """Find out whether the connection is stalled."""
@@ -170,8 +153,7 @@ class Relay:
         self.links: dict[PeerId, Link] = {}
         """Links to the other bridges that are connected, or were connected in the last 30 seconds."""
         self._former = Crossed(0, 0, 0, 0)
-        """Message counts of the links that were removed from ``links``. The lost messages include those that another
-        bridge in this site did not accept."""
+        """Message counts of the links that were removed from ``links``."""
         self._own_node = own_node
         self._name = name
         self._groups = groups
@@ -186,7 +168,8 @@ class Relay:
 
     def statistics(self) -> Crossed:
         """Message counts since the start, for all other sites together."""
-        return _sum((self._former, *map(_crossed, tuple(self.links.values()))))
+        own = Crossed(0, 0, 0, self._own_node.dropped)
+        return _sum((self._former, own, *map(_crossed, tuple(self.links.values()))))
 
     def new_link(self) -> Link:
         return Link(self._new_site())
@@ -223,62 +206,26 @@ class Relay:
         if message is None:
             self._check_at = min(self._check_at, 0.0 if link.site.has_changed else now + _CHECK_EVERY)
             return True
-        # Accept a whisper from any connection: it arrives only once, perhaps over a connection that was just replaced.
-        owner = None if isinstance(message, Whisper) else link
-        if self._own_node.deliver(message, owner):
-            return True
-        if link.site.has_changed:  # the other bridge may have described the sender a moment ago
+        if link.site.has_changed and self._own_node.guest(message.sender) is None:  # it was described a moment ago
             self._represent(now)
-            if self._own_node.deliver(message, owner):
-                return True
-        bridge = self._own_node.gateway_of(message.sender)
-        if isinstance(message, Shout) and (bridge is None or not self._is_transition(link, message, now)):
-            link.passed.discard(message.sender)
-        elif bridge is not None:
-            if isinstance(message, Shout) and message.sender not in link.passed:
-                self._pass_copies(link, message.sender, bridge)
-            self._pass_on(message, bridge)
-        if message.number:  # keep a copy even if it was passed on: the other bridge may just have given up the sender
-            link.copies.append((now, message))
-            while len(link.copies) > _MOST_COPIES or now > link.copies[0][0] + _KEPT_COPIES:
-                link.copies.popleft()
+        if not self._own_node.deliver(message, link, link.since, now) and isinstance(message, Whisper):
+            receiver = self._own_node.guest(message.receiver)
+            if receiver is not None and receiver.is_far:  # it has come back, because the route changed while it waited
+                self._own_node.pass_on(message, receiver.peer.via, message.receiver)
+            else:
+                self._lose(1)
         return True
-
-    def _is_transition(self, link: Link, shout: Shout, now: float) -> bool:
-        """Whether to pass a shout to the bridge in this site that represents its sender. This is necessary if the other
-        site has just switched to this connection, and that bridge does not know it yet. Otherwise the shout is a
-        duplicate: in a ring of sites, it also arrives by the longer route."""
-        if now < link.held.get(shout.sender, -_TRANSITION) + _TRANSITION:
-            return True
-        far = link.site.peers.get(shout.sender)
-        return (
-            shout.number != 0
-            and far is not None
-            and self._own_node.is_reached_over(shout.sender, len(far.route) // 2 + 1)
-        )
-
-    def _pass_copies(self, link: Link, sender: PeerId, bridge: PeerId) -> None:
-        """Pass the recent shouts of a sender to ``bridge``, which represents the sender in this site and may have lost
-        them with its connection. Called before the first newer shout is passed on, so that they arrive in order.
-        Receivers drop duplicates."""
-        link.passed.add(sender)
-        for _, copy in link.copies:
-            if copy.sender == sender and isinstance(copy, Shout):
-                self._pass_on(copy, bridge)
 
     def look(self, now: float) -> None:
         """Process the events of the node since the last call. Raises NodeStopped."""
         self._knows_all_at = min(self._knows_all_at, now + _DISCOVERY)
-        heard = self._own_node.take()
-        for message, towards in heard.passed_on:
-            owner = None if towards is None else self._own_node.owner_of(towards)
-            if isinstance(message, Complete):
-                if isinstance(owner, Link):
-                    owner.collects_until = now
-            elif towards is None:
-                self._own_node.deliver(message, None)
-            elif isinstance(owner, Link):
-                owner.site.send(message, self._own_node.peers_with)
+        heard = self._own_node.take(now)
+        for message, towards, *_ in heard.passed_on:
+            way = self._link_for(message, towards)
+            if way is not None and isinstance(message, (Whisper, Shout)):
+                way.site.send(message, self._own_node.peers_with)
+            elif way is not None:
+                way.collects_until = now
         for owner, sent in heard.messages:
             if isinstance(owner, Link):
                 owner.site.send(sent, self._own_node.peers_with)
@@ -288,6 +235,18 @@ class Relay:
         if heard.has_changed or now >= self._check_at:
             self._check_at = now + _CHECK_EVERY
             self._compare(now)
+
+    def _link_for(self, message: Message, towards: PeerId | None) -> Link | None:
+        """Return the link for a message that another bridge has passed on: the one that represents the peer
+        ``towards``, or has lent the group."""
+        owner = self._own_node.owner_of(towards) if towards else None
+        if isinstance(owner, Link) and (not isinstance(message, Shout) or owner.site.crossing.there(message.group)):
+            return owner
+        for link in self.links.values():
+            if towards and isinstance(message, Shout) and self._own_node.is_lent(towards, link, message.group):
+                link.has_lent = True
+                return link
+        return None
 
     def _compare(self, now: float) -> None:
         """For each link, represent the peers of the other site here, and describe the peers of this site to the other
@@ -331,20 +290,24 @@ class Relay:
         links = list(self.links.values())
         for link in links:
             link.check_progress(now)
-        for owner in self._own_node.represent([self._way(link, now) for link in links]):
+        for owner in self._own_node.represent([self._way(link, now) for link in links], now):
             if isinstance(owner, Link) and not owner.site.outbox.is_collecting:
                 owner.site.outbox.is_collecting, owner.collects_until = True, now + _HANDOVER
+                owner.site.forget_sent()
         for link in links:
             self._catch_up(link, now)
             link.was_weak = self._is_weak(link, now)
+            link.since = link.since or now
+            if link.was_weak and not link.is_used:
+                link.recovers_until = now + _RECOVERY
 
     def _way(self, link: Link, now: float) -> Way:
         away = 0.0 if link.is_up else now - link.down_since
         ends = (str(link.site.bridge), str(self._own_node.identity))
         if away > AWAY:
             return Way(link, {}, ends, are_lost=True)
-        claim = WEAKEST if away > _GRACE else STALLED if link.is_stalled else None
-        return Way(link, link.site.peers, ends, claim)
+        claim = WEAKEST if away > _GRACE else STALLED if link.is_stalled or now < link.recovers_until else None
+        return Way(link, link.site.peers, ends, claim, admits=link.site.crossing.there)
 
     @staticmethod
     def _is_weak(link: Link, now: float) -> bool:
@@ -352,45 +315,25 @@ class Relay:
         return link.is_stalled or (not link.is_up and now > link.down_since + _GRACE)
 
     def _catch_up(self, link: Link, now: float) -> None:
-        """Deliver recent messages of peers that this node has just begun to represent. If the connection is broken, but
-        other bridges reach its peers, send the waiting messages through those bridges."""
+        """If a connection is broken, but other bridges reach its peers, send the waiting messages through those
+        bridges."""
         held = self._own_node.behind(link)
-        if link.copies and (new := {peer for peer in held if now > link.held.get(peer, -_TRANSITION) + _CHECK_EVERY}):
-            for message in [message for _, message in link.copies if message.sender in new]:
-                self._own_node.deliver(message, link)
-        link.held = {peer: at for peer, at in link.held.items() if now < at + _TRANSITION} | dict.fromkeys(held, now)
         if link.site.peers and not held:  # the peers are all reached in another way now
             has_changed, link.is_used = link.is_used, False
             successors = {self._own_node.gateway_of(peer): peer for peer in link.site.peers}
             are_collected = link.was_weak and None not in successors
-            if not link.is_up:
-                self._reroute(link, link.site.waiting_messages() if are_collected else self._postpone(link, now))
+            if not link.is_up and not link.has_lent:
+                self._reroute(link, link.site.waiting_messages())
             elif has_changed and are_collected:  # receivers drop the messages that arrive twice
                 self._reroute(link, [message for message in link.site.unconfirmed_messages() if message.number])
             if has_changed and are_collected:
                 for bridge, peer in successors.items():
                     if bridge is not None:
                         self._own_node.pass_on(COMPLETE, bridge, peer)
-        elif held:
-            link.is_used = True
-        due = []
-        while link.postponed and now >= link.postponed[0][0]:
-            due.append(link.postponed.popleft()[1])
-        if due:
-            self._reroute(link, due)
+        elif held and not link.is_used:
+            link.is_used, link.has_lent, link.since = True, False, now - _GRACE
         if self._joins:
             self._own_node.join({group for peer in link.site.peers.values() for group in peer.groups})
-
-    def _postpone(self, link: Link, now: float) -> list[Whisper | Shout]:
-        """Return the waiting messages of a broken connection that must be sent in another way at once. Messages that
-        their senders repeat are postponed: the repetition begins with older messages, which must arrive first."""
-        at_once = []
-        for message in link.site.waiting_messages():
-            if message.number and now < link.down_since + _REPEATED and self._own_node.is_from_here(message):
-                link.postponed.append((now + _CHECK_EVERY, message))
-            else:
-                at_once.append(message)
-        return at_once
 
     def _reroute(self, link: Link, messages: Collection[Whisper | Shout]) -> None:
         """Send messages of a broken connection by another way: through another connection of this bridge if it reaches
@@ -400,22 +343,15 @@ class Relay:
         bridges = {self._own_node.gateway_of(peer): peer for peer in peers}
         if not sites and not any(bridges):
             self._lose(len(messages))
+        for site in sites if messages else ():
+            site.forget_sent()
         for message in messages:
             for site in sites:
                 site.introduce(message.sender, link.site)
                 site.send(message, self._own_node.peers_with)
             receiver = None if isinstance(message, Shout) else self._own_node.gateway_of(message.receiver)
             for bridge, peer in bridges.items():
-                if bridge is not None and receiver in (None, bridge):
-                    self._pass_on(message, bridge, peer)
-
-    def _pass_on(self, message: Whisper | Shout, bridge: PeerId, towards: PeerId | None = None) -> None:
-        """Pass a message to another bridge in this site, and count it as lost if that is impossible; see
-        ``OwnNode.pass_on``."""
-        if not self._own_node.pass_on(message, bridge, towards):
-            self._lose(1)
-
-    def close(self) -> None:
-        """Remove the guests that represent peers of other sites. Raises NodeStopped."""
-        self._own_node.represent([Way(link, {}, ()) for link in self.links.values()])
-        self._own_node.close()
+                known = self._own_node.guest(peer)
+                has_it = isinstance(message, Shout) and known is not None and known.is_at_broker  # as a member
+                if bridge is not None and receiver in (None, bridge) and not has_it:
+                    self._own_node.pass_on(message, bridge, peer)

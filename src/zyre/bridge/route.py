@@ -19,7 +19,7 @@ from zyre.core.admission.hello import is_group
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.patterns import matches
-from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER
 
 __all__ = [
     "MOST_CONNECTIONS",
@@ -139,7 +139,7 @@ def route_of(headers: Mapping[str, str]) -> tuple[str, ...]:
 
 def offered(
     peers: Iterable[Peer],
-    crossing: Crossing,
+    name_there: Callable[[str], str | None],
     *,
     talkers: Collection[PeerId],
     far: PeerId,
@@ -147,7 +147,7 @@ def offered(
     unreached: Collection[PeerId] = (),
 ) -> dict[PeerId, FarPeer]:
     """Return the peers to describe to another bridge: members of the connected groups, and ``talkers``, which have sent
-    a message to the other site. ``far`` is the identity of that bridge.
+    a message to the other site. ``far`` is the identity of that bridge; for ``name_there`` see ``Crossing.there``.
 
     ``described`` are the peers that the other bridge has described. If its route to a peer is shorter, the peer is on
     its side and is left out. ``unreached`` are peers behind a broken connection. Their routes count as longer than all
@@ -155,7 +155,7 @@ def offered(
     """
     found = {}
     for peer in peers:
-        groups = tuple(sorted(filter(None, map(crossing.there, peer.groups))))
+        groups = tuple(sorted(filter(None, map(name_there, peer.groups))))
         if not groups and peer.uuid not in talkers:
             continue
         route = route_of(peer.headers)
@@ -164,11 +164,13 @@ def offered(
         known = described.get(peer.uuid)
         if peer.uuid == far or far in route or len(route) >= 2 * MOST_CONNECTIONS:
             continue
-        if known is not None and claim_of(known.route) >= claim_of(route):
+        # Both sites can have a bridge to one broker. If each left its guest to the other one, they would never agree.
+        is_broker = peer.headers.get(NO_NODE_HEADER) == BROKER
+        if known is not None and claim_of(known.route) >= claim_of(route) + is_broker:
             continue
         headers = {name: value for name, value in peer.headers.items() if name != ROUTE_HEADER}
         if peer.via is not None and not route:
-            headers[NO_NODE_HEADER] = "1"
+            headers.setdefault(NO_NODE_HEADER, "1")
         found[peer.uuid] = FarPeer(0, PeerId(peer.uuid[:]), peer.name, headers, groups, route)
     return found
 

@@ -28,7 +28,7 @@ from zyre.bridge.wire import (
     encode,
     is_counted,
 )
-from zyre.core.guests.resending import KnownNumbers
+from zyre.core.guests.numbers import KnownNumbers
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.roster import Peer
@@ -195,7 +195,7 @@ class Site:
         may forget all peers that were not described again."""
         wanted = offered(
             peers,
-            self.crossing,
+            self.crossing.there,
             talkers=self._talkers,
             far=self.bridge,
             described=self.peers,
@@ -246,11 +246,11 @@ class Site:
 
     def _is_sent(self, message: Message | None) -> bool:
         """Whether a shout was sent before: its sender has repeated it for another site. Stores its number."""
-        return (
-            isinstance(message, Shout)
-            and message.number != 0
-            and not self._sent_numbers.is_new(message.sender, message.number)
-        )
+        return isinstance(message, Shout) and not self._sent_numbers.is_new(*message[:2], message.number)
+
+    def forget_sent(self) -> None:
+        """Let shouts be sent once more, because the other site must now pass them on to further sites."""
+        self._sent_numbers = KnownNumbers()
 
     def send_collected(self) -> None:
         """Send the messages that the outbox has collected, in the order of their numbers."""

@@ -186,7 +186,7 @@ class Trunk(Background):
             connecting.cancel()
             await asyncio.gather(connecting, return_exceptions=True)
             with suppress(NodeStopped):
-                self._relay.close()
+                self._own_node.close()
             if self._listener is not None:
                 self._listener.close()
             self._node._last_messages.remove(self._finish)

@@ -32,8 +32,7 @@ class ForGuests(NamedTuple):
     """For a shout: the version of this node's guest list that the sender had when it sent the shout. Guests that were
     added later do not get this copy, because the sender repeats the shout for them. 0 means that all guests get it."""
     is_repeated: bool = False
-    """Whether this is a repeated shout. It is only for guests that were added after the sender had first sent the
-    shout."""
+    """Whether only bridges need this shout: other guests have got it before, or get the event of the program."""
 
 
 class Dispatch(Part):

@@ -23,7 +23,7 @@ zeros stands for the node that sends the message. SITE reports that a bridge has
 from __future__ import annotations
 
 import struct
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Annotated, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
@@ -32,9 +32,9 @@ from zyre.wire.fields import Cursor
 from zyre.wire.services import MARK, RELAY
 
 __all__ = [
-    "CHANGE", "CODEC", "FIRST", "GUEST", "LAST", "LOST", "MESSAGE_MARK", "MOVED", "NO_NODE_HEADER", "ROUTE_HEADER",
-    "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted", "RelayedShout", "RelayedWhisper",
-    "SiteNews", "decode", "decode_guest", "encode", "frames_before_content",
+    "BROKER", "CHANGE", "CODEC", "FIRST", "GUEST", "LAST", "LOST", "MESSAGE_MARK", "MOVED", "NO_NODE_HEADER",
+    "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted", "RelayedShout",
+    "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
 ]  # fmt: skip
 
 MESSAGE_MARK: Final = MARK + bytes((RELAY,))
@@ -48,6 +48,8 @@ ROUTE_HEADER: Final = "X-BRIDGES"
 #: Header that marks a peer without a node, such as a browser page. A bridge adds this header when it describes the peer
 #: to other networks.
 NO_NODE_HEADER: Final = "X-GUEST"
+#: Value of this header for a message broker, and for the peers that are reached through one.
+BROKER: Final = "broker"
 
 #: Flags of the message GUESTS, with which a node describes the guests that it represents: the message has the first
 #: part of the list, its last part, or a single change.
@@ -116,7 +118,7 @@ class RelayedWhisper(NamedTuple):
     receiver: bytes
     number: int = 0
     """Number of the message if it is for a peer in another network, behind a bridge. Receivers use it to drop
-    duplicates (see zyre.core.guests.resending). Otherwise 0."""
+    duplicates (see zyre.core.guests.numbers). Otherwise 0."""
 
 
 class RelayedShout(NamedTuple):
@@ -126,7 +128,7 @@ class RelayedShout(NamedTuple):
     group: str
     number: int = 0
     """Number of the message if it may arrive twice. Receivers use it to drop the duplicate (see
-    zyre.core.guests.resending). Otherwise 0."""
+    zyre.core.guests.numbers). Otherwise 0."""
     edition: int = 0
     """Number of the last change to the receiver's list of guests that the sender knows; 0 if unknown. The receiver does
     not pass the shout on to guests that were added later, because the sender will repeat it for them."""
@@ -146,6 +148,11 @@ Message: TypeAlias = _Rare | RelayedWhisper | RelayedShout
 CODEC: Final[Codec[_Rare]] = Codec(Guests, Gone, Noted, None, None, SiteNews, begin=bytes((_VERSION,)))
 #: The description of a guest. The caller must have checked the lengths of its name and groups.
 GUEST: Final = Layout(GuestState)
+
+
+def is_far(headers: Mapping[str, str]) -> bool:
+    """Whether a bridge represents the guest with these headers. Messages to such guests have numbers."""
+    return ROUTE_HEADER in headers or headers.get(NO_NODE_HEADER) == BROKER
 
 
 def encode(message: Message) -> tuple[bytes, bytes]:

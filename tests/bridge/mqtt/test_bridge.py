@@ -6,7 +6,6 @@ import threading
 from unittest.mock import Mock
 
 import pytest
-from paho.mqtt import client as paho
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.reasoncodes import ReasonCode
 
@@ -17,6 +16,7 @@ from tests.support.nodes import drain, until
 from tests.support.patience import PATIENCE
 from zyre.bridge import broker_numbering as numbering
 from zyre.bridge.broker_numbering import Numbering
+from zyre.bridge.broker_outbox import Message
 from zyre.bridge.broker_records import PeerRecord, join_frames, split_frames
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.mqtt.publisher import Publisher
@@ -87,64 +87,27 @@ def test_the_end_does_not_wait_for_a_broker_that_does_not_answer(stack, monkeypa
     until(lambda: bridge._client._thread is None, "it has ended")
 
 
-def test_the_messages_that_wait_for_a_broker_are_limited(caplog):
-    client = paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=paho.MQTTv5)
-    publisher, confirmed = Publisher(client, capacity=3000), ReasonCode(PacketTypes.PUBACK)
+def test_a_broker_gets_no_more_and_no_longer_messages_than_it_accepts():
+    """Regression test: HiveMQ accepts ten unconfirmed ones, and ended the connection again and again."""
+    sent = []
+    publisher = Publisher(Mock(publish=lambda topic, payload, *options: sent.append(len(payload))))
+    publisher.begin(Mock(ReceiveMaximum=2, MaximumPacketSize=100))  # the packet needs 24 bytes, a field 5, texts 3
     publisher.open(0)
-    assert publisher.send("t", bytes(10_000), {}), "a single message may be longer"
-    publisher.confirm(confirmed)
-    assert [publisher.send("t", bytes(488), {}) for _ in range(4)] == [True, True, True, False]
+    for size in (69, 68, 1, 2, 3):
+        publisher.send(Message("t", bytes(size), {"a": "b"}))
+    assert sent == [68, 1]
     publisher.confirm(ReasonCode(PacketTypes.PUBACK, "Not authorized"))
-    assert (publisher.waiting, publisher.refused) == (2, 1)
-    publisher.longest = 100  # the packet needs 24 bytes, a field 5, and the texts 3
-    assert [publisher.send("t", bytes(size), {"a": "b"}) for size in (69, 68)] == [False, True]
-    assert "too long for the MQTT broker" in caplog.text
+    assert (sent, publisher.outbox.dropped) == ([68, 1, 2], 2)
 
 
-def test_values_and_messages_count_towards_the_limit_of_their_number(monkeypatch):
-    monkeypatch.setattr("zyre.bridge.mqtt.publisher.MOST", 5)
-    publisher = Publisher(Mock())
-    publisher.window = 1
-    for topic in "abc":
-        publisher.tell(topic, "value", is_kept=True)
-    assert [publisher.send("t", b"", {}) for _ in range(3)] == [True, True, False]
-
-
-def test_a_broker_gets_no_more_unconfirmed_messages_than_it_accepts():
-    """Regression test: HiveMQ accepts ten, and ended the connection again and again."""
-    sent, confirmed = [], ReasonCode(PacketTypes.PUBACK)
-    publisher = Publisher(Mock(publish=lambda topic, payload, *options: sent.append(payload)))
-    publisher.window = 10
+@pytest.mark.parametrize("text", ["\0", "a\n", "\x9f", "\ud800", "\ufdd0", "\U0010ffff", "ä" * 40_000], ids=range(7))
+def test_no_text_that_mqtt_forbids_passes_the_outlet(text):
+    publisher = Publisher(client := Mock())
+    publisher.begin(None)
     publisher.open(0)
-    for number in range(100):
-        publisher.send("t", b"%d" % number, {})
-    assert len(sent) == 10
-    for _ in range(5):
-        publisher.confirm(confirmed)
-    assert len(sent) == 15
-    publisher.close()  # the connection is lost, and the broker accepts fewer messages on the next one
-    publisher.hold()
-    publisher.window = 3
-    sent.clear()
-    publisher.tell("state", "new", is_kept=True)
-    publisher.open(1)
-    assert sent == [b"new", b"5", b"6"], "the unconfirmed messages are sent again"
-    while publisher.waiting:
-        publisher.confirm(confirmed)
-    assert sent[1:] == [b"%d" % number for number in range(5, 100)]
-
-
-def test_an_old_value_does_not_replace_a_new_one_after_a_lost_connection():
-    client = paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=paho.MQTTv5)
-    publisher = Publisher(client)
-    publisher.open(0)
-    for topic in ("state", "other"):
-        publisher.tell(topic, "old", is_kept=True)
-    publisher.close()
-    publisher.hold()
-    publisher.tell("state", "new", is_kept=True)
-    publisher.open(1)
-    assert [(sent.topic, sent.payload) for sent in client.drop_out_messages()] == [("state", b"new"), ("other", b"old")]
+    for topic, fields in ((text, {}), ("t", {"a": text}), ("t/#", {})):
+        publisher.send(Message(topic, b"", fields))
+    assert (client.publish.call_count, publisher.outbox.dropped) == (0, 3)
 
 
 @pytest.mark.slow
@@ -231,7 +194,7 @@ def test_a_message_that_the_broker_does_not_accept_is_counted(broker, stack, cap
     rules.write_text("topic read zyre/#\n")
     rules.chmod(0o700)
     broker.restart(f"acl_file {rules}")
-    until(lambda: "refuses messages of the bridge: Not authorized" in caplog.text, "a warning")
+    until(lambda: "Not authorized; see its access rules" in caplog.text, "a warning")
 
 
 @pytest.mark.parametrize("name", ["a/b", "a+b", "#1", "50%", "a%2Bb", "line\nfeed", "größe"])
@@ -340,14 +303,13 @@ def test_a_computer_that_moves_to_the_other_cluster_is_a_node_there(broker, stac
     laptop = new_node(stack, "laptop", east, groups=["SENSORS"])
     device = new_device(stack, broker, "zyre/group/SENSORS")
     new_bridge(stack, east, broker)
-    bridge = new_bridge(stack, west, broker)
+    new_bridge(stack, west, broker)
     until(lambda: laptop.uuid in west.peers, "the peer is a guest in the west")
     uuid = laptop.uuid
     laptop.stop()
     moved = new_node(stack, "laptop", west, groups=["SENSORS"], uuid=uuid)
     until(lambda: (peer := west.peers.get(uuid)) and peer.via is None, "it is a node in the west")
     until(lambda: moved.peers_in("SENSORS"), "the broker is a member")
-    bridge._leaving.add(uuid)  # happened by chance, if the node arrived while the bridge removed its guest
 
     def heard():
         moved.shout("SENSORS", "from the west")

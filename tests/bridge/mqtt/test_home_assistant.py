@@ -115,3 +115,13 @@ def test_any_name_gives_a_topic_that_home_assistant_accepts():
     parts = {part for topic in home.entities for part in topic.split("/")}
     assert all(part.replace("_", "").replace("-", "").isascii() and part.replace("_", "").isalnum() for part in parts)
     assert len(home.ids) == 2 * len(names)
+
+
+@pytest.mark.parametrize("value", ["21", "{{6*7}}"])
+def test_no_name_of_a_header_becomes_code(value):
+    environment = pytest.importorskip("jinja2").Environment()
+    for name in ('a")%}{{6*7}}', "'}}{#", "\\", "$name", "\\ä\x1b\U0001f600", "get", "state_class"):
+        home = Home()
+        home.bridge.show(record := node(1, **{name: value}))
+        template = environment.from_string([*home.entities.values()][-1]["value_template"])
+        assert template.render(value_json=json.loads(record.encode()), is_number=str.isdigit) == value

@@ -13,8 +13,8 @@ from tests.bridge.nats.server import NatsServer, Program
 from tests.bridge.support import new_house, new_node, shouts
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from zyre.bridge.broker_outbox import Message
 from zyre.bridge.nats import NatsBridge, connection
-from zyre.bridge.nats.outbox import Message, Outbox
 from zyre.bridge.nats.subjects import Subjects
 
 
@@ -57,7 +57,7 @@ def test_a_bridge_stops_while_the_server_does_not_answer(stack, monkeypatch):
 
 @pytest.mark.parametrize(("step", "passes"), [("connect", 0), ("flush", 1)])
 def test_a_bridge_stops_although_the_library_ignores_a_cancellation(server, stack, monkeypatch, step, passes):
-    monkeypatch.setattr(connection, "_FAREWELL", 0.0)
+    monkeypatch.setattr(connection, "FAREWELL", 0.0)
     original, calls, is_waiting = getattr(connection.Client, step), itertools.count(), threading.Event()
 
     async def ignore_once(client, *arguments, **options):
@@ -85,7 +85,7 @@ def test_messages_wait_for_a_server_that_restarts(server, stack):
     camera.shout("lab-1", b"x" * (2 << 20))  # longer than the server admits
     for number in range(50):
         camera.shout("lab-1", str(number))
-    until(lambda: bridge.statistics() == (51, 0, 1, 0), "the messages wait, except the long one")
+    until(lambda: bridge.statistics() == (52, 0, 0, 0), "the messages wait")
     server.admit("program")  # it must subscribe before the bridge sends the messages
     server.start()
     late = new_program(stack, server)
@@ -96,12 +96,13 @@ def test_messages_wait_for_a_server_that_restarts(server, stack):
     if heard[0] == b"before":  # sent again, because the server was stopped before it confirmed the message
         del heard[0]
     assert heard == [b"%d" % number for number in range(50)]
+    assert bridge.statistics() == (51, 0, 1, 0)
     late.publish("zyre.lab-1", b"back")
     assert [event.text for event in shouts(camera, 1)] == ["back"]
 
 
 def test_a_burst_that_is_too_fast_for_the_bridge_is_counted(server, stack, monkeypatch):
-    monkeypatch.setattr("zyre.guests.feed.MOST_MESSAGES", 100)
+    monkeypatch.setattr("zyre.bridge.own_node._MOST_MESSAGES", 100)
     _, camera, bridge = new_house(stack, new_bridge, server, "camera", "lab-1")
     with bridge._guard:  # the bridge processes no messages
         for _ in range(300):
@@ -135,19 +136,6 @@ def test_subjects_of_no_group_are_recognized():
     assert [subjects.group_of(f"zyre.{name}") for name in ("@peers", "a%zz", "%61", "%FF")] == [None] * 4
 
 
-def test_the_outbox_is_limited_in_bytes_and_keeps_the_order():
-    outbox = Outbox(capacity=3000)
-    messages = [Message("a", bytes([number]) * 488, {}) for number in range(4)]
-    assert [outbox.put(message) for message in messages] == [True, True, True, False]
-    assert [outbox.next(), outbox.next()] == messages[:2]
-    outbox.confirm(1)
-    outbox.resend()
-    assert [outbox.next(), outbox.next(), outbox.next()] == [*messages[1:3], None]
-    outbox.refuse()
-    outbox.confirm(1)
-    assert outbox.is_empty
-
-
 @pytest.mark.parametrize("subject", ["a..b", "a.*", "a b", ">"])
 def test_impossible_subjects_are_refused(subject, stack):
     with pytest.raises(zyre.InvalidConfig):
@@ -157,15 +145,19 @@ def test_impossible_subjects_are_refused(subject, stack):
 def test_a_message_with_its_headers_must_fit_the_limit_of_the_server():
     link = connection.Connection(connection.Server("hub", 4222, None, None, None), (), print, print)
     link.longest = 100 + len("NATS/1.0\r\nName: value\r\n\r\n")
-    assert [link.send(Message("a", bytes(size), {"Name": "value"})) for size in (100, 101)] == [True, False]
+    assert [not link._fault_of(Message("a", bytes(size), {"Name": "value"})) for size in (100, 101)] == [True, False]
+    for text in ("a\r\nPUB x 0", "\ud800"):
+        for message in (Message(text, b"", {}), Message("a", b"", {"Name": text}), Message("a", b"", {}, reply=text)):
+            assert "does not allow" in link._fault_of(message)
 
 
 async def test_a_refused_subject_is_reported_once_and_explains_the_end_of_the_connection(caplog):
     link = connection.Connection(connection.Server("hub", 4222, None, None, None), (), print, print)
-    for text in ("slow consumer", "Permissions Violation", "Permissions Violation"):
-        await link._on_error(connection.NatsError(text))
-    assert caplog.messages == ["the NATS server refuses a subject: Permissions Violation"]
-    assert link._explain(EOFError()) == "the NATS server at hub:4222 refuses the connection: Permissions Violation"
+    refusal = 'permissions violation for publish to "zyre.a"'
+    for text in ("slow consumer", refusal, refusal):
+        await link._on_error(Exception(text))
+    assert (len(caplog.messages), link.outbox.dropped) == (1, 2)
+    assert link._explain(EOFError()) == f"the NATS server at hub:4222 refuses the connection: {refusal}"
 
 
 def test_a_cluster_with_a_name_has_subjects_of_its_own(lan):

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from tests.core.rig import OWN, Foreign, Rig, names, peer_id
 from zyre.core.dispatch import ForGuests
 from zyre.core.guests.limits import BURST, GROUPS, GUESTS, HEADERS_BYTES
-from zyre.core.guests.resending import KnownNumbers
+from zyre.core.guests.numbers import KnownNumbers
 from zyre.events import Enter, Exit, Shout, Updated, Whisper
 from zyre.wire.guests import (
     CHANGE,
@@ -35,10 +35,10 @@ def test_a_restarted_node_may_count_from_a_smaller_number():
     """Its messages counted as known, and were dropped, if the number of its new process was smaller."""
     known = KnownNumbers()
     former, present = 9 << 32, 5 << 32
-    assert all(known.is_new(MIA, former + count) for count in range(5000))
-    assert known.is_new(MIA, present + 1)
-    assert not known.is_new(MIA, present + 1)
-    assert not known.is_new(MIA, former + 1), "it was received before, although it is not remembered"
+    assert all(known.is_new(MIA, "G", former + count) for count in range(5000))
+    assert known.is_new(MIA, "G", present + 1)
+    assert not known.is_new(MIA, "G", present + 1)
+    assert not known.is_new(MIA, "G", former + 1), "it was received before, although it is not remembered"
 
 
 class Gateway:

@@ -12,9 +12,12 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from functools import partial
+from hashlib import sha256
+from ipaddress import ip_address
 from typing import Any, Final
-from urllib.parse import unquote
+from urllib.parse import unquote, urlsplit
 
 from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion
@@ -23,21 +26,16 @@ from paho.mqtt.properties import Properties
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
 import zyre
-from zyre.bridge.broker import (
-    MOST_PEERS,
-    RETURN,
-    BrokerBridge,
-    BrokerStatistics,
-    parse_address,
-    refusal_of,
-    tls_context,
-)
-from zyre.bridge.broker_records import Labels, PeerRecord
+from zyre.bridge.broker import FAREWELL, RETURN, BrokerBridge
+from zyre.bridge.broker_address import parse_address, refusal_of, tls_context
+from zyre.bridge.broker_outbox import Message
+from zyre.bridge.broker_records import Labels, PeerRecord, read_identity
 from zyre.bridge.mqtt.home_assistant import STATUS, HomeAssistant, buttons_of
-from zyre.bridge.mqtt.publisher import LONGEST, WINDOW, Publisher
+from zyre.bridge.mqtt.publisher import Publisher
 from zyre.bridge.mqtt.topics import OFFLINE, ONLINE, Topics, check_filter, filter_of
+from zyre.bridge.wire import Shout
+from zyre.core.guests.limits import GROUPS, GROUPS_BYTES
 from zyre.errors import CallError, NodeStopped, UsageError
-from zyre.events import Enter, Event, Exit, Join, Leave, Updated
 from zyre.identity import PeerId
 from zyre.valid_names import check_group
 
@@ -58,8 +56,8 @@ _RETRY: Final = 2
 #: Longest time in seconds that ``stop`` waits for the MQTT library. An attempt to connect to a broker that does not
 #: answer can take 5 s; it then ends in the background.
 _LONGEST_END: Final = 1.0
-#: Longest time in seconds that ``stop`` waits until the broker has confirmed the last messages.
-_FAREWELL: Final = 3.0
+#: Seconds for which a new bridge waits for its own sign. Access rules can hide topics without an error.
+_ECHO: Final = 2.0
 #: Seconds for which the broker keeps messages for a bridge that has lost its connection.
 _SESSION: Final = 60
 #: If a bridge has lost its connection for this number of seconds, the broker informs the other bridges, which then
@@ -96,7 +94,7 @@ class MqttBridge(BrokerBridge):
     The broker must support MQTT 5. Raises InvalidConfig, InvalidName.
     """
 
-    _labels = Labels("zyre-peer", "zyre-number", "zyre-frames")
+    _labels = Labels("zyre-peer", "zyre-number", "zyre-frames", "zyre-id")
     _topics: Topics
 
     def __init__(
@@ -115,8 +113,7 @@ class MqttBridge(BrokerBridge):
         self._topics = Topics(topic, node._host.machine.cluster)
         self._home_assistant = HomeAssistant(self._topics, self._say) if home_assistant else None
         self._host, self._port = parts.hostname or "", parts.port or (8883 if parts.scheme == "mqtts" else 1883)
-        place = f"mqtt {self._host}:{self._port} {self._topics.base}"
-        super().__init__(node, f"mqtt {self._host}", place, groups, self._other_topics.values())
+        super().__init__(node, f"mqtt {self._host}", groups, self._other_topics.values())
         by_name = map(self._topics.group, self._names)
         own_topics = [self._topics.groups] if self._groups - self._names else by_name
         # Peers come first: if a bridge is reported as gone, its peers must be known already.
@@ -126,9 +123,6 @@ class MqttBridge(BrokerBridge):
         the broker sends a message once for each, with the number of the subscription."""
         for name in self._other_topics:
             self._subscriptions.setdefault(name, _OWN + len(self._subscriptions))
-        self._unsaid: dict[str, tuple[str, bool]] = {}
-        """The latest values that could not be published without a connection. For each topic: the payload, and whether
-        the broker must keep it for later subscribers."""
         self._has_session = True
         """False if the broker has restarted, and has forgotten the clients that were connected."""
         self._retained: deque[Callable[[], object]] = deque(maxlen=_MOST_RETAINED)
@@ -141,6 +135,7 @@ class MqttBridge(BrokerBridge):
         self._presses = threading.BoundedSemaphore(_MOST_PRESSES)
         self._client = self._new_client(tls_context(parts, "mqtts", ca), parts.username, parts.password)
         self._publisher = Publisher(self._client)
+        self._outbox = self._publisher.outbox
 
     def _new_client(self, tls: ssl.SSLContext | None, user: str | None, password: str | None) -> paho.Client:
         client = paho.Client(
@@ -156,8 +151,7 @@ class MqttBridge(BrokerBridge):
         client.will_set(self._topics.bridge(self.node.uuid), OFFLINE, qos=1, retain=True, properties=will)
         client.on_connect, client.on_disconnect = self._on_connect, self._on_disconnect
         client.on_connect_fail, client.on_message = self._on_connect_fail, self._on_message
-        client.on_publish = lambda client, data, number, reason, properties: self._publisher.confirm(reason)
-        client.on_subscribe = self._on_subscribe
+        client.on_publish, client.on_subscribe = self._on_publish, self._on_subscribe
         return client
 
     # -- life ----------------------------------------------------------------------------------------------------------
@@ -171,30 +165,14 @@ class MqttBridge(BrokerBridge):
         self._client.loop_start()
         self._thread.start()
 
-    def stop(self) -> None:
-        """Delete the descriptions of this cluster's peers from the broker, and disconnect. A second call does
-        nothing."""
-        if self._over.is_set():
-            return
-        self._take_last_messages()
-        self._over.set()
-        with self._guard:
-            for record in [record for record in self._records.values() if record.bridge == self.node.uuid]:
-                self._withdraw(record)
-        self._remove_guests()
+    def _disconnect(self) -> None:
         if not self.problem:
-            self._publisher.open(self._publisher.connection)
-            self._publisher.tell(self._topics.bridge(self.node.uuid), OFFLINE, is_kept=True)
-            self._publisher.flush(_FAREWELL)
+            self._publisher.open(self._outbox.connection)
+            self._say(self._topics.bridge(self.node.uuid), OFFLINE, is_kept=True)
+            self._outbox.flush(FAREWELL)
         ending = threading.Thread(target=self._end_client, name="zyre-bridge-end", daemon=True)
         ending.start()
         ending.join(_LONGEST_END)
-
-    def statistics(self) -> BrokerStatistics:
-        """Return the counters of this bridge."""
-        counts = super().statistics()
-        lost = self._publisher.refused + (self._publisher.waiting if self._over.is_set() else 0)
-        return counts._replace(sent=counts.sent - lost, dropped=counts.dropped + lost)
 
     def _end_client(self) -> None:
         self._client.disconnect()
@@ -202,77 +180,54 @@ class MqttBridge(BrokerBridge):
         self._client.reinitialise()  # closes all sockets, also if the library has connected again in this moment
 
     def _on_active(self) -> None:
-        with self._guard:
-            if (wrong := self._records.get(self._uuid)) is not None:
-                self._withdraw(wrong)  # described before the bridges knew that this guest stands for the same broker
-            records = list(self._records.values())
-        for record in records:
-            self._represent(record)
+        super()._on_active()
+        if self._home_assistant is not None:  # another bridge may have replaced the earlier announcements
+            self._home_assistant = HomeAssistant(self._topics, self._say)
         while self._retained:
             job = self._retained.popleft()
             if time.monotonic() < self._connected_at + _FRESH:
                 job()
 
+    def _joined_groups(self) -> tuple[str, ...]:
+        """Stay in groups that have become empty, while there is room: devices may still listen to them."""
+        needed, guest = super()._joined_groups(), self._own_node.guest(self._uuid)
+        groups = tuple(sorted({*needed, *(guest.groups if guest and self.active else ())}))
+        return groups if len(groups) <= GROUPS and len("".join(groups).encode()) <= GROUPS_BYTES else needed
+
     def _give_sign(self) -> None:
-        self._say(self._topics.bridge(self.node.uuid), ONLINE, is_kept=True)
+        topic, fields = self._topics.bridge(self.node.uuid), {self._labels.identity: f"{0:016x} {self._uuid}"}
+        self._publish(Message(topic, ONLINE.encode(), fields, is_value=True, is_kept=True))
 
-    # -- from the groups to the broker: called in the thread of the node's guests --------------------------------------
+    def _do_without_signs(self, address: str) -> None:
+        """If the access rules hide the signs of bridges, identify the broker by the IP address that has answered."""
+        if self._has_signs is None:
+            if ip_address(address).is_loopback:  # each computer has its own
+                address = urlsplit(self.node.endpoint).hostname or address
+            self._has_signs = False
+            self._meet(sha256(f"mqtt {address}:{self._port} {self._topics.base}".encode()).hexdigest()[:32])
+            self._check_soon()
 
-    def _introduce(self, uuid: PeerId) -> None:
-        if uuid not in self._records:
-            self._talkers.add(uuid)
-            self._describe(uuid)
+    # -- from the groups to the broker -----------------------------------------------------------------------------
 
-    def _on_membership(self, event: Event) -> None:
-        if isinstance(event, Exit):
-            with self._guard:
-                record = self._records.get(event.peer)
-                if record is not None and record.bridge == self.node.uuid:
-                    self._withdraw(record)
-        elif isinstance(event, (Enter, Updated, Join, Leave)):
-            if isinstance(event, Join):
-                self._join((event.group,))
-            self._describe(event.peer)
-
-    def _describe(self, uuid: PeerId) -> None:
-        """Publish the description of a peer again, because the peer has changed."""
-        peer = self._peer(uuid)
-        with self._guard:
-            if peer is None or self._is_far(uuid):
-                return
-            before, record = self._records.get(uuid), self._record_of(peer)
-            if record is None:
-                if before is not None and before.bridge == self.node.uuid:
-                    self._withdraw(before)
-            elif record != before:
-                self._records[uuid] = record
-                self._publish_record(record)
-
-    def _publish_record(self, record: PeerRecord) -> None:
-        publish_state = partial(self._say, self._topics.peer(record.uuid), record.encode(), is_kept=True)
-        if self._home_assistant is None:
-            publish_state()
-        else:
-            self._home_assistant.show(record, publish_state)
-
-    def _withdraw(self, record: PeerRecord) -> None:
-        """Delete the description of a peer from the broker."""
-        self._records.pop(record.uuid, None)
-        if self._home_assistant is not None:
-            self._home_assistant.leave(record.uuid)
-        self._say(self._topics.peer(record.uuid), "", is_kept=True)
+    def _announce(self, changed: Collection[PeerRecord], gone: Collection[PeerId]) -> None:
+        for uuid in gone:
+            if self._home_assistant is not None:
+                self._home_assistant.leave(uuid)
+            if uuid not in self._peers.far:  # otherwise the topic has the description of another bridge
+                self._say(self._topics.peer(uuid), "", is_kept=True)
+        for record in changed:
+            publish_state = partial(self._say, self._topics.peer(record.uuid), record.encode(), is_kept=True)
+            if self._home_assistant is None:
+                publish_state()
+            else:
+                self._home_assistant.show(record, publish_state)
 
     def _say(self, topic: str, payload: str, is_kept: bool = False) -> None:
-        """Publish the new value of a topic. While there is no connection, only the latest value of each topic is
-        stored, and published later. With ``is_kept``, the broker keeps the value for clients that subscribe later."""
-        with self._guard:
-            if self.problem and not self._over.is_set():
-                self._unsaid[topic] = payload, is_kept
-            else:
-                self._publisher.tell(topic, payload, is_kept)
+        """Publish the new value of a topic."""
+        self._publish(Message(topic, payload.encode(), {}, is_value=True, is_kept=is_kept))
 
-    def _publish(self, topic: str, payload: bytes, fields: dict[str, str]) -> bool:
-        return self._publisher.send(topic, payload, fields)
+    def _publish(self, message: Message) -> None:
+        self._publisher.send(message)
 
     # -- from the broker to the groups: called in the thread of the MQTT client ----------------------------------------
 
@@ -281,10 +236,7 @@ class MqttBridge(BrokerBridge):
             remedy = "; give mqtt://USER:PASSWORD@HOST" if reason.value in _NO_LOGIN else ""
             self.problem = f"the broker refuses the connection: {reason}{remedy}"
             return
-        self._publisher.longest = getattr(properties, "MaximumPacketSize", LONGEST)
-        self._publisher.window = min(WINDOW, getattr(properties, "ReceiveMaximum", WINDOW))
-        self._publisher.hold()
-        connection = self._publisher.connection
+        connection = self._outbox.connection
         self._has_session = flags.session_present or not connection
         if not self._has_session:
             self._later(lambda: self._publisher.open(connection), RETURN)
@@ -307,26 +259,33 @@ class MqttBridge(BrokerBridge):
             self._asked[packet] = [topic for topic, _ in topics]
         with self._guard:
             self.problem = ""
-            self._say(self._topics.bridge(self.node.uuid), ONLINE, is_kept=True)
-            for record in self._records.values():  # sent before the waiting messages of these peers
-                if record.bridge == self.node.uuid:
-                    self._say(self._topics.peer(record.uuid), record.encode(), is_kept=True)
+            self._publisher.begin(properties)
+            self._give_sign()
+            self._announce(self._peers.own.values(), ())  # sent before the waiting messages of these peers
             if not flags.session_present:
                 self._begin_session()
-            while self._unsaid:
-                topic, (payload, is_kept) = self._unsaid.popitem()
-                self._say(topic, payload, is_kept)
+        self._await_sign(client.socket(), _ECHO)
+
+    def _await_sign(self, socket: Any, seconds: float) -> None:
+        if self._has_signs is None and socket is not None:
+            with suppress(OSError):  # the connection has ended already
+                self._later(partial(self._do_without_signs, socket.getpeername()[0]), seconds)
+
+    def _on_publish(self, client: paho.Client, data: Any, number: int, reason: Any, properties: Any) -> None:
+        if reason.is_failure:
+            self._await_sign(client.socket(), 0.0)
+        self._publisher.confirm(reason)
 
     def _options(self, topic: str, *, is_first: bool) -> SubscribeOptions:
         """Return the options for a subscription. The broker sends retained messages of groups and other topics only if
         ``is_first``: after a restart of the broker, programs would take them for new ones."""
         is_description = topic in (self._topics.peer("+"), self._topics.bridge("+"))
-        is_shared = filter_of(topic) != topic  # MQTT forbids "no local" there
-        return SubscribeOptions(qos=1, noLocal=not is_shared, retainHandling=1 if is_description or is_first else 2)
+        has_echo = topic == self._topics.bridge("+") or filter_of(topic) != topic  # shared ones cannot be "no local"
+        return SubscribeOptions(qos=1, noLocal=not has_echo, retainHandling=1 if is_description or is_first else 2)
 
     def _on_subscribe(self, client: paho.Client, data: Any, number: int, reasons: Any, properties: Any) -> None:
         if self._has_session:
-            self._publisher.open(self._publisher.connection)
+            self._publisher.open(self._outbox.connection)
         for topic, reason in zip(self._asked.pop(number, ()), reasons, strict=False):
             if reason.is_failure:
                 _log.warning(
@@ -336,18 +295,14 @@ class MqttBridge(BrokerBridge):
     def _begin_session(self) -> None:
         """Announce this cluster's peers again, because the broker has restarted, perhaps together with Home Assistant.
         Later, remove peers of other clusters that have not been described again."""
-        unseen = self._unseen = {uuid for uuid, record in self._records.items() if record.bridge != self.node.uuid}
+        unseen = self._unseen = set(self._peers.far)
         self._announce_all()
         if unseen:
             self._later(lambda: self._forget_unseen(unseen), _SETTLING)
 
     def _forget_unseen(self, unseen: set[PeerId]) -> None:
-        with self._guard:
-            left = tuple(unseen) if unseen is self._unseen else ()
-            for uuid in left:
-                self._records.pop(uuid, None)
-        for uuid in left:
-            self._remove_far_peer(uuid)
+        for uuid in unseen if unseen is self._unseen else ():
+            self._peers.forget(uuid)
 
     def _on_connect_fail(self, client: paho.Client, data: Any) -> None:
         # The MQTT library calls this method while it handles the exception, but does not pass the exception as an
@@ -355,7 +310,7 @@ class MqttBridge(BrokerBridge):
         self.problem = refusal_of(sys.exc_info()[1], self._host, self._port, "broker")
 
     def _on_disconnect(self, client: paho.Client, data: Any, flags: Any, reason: Any, properties: Any) -> None:
-        self._publisher.close()
+        self._outbox.close()
         cause = "" if reason.value == _NO_REASON else f": {reason}"
         self.problem = self.problem or f"the connection to the broker was lost{cause}"
 
@@ -368,100 +323,94 @@ class MqttBridge(BrokerBridge):
         if numbers is None or _OWN in numbers:
             fields = dict(getattr(message.properties, "UserProperty", ()))
             self._process_own(topic, payload, fields, is_retained=message.retain)
+        if topic == self._topics.bridge(self.node.uuid):
+            return
         for pattern, group in self._other_topics.items():
             is_meant = numbers is None or self._subscriptions[pattern] in numbers
             if is_meant and paho.topic_matches_sub(filter_of(pattern), topic):
-                self._when_active(message.retain, partial(self._shout, group, (topic.encode(), payload), ""))
+                self._when_active(message.retain, partial(self._shout, group, topic.encode(), payload))
 
     def _when_active(self, is_retained: bool, job: Callable[[], object]) -> None:
         """Pass a message on now. A retained one waits until this bridge is active, because the broker sends it only
         once."""
-        with self._guard:
-            if is_retained and not self.active:
-                self._retained.append(job)
-                return
-        job()
+        if is_retained and not self.active:
+            self._retained.append(job)
+        else:
+            job()
+
+    def _shout(self, group: str, *frames: bytes) -> None:
+        self._deliver(Shout(self._uuid, group, frames))
+
+    def _gets_itself(self, shout: Shout) -> bool:
+        if shout.sender != self._uuid or len(shout.content) != 2:
+            return super()._gets_itself(shout)
+        topic, others = shout.content[0].decode(errors="replace"), self._other_topics.items()
+        return any(group == shout.group and paho.topic_matches_sub(pattern, topic) for pattern, group in others)
 
     def _process_own(self, topic: str, payload: bytes, fields: Mapping[str, str], *, is_retained: bool) -> None:
         """Process a message on one of the bridge's own topics."""
         last, group = topic.rpartition("/")[2], self._topics.group_of(topic)
         if group is not None:
             if self._admits(group):
-                self._when_active(is_retained, partial(self._deliver, topic, payload, fields, group))
+                self._when_active(is_retained, partial(self._receive, topic, payload, fields, group))
         elif topic == self._topics.whisper(last):
-            self._deliver(topic, payload, fields, PeerId.parse(last))
+            self._receive(topic, payload, fields, PeerId.parse(last))
         elif topic == STATUS:
             if payload == ONLINE.encode():
                 self._later(self._announce_all, random.uniform(0.0, _LONGEST_DELAY))
         elif topic == self._topics.peer(last):
-            self._on_record(last, payload)
+            self._on_description(PeerId.parse(last), payload)
         elif topic == self._topics.press(last):
             self._on_press(PeerId.parse(last), payload.decode(errors="replace"))
         elif topic == self._topics.bridge(last):
-            if last == self.node.uuid:  # an earlier connection of this bridge was reported as ended
-                self._say(topic, ONLINE, is_kept=True)
-            elif payload == OFFLINE.encode():
-                self._on_bridge_gone(last)
-            elif self._is_node_here(last):
-                self._met_at = time.monotonic()
+            self._on_sign(last, payload.decode(errors="replace"), fields, is_retained=is_retained)
 
-    def _on_record(self, name: str, payload: bytes) -> None:
-        uuid = PeerId.parse(name)
-        record = PeerRecord.decode(name, payload, self._admits) if payload else None
-        if record is not None:
-            self._meet(record.bridge, record.guest)
-        with self._guard:
-            self._unseen.discard(uuid)
-            known = self._records.get(uuid)
-            if record is None and known is not None and known.bridge == self.node.uuid:
-                self._publish_record(known)  # another bridge deleted it while this one was disconnected
-                return
-            if record is not None and known is not None and not self._is_node_here(uuid):
-                was_far, is_far = (not self._is_node_here(each.bridge) for each in (known, record))
-                if was_far and not is_far:
-                    return  # another bridge of this cluster took a guest for a peer of this cluster; it corrects that
-                if is_far and known.bridge == self.node.uuid:  # this bridge did so, and has replaced the description
-                    self._say(self._topics.peer(uuid), record.encode(), is_kept=True)
-            if record is None:
-                self._records.pop(uuid, None)
-            elif uuid in self._records or len(self._records) < MOST_PEERS:
-                self._records[uuid] = record
-        if record is not None:
-            self._add_far_peer(record)
-        else:
-            self._remove_far_peer(uuid)
-
-    def _on_bridge_gone(self, bridge: str) -> None:
-        """Delete what a bridge that has ended or crashed left on the broker."""
-        with self._guard:
-            left = [record for record in self._records.values() if record.bridge == bridge != self.node.uuid]
-            for record in left:
-                self._withdraw(record)
+    def _on_sign(self, bridge: str, state: str, fields: Mapping[str, str], *, is_retained: bool) -> None:
+        if state == ONLINE:
+            self._meet(read_identity(fields.get(self._labels.identity, ""))[1], bridge)
+            if bridge == self.node.uuid and not is_retained:  # the retained signs of all others have arrived before
+                self._has_signs = True
+                self._check(time.monotonic())
+        elif bridge == self.node.uuid:  # an earlier connection of this bridge was reported as ended
+            self._give_sign()
+        elif state == OFFLINE:  # delete what that bridge has left on the broker
+            self._heard.pop(bridge, None)
+            for uuid in self._peers.of(bridge):
+                self._say(self._topics.peer(uuid), "", is_kept=True)
+                self._on_description(uuid, b"")
             self._say(self._topics.bridge(bridge), "", is_kept=True)
-        for record in left:
-            self._remove_far_peer(record.uuid)
+
+    def _on_description(self, uuid: PeerId, payload: bytes) -> None:
+        self._unseen.discard(uuid)
+        if (record := PeerRecord.decode(uuid, payload, self._admits)) is not None:
+            self._meet(record.guest, record.bridge)
+            self._on_record(record)
+            return
+        self._peers.forget(uuid)
+        self._check_soon()
+        if uuid in self._peers.own:  # another bridge deleted it while this one was disconnected
+            self._announce([self._peers.own[uuid]], ())
 
     # -- Home Assistant ------------------------------------------------------------------------------------------------
 
     def _announce_all(self) -> None:
-        with self._guard:
-            if self._home_assistant is not None:
-                self._home_assistant.show_all_again()
+        if self._home_assistant is not None and self.active:
+            self._home_assistant.show_all_again()
 
     def _later(self, job: Callable[[], object], seconds: float) -> None:
         """Call ``job`` after this number of seconds, unless the bridge has been stopped."""
 
         def wait() -> None:
             if not self._over.wait(seconds):
-                job()
+                self._take(self._name, job)
 
         threading.Thread(target=wait, name="zyre-bridge-later", daemon=True).start()
 
     def _on_press(self, uuid: PeerId, service: str) -> None:
         """Call the service of a node, because its button in Home Assistant was pressed. Only services that the node has
         listed in its header can be called."""
-        record = self._records.get(uuid)
-        if record is None or record.bridge != self.node.uuid or service not in buttons_of(record):
+        record = self._peers.own.get(uuid)
+        if record is None or service not in buttons_of(record):
             return
         if self._presses.acquire(blocking=False):
             threading.Thread(target=self._call, args=(record, service), name="zyre-bridge-press", daemon=True).start()

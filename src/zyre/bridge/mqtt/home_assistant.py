@@ -15,7 +15,8 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from math import isfinite
-from typing import Any, Final
+from string import Template
+from typing import Any, Final, LiteralString
 
 from zyre.bridge.broker_records import PeerRecord
 from zyre.bridge.mqtt.topics import OFFLINE, ONLINE, Topics
@@ -60,7 +61,8 @@ class HomeAssistant:
             self._announced.pop(topic, None)
             self._say(topic, "")
         changed = {topic: payload for topic, payload in entries.items() if self._announced.get(topic) != payload}
-        curves = [topic for topic in changed if _CURVE in changed[topic] and _CURVE not in former.get(topic, _CURVE)]
+        had_none = [topic for topic in changed if topic in former and _CURVE not in json.loads(former[topic])]
+        curves = [topic for topic in had_none if _CURVE in json.loads(changed[topic])]
         for topic, payload in changed.items():
             if topic not in curves:
                 self._say(topic, payload)
@@ -142,7 +144,7 @@ def announcements(record: PeerRecord, topics: Topics, device: str) -> Iterator[t
     common: dict[str, Any] = {"device": {"identifiers": [device], "name": record.name, "manufacturer": "zyre"}}
     bridge = {"topic": topics.bridge(record.bridge), "payload_available": ONLINE, "payload_not_available": OFFLINE}
     # When the node leaves, the broker sends an empty text instead of its description.
-    is_here = f"{{{{ '{ONLINE}' if value_json is defined else '{OFFLINE}' }}}}"
+    is_here = _template("{{ $yes if value_json is defined else $no }}", yes=ONLINE, no=OFFLINE)
     connection = {
         **common,
         "availability": [bridge],
@@ -181,12 +183,17 @@ def _value(header: str, value: str) -> dict[str, str | int]:
     """The settings with which a sensor reads its header. Home Assistant draws a curve of a number if it has a
     ``state_class``, and then accepts nothing but numbers. When a value changes between number and text, Home Assistant
     must read it again with the new settings. It does so because ``qos`` changes, too."""
-    name = json.dumps(header, ensure_ascii=False)
-    found = f"(value_json.headers.get({name}, '') if value_json is defined else '')"
+    found: Final = "{% set value = value_json.headers.get($name, '') if value_json is defined else '' %}"
     if _is_number(value):
-        template = f"{{% set value = {found} %}}{{{{ value if is_number(value) else 'None' }}}}"
+        template = _template(found + "{{ value if is_number(value) else 'None' }}", name=header)
         return {"value_template": template, _CURVE: "measurement", "qos": 1}
-    return {"value_template": f"{{{{ {found} | truncate({_LONGEST_STATE}, true, '…', 0) }}}}"}
+    template = _template(found + "{{ value | truncate($most, true, '…', 0) }}", name=header, most=_LONGEST_STATE)
+    return {"value_template": template}
+
+
+def _template(code: LiteralString, **values: str | int) -> str:
+    """Return a template, which Home Assistant runs as code. Values enter it only here, as literals."""
+    return Template(code).substitute({name: json.dumps(value, ensure_ascii=False) for name, value in values.items()})
 
 
 def _is_number(text: str) -> bool:

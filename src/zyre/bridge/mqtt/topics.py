@@ -15,18 +15,35 @@ from urllib.parse import unquote
 
 from zyre.errors import InvalidConfig
 
-__all__ = ["OFFLINE", "ONLINE", "Topics", "check_filter", "filter_of"]
+__all__ = ["OFFLINE", "ONLINE", "Topics", "check_filter", "filter_of", "is_text", "is_topic"]
 
 ONLINE: Final = "online"
 OFFLINE: Final = "offline"
 
-#: Characters that must be escaped in names: those with a meaning in MQTT's topic filters, control characters, which
-#: brokers refuse, and the one that this module uses itself (``%``).
-_FORBIDDEN: Final = re.compile(r"[%+#\x00-\x1f\x7f-\x9f]")
+#: Characters for which a broker may end the connection: control characters, surrogates and Unicode's non-characters.
+_INVALID: Final = re.compile(
+    r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufdd0-\ufdef"
+    + "".join(rf"\U{plane:04x}fffe\U{plane:04x}ffff" for plane in range(17))
+    + "]"
+)
+#: Characters that must be escaped in names: also those of topic filters, and the one that this module uses (``%``).
+_FORBIDDEN: Final = re.compile(f"[%+#]|{_INVALID.pattern}")
+#: Largest number of bytes in a text of MQTT, and of slashes in a topic that Mosquitto accepts.
+_LONGEST, _SLASHES = 65_535, 200
 #: A valid topic filter: ``+`` stands for one level of a topic, and ``#`` for all further ones.
 _FILTER: Final = re.compile(r"(?:(?:\+|[^+#/\0]*)/)*(?:\+|#|[^+#/\0]*)")
 #: The beginning of a shared subscription: of all clients that use the same name, one gets each message.
 _SHARED: Final = re.compile(r"\$share/[^+#/\0]+/(?=.)")
+
+
+def is_text(text: str) -> bool:
+    """Whether MQTT allows a text in a topic or a property."""
+    return (text.isprintable() or not _INVALID.search(text)) and len(text.encode()) <= _LONGEST
+
+
+def is_topic(topic: str) -> bool:
+    """Whether a message can be published on a topic."""
+    return bool(topic) and is_text(topic) and "+" not in topic and "#" not in topic and topic.count("/") <= _SLASHES
 
 
 def _escape(name: str) -> str:
@@ -36,7 +53,7 @@ def _escape(name: str) -> str:
 
 def check_filter(topic: str) -> str:
     """Return a topic filter if it is valid. Raises InvalidConfig."""
-    if not topic or not _FILTER.fullmatch(filter_of(topic)):
+    if not is_topic(re.sub("[+#]", "_", topic)) or not _FILTER.fullmatch(filter_of(topic)):
         raise InvalidConfig(
             f"{topic!r} is no topic of MQTT: + and # stand alone between slashes, and # only at the end"
         )
@@ -57,13 +74,14 @@ class Topics:
     def __init__(self, base: str | None, cluster: str = "") -> None:
         if base is None:  # ``%`` is not escaped, as in the first version of these topics
             base = f"zyre/{_escape(cluster).replace('%25', '%')}" if cluster else "zyre"
-        if not base or re.search(r"[+#\0]", base):
+        if not base or not is_topic(f"{base}/group/_"):
             raise InvalidConfig(f"{base!r} cannot begin a topic of MQTT; give a text without + and #, such as zyre/lab")
         self.base = base
         self.groups = f"{base}/group/#"
 
     def group(self, name: str) -> str:
-        return f"{self.base}/group/{_escape(name)}"
+        start, level = f"{self.base}/group/", _escape(name)
+        return start + (level if (start + level).count("/") <= _SLASHES else level.replace("/", "%2F"))
 
     def group_of(self, topic: str) -> str | None:
         """Return the group of a topic, or None if the topic belongs to no group."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import ssl
 import threading
 from collections.abc import Callable, Collection
@@ -12,11 +13,11 @@ from typing import Any, Final, NamedTuple
 
 from nats.aio.client import Client
 from nats.aio.msg import Msg
-from nats.errors import BadSubjectError, MaxPayloadError, UnexpectedEOF
-from nats.errors import Error as NatsError
 
-from zyre.bridge.broker import RETURN, refusal_of
-from zyre.bridge.nats.outbox import Message, Outbox
+from zyre.bridge.broker import FAREWELL, RETURN
+from zyre.bridge.broker_address import refusal_of
+from zyre.bridge.broker_outbox import BrokerOutbox, Message
+from zyre.bridge.nats.subjects import is_subject
 
 __all__ = ["Connection", "Server"]
 
@@ -37,8 +38,10 @@ _PING: Final = 5
 _MOST_RECEIVED: Final = 8 << 20
 #: Waiting messages are written together, up to this number of bytes.
 _BATCH: Final = 64 << 10
-#: When the bridge stops, it sends waiting messages for up to this number of seconds.
-_FAREWELL: Final = 3.0
+#: Largest number of messages that the server has not confirmed. At 100 ms to the server, 20,000 pass in a second.
+_WINDOW: Final = 2000
+#: The server's error for a subject that its permissions forbid. The library passes it on in lower case.
+_REFUSAL: Final = re.compile(r'permissions violation for (\w+) .*?"(.*)"', re.IGNORECASE)
 #: Bytes that the headers of a message need in addition to their names and values: a fixed number for all headers
 #: together, and a number for each header.
 _HEADERS, _HEADER = 12, 4
@@ -67,7 +70,11 @@ class Connection:
         on_message: Callable[[Msg], None],
         on_change: Callable[[str], None],
     ) -> None:
-        self.outbox = Outbox()
+        self.outbox = BrokerOutbox("NATS server", self._fault_of)
+        self.server_id = ""
+        """The identity that the server has chosen at its start."""
+        self.has_lists = True
+        """False if the server's permissions forbid the lists of peers."""
         self.longest = 1 << 20
         """Size limit of a message in bytes. The server tells its limit when the connection begins; the default of NATS
         is 1 MiB."""
@@ -84,8 +91,6 @@ class Connection:
         self._written = 0
         """Number of messages written to the current connection that the server has not confirmed."""
         self._has_written = asyncio.Event()
-        self._was_lost = False
-        """Whether the connection broke. Waiting messages are then delayed, until other bridges are back, too."""
         self._thread = threading.Thread(target=self._run, name="zyre-bridge-nats", daemon=True)
 
     def start(self) -> None:
@@ -95,23 +100,32 @@ class Connection:
     def stop(self) -> None:
         """Send the waiting messages if that is possible within three seconds, and disconnect."""
         if self._loop is not None and not self._loop.is_closed():
+            self._open(self.outbox.connection)
+            self.outbox.flush(FAREWELL)
             self._loop.call_soon_threadsafe(self._end.set)
             self._thread.join()
 
-    def send(self, message: Message) -> bool:
-        """Send a message as soon as there is a connection. Returns False if it is dropped, because too many bytes wait
-        or because the server does not accept its length. Any thread may call this."""
-        headers = _HEADERS + sum(len(name) + len(value) + _HEADER for name, value in message.headers.items())
-        if len(message.payload) + headers > self.longest:
-            _log.warning("a message of %d bytes is too long for the NATS server", len(message.payload))
-            return False
-        if not self.outbox.put(message):
-            return False
+    def _fault_of(self, message: Message) -> str:
+        texts = "".join((*message.fields, *message.fields.values()))
+        if not (is_subject(message.topic) and is_subject(message.reply or "none") and texts.isprintable()):
+            return "NATS does not allow its subject or headers"
+        size = _HEADERS + _HEADER * len(message.fields) + len(texts.encode()) + len(message.payload)
+        return f"it is too long; the limit is {self.longest} bytes" if size > self.longest else ""
+
+    def send(self, message: Message) -> None:
+        """Send a message as soon as there is a connection. Any thread may call this."""
+        self.outbox.put(message)
+        self._wake_sender()
+
+    def _open(self, connection: int) -> None:
+        self.outbox.open(connection)
+        self._wake_sender()
+
+    def _wake_sender(self) -> None:
         if self._is_idle and self._loop is not None:
             self._is_idle = False
             with suppress(RuntimeError):  # the connection has just been stopped
                 self._loop.call_soon_threadsafe(self._wake.set)
-        return True
 
     # -- in the thread of the connection ---------------------------------------------------------------------------
 
@@ -133,7 +147,6 @@ class Connection:
                 connecting.result()
                 delay = _FIRST_RETRY
                 await self._serve(client, end)
-                self._was_lost = True
                 problem = "the connection to the NATS server was lost"
             # also catch unexpected exceptions, because the bridge must connect again
             except (Exception, asyncio.CancelledError) as error:
@@ -144,7 +157,7 @@ class Connection:
                     await client.close()
                 # the library leaves tasks behind after a lost connection, and asyncio would complain of each
                 await _cancel(asyncio.all_tasks() - {asyncio.current_task()})
-            self.outbox.resend()
+            self.outbox.close()
             if not self._end.is_set():
                 self._on_change(problem)
             with suppress(TimeoutError):
@@ -178,22 +191,16 @@ class Connection:
 
     async def _serve(self, client: Client, end: asyncio.Task[Any]) -> None:
         """Send messages until the connection breaks or ``end`` is done."""
-        self._written = 0
+        self._written, self.outbox.window = 0, _WINDOW
+        former, self.server_id = self.server_id, client._server_info.get("server_id", "")
         self._on_change("")
+        delay = RETURN if former not in ("", self.server_id) else 0  # after a restart, other clients return first
+        asyncio.get_running_loop().call_later(delay, self._open, self.outbox.connection)
         jobs = [asyncio.create_task(job) for job in (self._send(client), self._confirm(client), _closed(client))]
         await asyncio.wait([*jobs, end], return_when=asyncio.FIRST_COMPLETED)
-        if end.done():
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_FAREWELL):
-                    while not self.outbox.is_empty and not any(job.done() for job in jobs):
-                        await asyncio.sleep(0.01)
         await _cancel(jobs)
 
     async def _send(self, client: Client) -> None:
-        if self._was_lost:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._end.wait(), RETURN)
-            self._was_lost = False
         while True:
             message = self.outbox.next()
             if message is None:
@@ -203,12 +210,7 @@ class Connection:
             if message is None:
                 await self._wake.wait()
                 continue
-            try:
-                await client.publish(message.subject, message.payload, message.reply, dict(message.headers) or None)
-            except (BadSubjectError, MaxPayloadError) as error:
-                self.outbox.refuse()
-                _log.warning("the bridge cannot send a message to %s: %s", message.subject, error)
-                continue
+            await client.publish(message.topic, message.payload, message.reply, dict(message.fields) or None)
             self._written += 1
             self._has_written.set()
 
@@ -222,15 +224,22 @@ class Connection:
             await client.flush(_TIMEOUT)
             self.outbox.confirm(count)
             self._written -= count
+            self._wake.set()
 
     async def _receive(self, message: Msg) -> None:
         self._on_message(message)
 
     async def _on_error(self, error: Exception) -> None:
-        if isinstance(error, NatsError) and not isinstance(error, UnexpectedEOF) and str(error) != str(self._error):
-            _log.debug("NATS: %s", error)
-            if "permissions violation" in str(error).lower():
-                _log.warning("the NATS server refuses a subject: %s", error)
+        _log.debug("NATS: %s", error)
+        if refusal := _REFUSAL.search(str(error)):
+            action, subject = refusal.groups()
+            is_list = subject.endswith(".@peers")
+            self.has_lists = self.has_lists and not is_list
+            if action.lower() == "publish":
+                is_value = is_list or subject.lower().startswith("_inbox.")
+                self.outbox.refuse(Message(subject, b"", {}, is_value), "Permissions Violation; see its permissions")
+            else:
+                _log.warning("the NATS server refuses the subject %s to the bridge; see its permissions", subject)
         self._error = error
 
     def _explain(self, error: BaseException) -> str:

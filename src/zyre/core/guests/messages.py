@@ -10,19 +10,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
-from zyre import large_content
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
-from zyre.core.guests.resending import KnownNumbers, RecentMessages, SentMessage, ShoutNumbers
-from zyre.core.guests.table import GuestRecord, GuestTable
+from zyre.core.guests.numbers import KnownNumbers, Numbers
+from zyre.core.guests.resending import RecentMessages, SentMessage, ShoutNumbers
+from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
-from zyre.events import Event, Shout, Whisper, new_shout, new_whisper
+from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.wire import zre
-from zyre.wire.guests import ROUTE_HEADER, SENDER, RelayedShout, RelayedWhisper, encode
+from zyre.wire.guests import SENDER, RelayedShout, RelayedWhisper, encode
 from zyre.wire.services import is_service_message, stays_in_network
 
 __all__ = ["FEATURE", "GuestMessages"]
@@ -51,10 +51,10 @@ class GuestMessages(Component):
         self._table = table
         self.by_group = table.by_group
         self._dispatch = dispatch
-        self._last_number = profile.incarnation % (1 << 31) << 32  # so that no number is used again after a restart
+        self._numbers = Numbers(profile.incarnation)
         self._edition_of = edition_of
         self._recent = RecentMessages()
-        self._shout_numbers = ShoutNumbers(self._new_number)
+        self._shout_numbers = ShoutNumbers(self._numbers.next)
         self._known_numbers = KnownNumbers()
         self.next_number = 0
         """Number for the next message that a guest of this node sends. A bridge sets it to the number with which the
@@ -84,20 +84,19 @@ class GuestMessages(Component):
     def shout_to(self, gateway: PeerId, group: str, content: tuple[bytes, ...]) -> Outcome:
         """Send a shout of this node's program to the guests of one node (their ``gateway``), which is not a member of
         the group itself."""
-        if gateway == self._identity:
-            self._give_now(None, new_shout(self._identity, self._name, group, content))
-            return Outcome.SENT
-        guests = self._table.gateways(group).get(gateway, {})
-        if not guests:
+        if gateway != self._identity and gateway not in self._table.gateways(group):
             return self._absent()
-        number = 0
-        if any(map(_is_far, guests.values())):
-            number = self._shout_numbers.number_of(group, content, gateway)
-        return self._send_safely(gateway, RelayedShout(SENDER, group, number), content)
-
-    def _new_number(self) -> int:
-        self._last_number += 1
-        return self._last_number
+        bridges = self._table.bridges(group)
+        # A bridge that is a member gets an ordinary shout, without a number. The other copies must be equal to it.
+        has_number = gateway in bridges and self._groups.connected(group).keys().isdisjoint(bridges)
+        number = self._shout_numbers.number_of(group, content, gateway) if has_number else 0
+        if gateway == self._identity:
+            self._give_now(None, new_shout(self._identity, self._name, group, content), number)
+            return Outcome.SENT
+        outcome = self._send_safely(gateway, RelayedShout(SENDER, group, number), content)
+        if number and outcome is Outcome.BLOCKED:
+            self._shout_numbers.take_back(group, content, gateway)
+        return outcome
 
     def _send_safely(
         self, gateway: PeerId, message: RelayedWhisper | RelayedShout, content: Sequence[bytes]
@@ -143,11 +142,13 @@ class GuestMessages(Component):
         """Forget sent messages that are too old to be sent again. Called every second while guests are known."""
         self._recent.age()
         self._shout_numbers.age()
+        self._table.order.age(self._groups.own)
 
-    def is_repeated(self, sender: PeerId, number: int) -> bool:
-        """Whether a message with this number has arrived from ``sender`` before. Messages without a number (0) are
-        never repeated."""
-        return number != 0 and not self._known_numbers.is_new(sender, number)
+    def _is_new(self, sender: PeerId, group: str, number: int) -> bool:
+        is_new = self._known_numbers.is_new(sender, group, number)
+        if not is_new:
+            self._table.order.on_duplicate((sender, group))
+        return is_new
 
     def _take_number(self) -> int:
         number, self.next_number = self.next_number, 0
@@ -176,7 +177,7 @@ class GuestMessages(Component):
         if sender is None or stays_in_network(content):
             return self._absent()
         if peer == self._identity:
-            self._receive(new_whisper(sender.peer, sender.name, content))
+            self.on_whisper(sender, peer, content, number)
             return Outcome.SENT
         if (other := self._table.by_id.get(peer)) is not None:
             return self._whisper_to(other, sender, content, number)
@@ -186,20 +187,27 @@ class GuestMessages(Component):
         if FEATURE not in record.extensions:
             if is_service_message(content):
                 return self._absent()
+            if not self._is_new(sender.peer, "", number):
+                return Outcome.SENT
             return self._delivery.offer(record, zre.WHISPER, b"", content)
         return self._relay(record, RelayedWhisper(sender.peer.octets, record.peer.octets, number), content)
 
     def _whisper_to(
         self, guest: GuestRecord, sender: GuestRecord | None, content: tuple[bytes, ...], number: int = 0
     ) -> Outcome:
+        origin, name = (self._identity, self._name) if sender is None else (sender.peer, sender.name)
+        begins_here = guest.is_far and (sender is None or not sender.is_far)
+        if begins_here:
+            number = self._numbers.next((origin, guest.peer), content)
         if guest.peer.via == self._identity:
-            origin, name = (self._identity, self._name) if sender is None else (sender.peer, sender.name)
-            self._give_now(guest.peer, new_whisper(origin, name, content), number)
+            if guest.is_far or self._is_new(origin, "", number):
+                self._give_now(guest.peer, new_whisper(origin, name, content), number)
             return Outcome.SENT
-        if sender is None:
-            message = RelayedWhisper(SENDER, guest.peer.octets, self._new_number() if _is_far(guest) else 0)
-            return self._send_safely(guest.peer.via, message, content)
-        return self._send_safely(guest.peer.via, RelayedWhisper(sender.peer.octets, guest.peer.octets, number), content)
+        message = RelayedWhisper(SENDER if sender is None else origin.octets, guest.peer.octets, number)
+        outcome = self._send_safely(guest.peer.via, message, content)
+        if begins_here and outcome is Outcome.BLOCKED:
+            self._numbers.take_back((origin, guest.peer), number)
+        return outcome
 
     def shout_from(self, guest: PeerId, group: str, content: tuple[bytes, ...]) -> int:
         """Send a message to a group, in the name of a guest that this node represents. Returns the number of nodes and
@@ -208,13 +216,18 @@ class GuestMessages(Component):
         if sender is None:
             return 0
         members, gateways = self._reach.members(group), self._table.gateways(group)
+        if not sender.is_far and self._table.bridges(group):
+            number = self._numbers.next((guest, group), content)
         message = RelayedShout(sender.peer.octets, group, number)
+        is_new = self.on_shout(sender, message, content)
         reached = {self._identity}
         for record in members.values():
             if FEATURE in record.extensions:
                 outcome = self._relay(record, message, content)
-            else:
+            elif is_new:
                 outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(group), content)
+            else:  # plain peers cannot recognise duplicates
+                continue
             if self._drop_if_full(outcome):
                 reached.add(record.peer)
         for gateway in gateways:
@@ -222,10 +235,6 @@ class GuestMessages(Component):
                 continue
             if self._drop_if_full(self._send_safely(gateway, message, content)):
                 reached.add(gateway)
-        if group in self._groups.own:  # this node's guests also get the event that is created for the program
-            self._events.append(new_shout(sender.peer, sender.name, group, content))
-        elif self._identity in gateways:
-            self.give(None, new_shout(sender.peer, sender.name, group, content), number)
         guests = sum(len(here) for gateway, here in gateways.items() if gateway in reached)
         return guests - (group in sender.groups) + len(reached.intersection(members)) + (group in self._groups.own)
 
@@ -250,33 +259,26 @@ class GuestMessages(Component):
     ) -> bool:
         """Handle a whisper from or to a guest. Returns False if the receiver is neither this node nor one of its
         guests."""
-        event = _new_whisper(sender, content)
         if receiver == self._identity and isinstance(sender, GuestRecord):
-            self._receive(event)
-        elif self._own(receiver) is None:
+            if self._is_new(sender.peer, "", number):
+                self._table.order.arrive((sender.peer, ""), number, content)
+        elif (guest := self._own(receiver)) is None:
             return False
-        else:
-            self.give(receiver, event, number)
+        elif self._is_new(sender.peer, "", number) or guest.is_far:  # a bridge may have another way by now
+            self.give(receiver, whisper_of(sender, content), number)
         return True
 
-    def _receive(self, event: Whisper) -> None:
-        """Deliver a whisper of a guest to this node: to the service that it is for, or to the program."""
-        frames = large_content.frames_of(event)
-        if not is_service_message(frames):
-            self._events.append(event)
-        elif (receive := self._dispatch.service_receivers.get(frames[0][-1])) is not None:
-            receive(event.peer, event.content[1:])
-
-    def on_shout(
-        self, sender: PeerRecord | GuestRecord, shout: RelayedShout, content: Sequence[bytes], *, is_repeated: bool
-    ) -> None:
+    def on_shout(self, sender: PeerRecord | GuestRecord, shout: RelayedShout, content: Sequence[bytes]) -> bool:
         """Handle a shout from a guest, or from a node to the guests of this node. The program gets only shouts from
-        guests here, because shouts from nodes reach it as ordinary messages."""
-        event = _new_shout(sender, shout.group, content)
-        if not is_repeated and isinstance(sender, GuestRecord) and shout.group in self._groups.own:
-            self._events.append(event)
-        elif self._identity in self._table.gateways(shout.group):
-            self._give(ForGuests(None, event, shout.number, shout.edition, is_repeated))
+        guests here, because shouts from nodes reach it as ordinary messages. Returns False for a duplicate."""
+        _, group, number, edition = shout
+        is_new = is_for_guests = self._is_new(sender.peer, group, number)
+        if is_new and isinstance(sender, GuestRecord) and group in self._groups.own:
+            self._table.order.arrive((sender.peer, group), number, content)
+            is_for_guests = False
+        if self._identity in self._table.gateways(group):
+            self._give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
+        return is_new
 
     def give(self, guest: PeerId | None, event: Event, number: int = 0) -> None:
         """Deliver an event to one guest or, if ``guest`` is None, to all guests of this node in the event's group."""
@@ -308,26 +310,3 @@ class GuestMessages(Component):
         self._counters.dropped["absent"] += 1
         self._counters.ledger.refuse()
         return Outcome.ABSENT
-
-
-def _is_far(guest: GuestRecord) -> bool:
-    """Whether a guest is in another network behind a bridge. Messages to such guests have numbers, so that they can be
-    sent again without duplicates."""
-    return ROUTE_HEADER in guest.headers
-
-
-def _new_whisper(sender: PeerRecord | GuestRecord, content: Sequence[bytes]) -> Whisper:
-    if _has_views(content):
-        return large_content.Whisper(sender.peer, sender.name, list(content))
-    return new_whisper(sender.peer, sender.name, tuple(content))
-
-
-def _new_shout(sender: PeerRecord | GuestRecord, group: str, content: Sequence[bytes]) -> Shout:
-    if _has_views(content):
-        return large_content.Shout(sender.peer, sender.name, group, list(content))
-    return new_shout(sender.peer, sender.name, group, tuple(content))
-
-
-def _has_views(content: Sequence[object]) -> bool:
-    """Whether large frames are memoryviews of the receive buffer instead of copies."""
-    return memoryview in map(type, content)  # a generator would take three times as long

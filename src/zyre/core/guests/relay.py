@@ -88,6 +88,11 @@ class GuestRelay(Part):
         """Whether this node represents a guest."""
         return bool(self.table.of(self._identity))
 
+    def admits(self, node: PeerId, group: str) -> bool:
+        """Whether a node may send and receive the messages of a group for guests."""
+        record = self._directory.by_id.get(node)
+        return node == self._identity or (record is not None and self._gateways.admits(record, group))
+
     # -- calls for the guests of this node -----------------------------------------------------------------------
 
     def _refusal(self, guest: PeerId, known: GuestRecord | None, state: GuestState) -> str:
@@ -179,13 +184,10 @@ class GuestRelay(Part):
         if sender is None or stays_in_network(content):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return
-        is_repeated = self.messages.is_repeated(sender.peer, message.number)
         if isinstance(message, RelayedShout):
             if self._gateways.admits(record, message.group):
-                self.messages.on_shout(sender, message, content, is_repeated=is_repeated)
-        elif not is_repeated and not self.messages.on_whisper(
-            sender, PeerId.parse(message.receiver), content, message.number
-        ):
+                self.messages.on_shout(sender, message, content)
+        elif not self.messages.on_whisper(sender, PeerId.parse(message.receiver), content, message.number):
             self._counters.dropped["absent"] += 1
 
     def _sender(self, record: PeerRecord, sender: bytes) -> PeerRecord | GuestRecord | None:
@@ -237,8 +239,9 @@ class GuestRelay(Part):
         entries = (at for at, event in enumerate(self._events) if type(event) is Enter and event.peer == record.peer)
         entry = next(entries, len(self._events))  # in a large cluster, the node may have entered long ago
         is_own = guest.peer.via == self._identity
+        later, self._events[entry:] = self._events[entry:], []
         self.table.remove(record.peer, "replaced")
-        self._events.insert(entry, self._events.pop())
+        self._events += later
         if is_own:
             self._announcements.gone(record.peer, now)
 
@@ -278,7 +281,7 @@ def new_guest_relay(
     access_control: AccessControl,
     await_entries: Callable[[Part], None],
 ) -> GuestRelay:
-    table = GuestTable(shared)
+    table = GuestTable(shared, dispatch)
     gateways = Gateways(shared, table=table, access_control=access_control)
     return GuestRelay(
         shared,

@@ -16,20 +16,15 @@ from zyre.core.guests.table import GuestRecord
 from zyre.identity import PeerId
 from zyre.wire.guests import ROUTE_HEADER, RelayedShout, RelayedWhisper
 
-__all__ = ["KnownNumbers", "RecentMessages", "SentMessage", "ShoutNumbers"]
+__all__ = ["RecentMessages", "SentMessage", "ShoutNumbers"]
 
 #: Maximum size in bytes of all kept messages together. The oldest messages are forgotten first.
 _MOST_BYTES: Final = 4 << 20
 #: Number of seconds for which messages are kept. A node on a busy computer may need some seconds to notice that a
 #: bridge is dead.
 _SECONDS: Final = 5
-#: Maximum number of message numbers that are remembered for each sender. Messages with older numbers count as
-#: duplicates.
-_NUMBERS: Final = 4096
-#: Maximum number of senders for which message numbers are remembered. It is the number of guests that a node may have.
-_SENDERS: Final = 1000
-#: Number of bits in which a process counts its messages. The upper bits of a message number identify the process.
-_COUNT_BITS: Final = 32
+#: Bytes that a message needs in memory in addition to its content, so that many empty messages are limited, too.
+_OVERHEAD: Final = 64
 
 #: A route to guests in another network: the node that represents them here, and the bridges between it and them.
 _Way: TypeAlias = tuple[PeerId, str]
@@ -78,7 +73,7 @@ class RecentMessages:
         whispers = {(former, guest.peer.octets): guest.peer.via for guest, former in taken}
         shouts: dict[tuple[PeerId, str], set[_Way]] = {}
         for guest, former in taken:
-            for group in guest.groups:
+            for group in () if guest.is_at_broker else guest.groups:  # devices cannot recognise duplicates
                 shouts.setdefault((former, group), set()).add((guest.peer.via, guest.headers.get(ROUTE_HEADER, "")))
         found = []
         for _, sent in self._recent:
@@ -98,6 +93,8 @@ def _size_of(sent: SentMessage) -> int:
 class _Numbered:
     """The content of one or more shouts to a group, and the numbers of these shouts in the order of sending."""
 
+    __slots__ = ("content", "numbers", "sent")
+
     def __init__(self, content: Sequence[bytes]) -> None:
         self.content = content  # keeps the object alive, so that no other object gets its id()
         self.numbers: list[int] = []
@@ -113,9 +110,10 @@ class ShoutNumbers:
     content object. Equal bytes are not enough, because several shouts may have equal contents.
     """
 
-    def __init__(self, new_number: Callable[[], int]) -> None:
+    def __init__(self, new_number: Callable[[str, Sequence[bytes]], int]) -> None:
         self._new_number = new_number
         self._known: OrderedDict[tuple[str, int], _Numbered] = OrderedDict()
+        self._blocked: set[PeerId] = set()
         self._size = 0
 
     def number_of(self, group: str, content: Sequence[bytes], gateway: PeerId) -> int:
@@ -125,52 +123,24 @@ class ShoutNumbers:
         known = self._known.get(key)
         if known is None:
             known = self._known[key] = _Numbered(content)
-            self._size += sum(map(len, content))
+            self._size += sum(map(len, content)) + _OVERHEAD
             while self._size > _MOST_BYTES and len(self._known) > 1:
                 _, oldest = self._known.popitem(last=False)
-                self._size -= sum(map(len, oldest.content))
+                self._size -= sum(map(len, oldest.content)) + _OVERHEAD
         place = known.sent.get(gateway, 0)
         if place == len(known.numbers):
-            known.numbers.append(self._new_number())
+            known.numbers.append(self._new_number(group, content))
         known.sent[gateway] = place + 1
+        self._blocked.discard(gateway)
         return known.numbers[place]
+
+    def take_back(self, group: str, content: Sequence[bytes], gateway: PeerId) -> None:
+        """Keep the latest number for the next attempt, because the queue to ``gateway`` is full."""
+        self._known[group, id(content)].sent[gateway] -= 1
+        self._blocked.add(gateway)
 
     def age(self) -> None:
         """Forget all shouts. Called every second, because all copies of a shout are sent at almost the same time."""
-        self._known.clear()
-        self._size = 0
-
-
-#: A process that sends messages: the identity of its node, and the upper bits of its message numbers. After a restart,
-#: a node may have smaller numbers than before.
-_Process: TypeAlias = tuple[PeerId, int]
-
-
-class KnownNumbers:
-    """The numbers of the messages that a node has received, for each process that has sent some."""
-
-    def __init__(self) -> None:
-        self._by_sender: OrderedDict[_Process, tuple[set[int], deque[int]]] = OrderedDict()
-        self._forgotten: dict[_Process, int] = {}
-        """For each process, the largest message number that was removed from the known ones. Numbers increase, so
-        messages with smaller numbers are older, and count as known."""
-
-    def is_new(self, sender: PeerId, number: int) -> bool:
-        """Store the number of a received message. Returns False if the sender's message with this number has arrived
-        before."""
-        process = sender, number >> _COUNT_BITS
-        known = self._by_sender.get(process)
-        if known is None:
-            known = self._by_sender[process] = set(), deque()
-            if len(self._by_sender) > _SENDERS:
-                self._forgotten.pop(self._by_sender.popitem(last=False)[0], None)
-        numbers, order = known
-        if number in numbers or number <= self._forgotten.get(process, 0):
-            return False
-        numbers.add(number)
-        order.append(number)
-        if len(order) > _NUMBERS:
-            forgotten = order.popleft()
-            numbers.discard(forgotten)
-            self._forgotten[process] = max(forgotten, self._forgotten.get(process, 0))
-        return True
+        if not self._blocked:
+            self._known.clear()
+            self._size = 0

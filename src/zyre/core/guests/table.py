@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Final
 
+from zyre import large_content
+from zyre.core.dispatch import Dispatch
+from zyre.core.guests.numbers import Stream
+from zyre.core.guests.order import Order
 from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
-from zyre.events import Enter, Exit, ExitReason, Join, Leave, Updated
+from zyre.events import Enter, Exit, ExitReason, Gap, Join, Leave, Shout, Updated, Whisper, new_shout, new_whisper
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
-from zyre.wire.guests import GuestState
+from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far
+from zyre.wire.services import is_service_message
 
-__all__ = ["GuestRecord", "GuestTable"]
+__all__ = ["GuestRecord", "GuestTable", "shout_of", "whisper_of"]
 
 _NOBODY: Final[Mapping[PeerId, GuestRecord]] = MappingProxyType({})
 _NO_GATEWAYS: Final[Mapping[PeerId, dict[PeerId, GuestRecord]]] = MappingProxyType({})
@@ -24,7 +30,7 @@ class GuestRecord:
     """A guest, and the node that represents it, its gateway. ``peer`` contains the identities of both, so it is
     replaced when the guest changes to another gateway."""
 
-    __slots__ = ("address", "claim", "groups", "headers", "lost_at", "name", "peer")
+    __slots__ = ("address", "claim", "groups", "headers", "is_far", "lost_at", "name", "peer")
 
     def __init__(self, peer: GuestId) -> None:
         self.peer = peer
@@ -34,8 +40,15 @@ class GuestRecord:
         self.name = ""
         self.headers: Mapping[str, str] = FrozenDict({})
         self.groups: frozenset[str] = frozenset()
+        self.is_far = False
         self.lost_at = NEVER
         """Time at which the node that represents the guest was lost; NEVER while that node is connected."""
+
+    @property
+    def is_at_broker(self) -> bool:
+        """Whether a bridge to a broker represents the guest here: its route is empty, or ends with the broker twice."""
+        end = self.headers.get(ROUTE_HEADER, "").split()[-2:]
+        return self.headers.get(NO_NODE_HEADER) == BROKER and len(set(end)) < 2
 
     def is_in(self, state: GuestState, gateway: PeerId) -> bool:
         """Whether this guest already has the name, the headers and the groups in ``state``, and this gateway."""
@@ -54,12 +67,36 @@ class GuestRecord:
 class GuestTable(Component):
     """All known guests, by identity, by the node that represents them, and by group."""
 
-    def __init__(self, shared: Shared) -> None:
+    def __init__(self, shared: Shared, dispatch: Dispatch) -> None:
         super().__init__(shared)
         self.by_id: dict[PeerId, GuestRecord] = {}
         self.by_group: dict[str, dict[PeerId, dict[PeerId, GuestRecord]]] = {}
         """For each group: the nodes that represent guests in it, and these guests."""
         self._by_gateway: dict[PeerId, dict[PeerId, GuestRecord]] = {}
+        self._bridges: dict[str, set[PeerId]] = {}
+        """Cache for ``bridges``."""
+        self._dispatch = dispatch
+        self.order = Order(self._deliver, self._report_loss)
+
+    def _deliver(self, stream: Stream, content: Sequence[bytes]) -> None:
+        """Deliver a message of a guest to this node: to the service that it is for, or to the program."""
+        sender, group = self.by_id[stream[0]], stream[1]
+        if group:
+            self._events.append(shout_of(sender, group, content))
+        elif not is_service_message(content):
+            self._events.append(whisper_of(sender, content))
+        elif (receive := self._dispatch.service_receivers.get(content[0][-1])) is not None:
+            receive(sender.peer, tuple(map(bytes, content[1:])))
+
+    def _report_loss(self, guest: PeerId, missed: int) -> None:
+        record = self.by_id[guest]
+        self._events.append(Gap(record.peer, record.name, missed))
+
+    def bridges(self, group: str) -> set[PeerId]:
+        """The nodes that pass the shouts of a group to other sites or brokers."""
+        if group not in self._bridges and group in self.by_group:
+            self._bridges[group] = {guest.peer.via for guest in self.in_group(group) if guest.is_far}
+        return self._bridges.get(group, set())
 
     def in_group(self, group: str) -> Iterator[GuestRecord]:
         for guests in self.by_group.get(group, _NO_GATEWAYS).values():
@@ -87,9 +124,11 @@ class GuestTable(Component):
         record.address, record.claim, record.lost_at = address, state.claim, NEVER
         record.name, record.headers = state.name, FrozenDict(dict(state.headers))
         record.groups = frozenset(state.groups)
+        record.is_far = is_far(state.headers)
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
+        self._bridges.clear()
         self._directory.changed = True
         if former is None:
             self._events.append(Enter(record.peer, record.name, record.address, record.headers, record.groups))
@@ -101,6 +140,8 @@ class GuestTable(Component):
         self, record: GuestRecord, gateway: PeerId, headers: Mapping[str, str], groups: frozenset[str]
     ) -> None:
         changed = {name: value for name, value in record.headers.items() if headers.get(name) != value}
+        if ROUTE_HEADER in changed:
+            self.order.on_route(record.peer, has_left=False)
         removed = frozenset(headers).difference(record.headers)
         if changed or removed or gateway != record.peer.via:
             self._events.append(Updated(record.peer, record.name, FrozenDict(changed), removed))
@@ -116,8 +157,10 @@ class GuestTable(Component):
                 del self.by_group[group]
 
     def remove(self, guest: PeerId, reason: ExitReason) -> None:
+        self.order.on_route(guest, has_left=True)
         record = self.by_id.pop(guest)
         self._remove_from_indexes(record)
+        self._bridges.clear()
         self._directory.changed = True
         self._events.append(Exit(record.peer, record.name, reason))
 
@@ -128,3 +171,20 @@ def _discard(index: dict[PeerId, dict[PeerId, GuestRecord]], gateway: PeerId, gu
     del index[gateway][guest]
     if not index[gateway]:
         del index[gateway]
+
+
+def whisper_of(sender: PeerRecord | GuestRecord, content: Sequence[bytes]) -> Whisper:
+    if _has_views(content):
+        return large_content.Whisper(sender.peer, sender.name, list(content))
+    return new_whisper(sender.peer, sender.name, tuple(content))
+
+
+def shout_of(sender: PeerRecord | GuestRecord, group: str, content: Sequence[bytes]) -> Shout:
+    if _has_views(content):
+        return large_content.Shout(sender.peer, sender.name, group, list(content))
+    return new_shout(sender.peer, sender.name, group, tuple(content))
+
+
+def _has_views(content: Sequence[object]) -> bool:
+    """Whether large frames are memoryviews of the receive buffer instead of copies."""
+    return memoryview in map(type, content)  # a generator would take three times as long

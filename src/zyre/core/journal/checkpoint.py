@@ -38,6 +38,7 @@ from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
 from zyre.support.frozen_dict import FrozenDict
+from zyre.wire.guests import is_far
 from zyre.wire.relay import without_contents
 
 __all__ = ["ADDED", "RENAMED", "RENAMED_MEMBERS", "freeze", "thaw"]
@@ -45,6 +46,7 @@ __all__ = ["ADDED", "RENAMED", "RENAMED_MEMBERS", "freeze", "thaw"]
 #: Attributes that were added to a class later, by full name. Each has a function that returns the attribute's value for
 #: an object that was stored without it.
 ADDED: Final[dict[str, Callable[[Any], object]]] = {
+    "zyre.core.guests.table.GuestRecord.is_far": lambda stored: is_far(stored.headers),
     "zyre.core.messaging.durable_stream.DurableOutbox.later": lambda stored: deque(),
     "zyre.core.messaging.durable_stream.DurableOutbox.own_stream": lambda stored: 0,
     "zyre.core.messaging.durable_stream.DurableOutbox.is_agreed": lambda stored: False,
@@ -68,7 +70,7 @@ _CONTENTS: Final = frozenset(
     {
         *("UnackedMessage.content", "DurableMessage.content", "SentMessage.content", "Waiting.content"),
         *("Series.contents", "OutgoingTransfer.frames", "IncomingTransfer.ready", "IncomingTransfer.buffer"),
-        "Stream.copies",
+        *("Stream.copies", "_Held.content", "_Numbered.content"),
     }
 )
 #: Attributes that a checkpoint leaves out, by class: functions outside of the core, which are no state of the node.

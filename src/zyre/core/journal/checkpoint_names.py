@@ -233,6 +233,7 @@ def _rows(table: str) -> list[list[str]]:
 
 
 RENAMED: Final = {
+    "zyre.core.guests.resending.KnownNumbers": "",
     **{f"zyre.{old}": f"zyre.{new}" for old, new in _rows(_MODULES + _CLASSES)},
     **{f"zyre.{removed}": "" for removed in _REMOVED},
 }

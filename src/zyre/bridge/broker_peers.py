@@ -1,0 +1,70 @@
+"""Decides which peers a bridge describes on its broker, and which descriptions of other bridges it uses."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from zyre.bridge.broker_records import PeerRecord
+from zyre.identity import PeerId
+
+__all__ = ["MOST_PEERS", "BrokerPeers"]
+
+#: Largest number of descriptions of other bridges that are kept.
+MOST_PEERS: Final = 500
+
+
+class BrokerPeers:
+    """Several sites may reach one peer. The bridge with the best route describes it; see ``PeerRecord.rank``.
+    ``is_here`` tells whether a node belongs to this cluster."""
+
+    def __init__(self, is_here: Callable[[str], bool]) -> None:
+        self.own: dict[PeerId, PeerRecord] = {}
+        """The descriptions that this bridge has published."""
+        self.far: dict[PeerId, PeerRecord] = {}
+        """The descriptions from bridges of other clusters."""
+        self.near: dict[PeerId, PeerRecord] = {}
+        """The descriptions from other bridges of this cluster. This bridge inherits them when it becomes active."""
+        self._is_here = is_here
+        self._wanted_at: dict[PeerId, float] = {}
+
+    def hear(self, record: PeerRecord) -> PeerRecord | None:
+        """Store a description of another bridge. Returns this bridge's description if it is better, and must be
+        published again."""
+        own, known = self.own.get(record.uuid), self.far.get(record.uuid)
+        table = self.near if self._is_here(record.bridge) else self.far
+        if table is self.far and own is not None and own.rank > record.rank:
+            return own
+        if known is not None and known.bridge != record.bridge:
+            is_guest = table is self.near and not self._is_here(record.uuid)  # perhaps taken for one of this cluster
+            if known.rank[:2] > record.rank[:2] or (is_guest and known.rank[:2] == record.rank[:2]):
+                return None
+        self.forget(record.uuid)
+        if len(table) < MOST_PEERS:
+            table[record.uuid] = record
+        return None
+
+    def forget(self, uuid: PeerId) -> None:
+        self.far.pop(uuid, None)
+        self.near.pop(uuid, None)
+
+    def of(self, bridge: str) -> list[PeerId]:
+        """The peers that another bridge has described."""
+        return [uuid for uuid, record in (self.far | self.near).items() if record.bridge == bridge]
+
+    def choose(
+        self, records: Iterable[PeerRecord], sender: PeerId | None, delay: float, now: float
+    ) -> dict[PeerId, PeerRecord]:
+        """Return the descriptions to publish. That of a peer of another site waits for ``delay`` seconds, because
+        its own site may describe it, or know that it has left. That of the ``sender`` of a message does not wait."""
+        wanted = {
+            record.uuid: record
+            for record in records
+            if (rival := self.far.get(record.uuid)) is None or rival.rank < record.rank or self._is_here(record.uuid)
+        }
+        self._wanted_at = {uuid: self._wanted_at.get(uuid, now) for uuid in wanted}
+        return {
+            uuid: record
+            for uuid, record in wanted.items()
+            if not record.route or uuid in self.own or uuid == sender or now >= self._wanted_at[uuid] + delay
+        }

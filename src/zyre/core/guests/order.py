@@ -1,0 +1,102 @@
+"""Restores the order of messages from other sites, which can take several ways, and reports the missing ones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Sequence
+from heapq import heappop, heappush
+from typing import Final, NamedTuple
+
+from zyre.core.guests.numbers import MOST_STREAMS, Stream, missed_between, place_of, process_of
+from zyre.identity import PeerId
+
+__all__ = ["Order"]
+
+#: Seconds for which a message waits for earlier ones. Bridges need up to 4.5 s to replace a silent connection.
+_PATIENCE: Final = 5
+#: Maximum number of waiting messages of one stream. It is below the number of places, which must be unambiguous.
+_MOST_HELD: Final = 4000
+
+
+class _Held(NamedTuple):
+    number: int
+    second: int
+    content: tuple[bytes, ...]
+
+
+class _Progress:
+    """The numbers of the first and the last delivered message of a stream, and its waiting messages."""
+
+    __slots__ = ("first", "has_detour", "held", "last")
+
+    def __init__(self, number: int) -> None:
+        self.first = self.last = number
+        self.has_detour = False
+        """Whether a missing message can still arrive by another way: a duplicate or a new route has shown one."""
+        self.held: list[_Held] = []
+        """A heap."""
+
+
+class Order:
+    """Delivers each stream in order. ``report`` is called with a sender and the number of its lost messages."""
+
+    def __init__(
+        self, deliver: Callable[[Stream, Sequence[bytes]], object], report: Callable[[PeerId, int], object]
+    ) -> None:
+        self._deliver = deliver
+        self._report = report
+        self._streams: dict[Stream, _Progress] = {}
+        self._second = 0
+
+    def arrive(self, stream: Stream, number: int, content: Sequence[bytes]) -> None:
+        """Deliver a message that is no duplicate: now, after the earlier ones, or never if it is too late."""
+        progress = self._streams.get(stream)
+        if number and not place_of(number):
+            self._deliver(stream, content)
+        elif progress is None or process_of(number) != process_of(progress.last):
+            self._end(stream)  # also without a number: an earlier version of a bridge may have removed it
+            if number and len(self._streams) >= MOST_STREAMS:
+                self._end(next(iter(self._streams)))
+            if number:
+                self._streams[stream] = _Progress(number)
+            self._deliver(stream, content)
+        elif number > progress.last:
+            heappush(progress.held, _Held(number, self._second, tuple(map(bytes, content))))
+            self._release(stream, progress)
+        elif number < progress.first:  # the loss of later ones was reported when they were skipped
+            self._report(stream[0], 1)
+
+    def on_duplicate(self, stream: Stream) -> None:
+        """Note that there is a second way. Whispers can change to it, too."""
+        for progress in filter(None, map(self._streams.get, (stream, (stream[0], "")))):
+            progress.has_detour = True
+
+    def _release(self, stream: Stream, progress: _Progress) -> None:
+        while progress.held:
+            number, second, content = progress.held[0]
+            if missed := missed_between(progress.last, number):
+                if progress.has_detour and self._second <= second + _PATIENCE and len(progress.held) < _MOST_HELD:
+                    return
+                progress.has_detour = False
+                self._report(stream[0], missed)
+            progress.last = heappop(progress.held).number
+            self._deliver(stream, content)
+
+    def _end(self, stream: Stream) -> None:
+        if (progress := self._streams.pop(stream, None)) is not None:
+            progress.has_detour = False
+            self._release(stream, progress)
+
+    def on_route(self, sender: PeerId, *, has_left: bool) -> None:
+        """Process a new route to a sender. If it has left, its waiting messages are delivered."""
+        for stream in [stream for stream in self._streams if stream[0] == sender]:
+            self._streams[stream].has_detour = not has_left
+            self._release(stream, self._streams[stream])
+
+    def age(self, groups: Container[str]) -> None:
+        """Called every second, with the groups of this node. Messages to other groups are not missed."""
+        self._second += 1
+        for stream, progress in list(self._streams.items()):
+            if stream[1] and stream[1] not in groups:
+                del self._streams[stream]
+            else:
+                self._release(stream, progress)

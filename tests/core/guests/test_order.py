@@ -1,0 +1,53 @@
+"""Numbers and order of messages from other sites."""
+
+from functools import partial
+
+import pytest
+
+from zyre.core.guests.numbers import Numbers, missed_between, place_of
+from zyre.core.guests.order import Order
+
+STREAM = "sender", "G"
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ("0 3 1 4", "0 -2 3 4"),
+        ("1 0 2", "1 -1 2"),
+        ("0 copy 3 2 1", "0 1 2 3"),
+        ("0 route 2" + 5 * " second", "0"),
+        ("0 route 2" + 6 * " second", "0 -1 2"),
+        ("0 copy 2 exit 4", "0 -1 2 -1 4"),
+        ("0 copy 2 long", "0 long"),
+        ("0 none 2", "0 none 2"),
+        ("3 restarted", "3 restarted"),
+        ("0 leave 4", "0 4"),
+    ],
+)
+def test_a_message_waits_for_earlier_ones_only_if_they_have_another_way(steps, expected):
+    """A negative number in the result is a reported loss."""
+    got, source = [], Numbers(7)
+    order = Order(
+        lambda stream, content: got.append(content[0].decode()), lambda sender, missed: got.append(f"-{missed}")
+    )
+    numbers = {str(place): source.next("G", ()) for place in range(5)}
+    numbers |= {"long": source.next("G", [bytes(64 << 10)]), "none": 0, "restarted": Numbers(6).next("G", ())}
+    actions = {name: partial(order.arrive, STREAM, one, [name.encode()]) for name, one in numbers.items()}
+    actions |= {name: partial(order.on_route, "sender", has_left=name == "exit") for name in ("route", "exit")}
+    actions |= {"second": partial(order.age, {"G"}), "leave": partial(order.age, ())}
+    actions["copy"] = partial(order.on_duplicate, STREAM)
+    for step in steps.split():
+        actions[step]()
+    assert got == expected.split()
+
+
+def test_each_stream_counts_only_its_own_sent_messages():
+    source = Numbers(1)
+    numbers = [source.next("G", ()) for _ in range(5000)]
+    assert all(map(place_of, numbers))
+    assert set(map(missed_between, numbers, numbers[1:])) == {0}
+    assert missed_between(numbers[0], numbers[-1]) == 4998
+    source.next("H", ())
+    source.take_back("G", source.next("G", ()))
+    assert missed_between(numbers[-1], source.next("G", ())) == 0
