@@ -1,6 +1,6 @@
 """No node misses a JOIN, whatever the order of starts, joins and connection resets. Each seed is a small world.
 
-To run more seeds: ``python -m tests.sim.test_joins 0 10000``.
+To run more seeds: ``python -m tests.core.membership.test_joins 0 10000``.
 """
 
 import sys
