@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
 from zyre.core.dispatch import ForGuests
-from zyre.core.effects import Broadcast, CloseLink, Effect, OpenLink, Send
+from zyre.core.effects import Broadcast, CloseLink, Effect, OpenLink, Report, Send
 from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import Interface, Locality
 from zyre.core.peers.peer import PeerRecord
@@ -136,6 +136,14 @@ class Rig:
         """Return newly sent messages in order, or only those to ``peer``."""
         sends = [effect for effect in self.effects() if isinstance(effect, Send)]
         return [read(effect) for effect in sends if peer is None or effect.link == peer.link]
+
+    def frames(self, message_id: int, peer: Foreign | None = None) -> list[bytes]:
+        """Return the first frames of newly sent messages of one kind. All other effects are discarded."""
+        sends = [one for one in self.effects() if isinstance(one, Send) and (peer is None or one.link == peer.link)]
+        return [one.frames[0] for one in sends if zre.unpack_header(one.frames[0])[0] == message_id]
+
+    def report(self, report: Report) -> None:
+        self.machine.receive_report(report, self.now)
 
     def commands(self, peer: Foreign | None = None) -> list[str]:
         return [message.command for message in self.sent(peer)]

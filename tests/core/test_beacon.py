@@ -81,3 +81,16 @@ def test_any_datagram_gets_a_verdict(data, address, port):
     assert isinstance(verdict, (FoundPeer, GoodbyeBeacon, OwnEcho, Violation))
     if len(data) not in (22, 54):
         assert verdict is Violation.BEACON_MALFORMED
+
+
+def test_beacons_come_at_varying_intervals_and_never_late(rig):
+    rig.run_for(2.0)
+    rig.effects()
+    rig.run_for(50.0)
+    assert 50 < len(rig.beacons()) < 63
+
+
+def test_rare_beacons_keep_their_average_rate(rig):
+    rig.machine._announcer.pause = 10.0
+    rig.run_for(500.0)
+    assert 30 < len(rig.beacons()) < 75

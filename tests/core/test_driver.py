@@ -1,11 +1,13 @@
 """The driver on a host of paper: every port is a list of what was asked of it."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from tests.core.rig import LOCALITY, OWN, PORT, peer_id
 from zyre.config import ClusterConfig, Limits, NodeConfig
 from zyre.core.driver import Driver
-from zyre.core.effects import LinkWritable
+from zyre.core.effects import LinkWritable, SwitchToDirect
 from zyre.core.journal.inputs import Kind
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.node import NodeMachine
@@ -15,6 +17,7 @@ from zyre.endpoint import Endpoint
 from zyre.events import Enter, Exit, Whisper
 from zyre.sim.replay import _PLAYERS
 from zyre.wire import zre
+from zyre.wire.direct import LinkMessage, Step, encode_link
 
 PEER = peer_id(1)
 
@@ -67,7 +70,7 @@ class PaperHost:
 class Desk:
     """A driver on a paper host, and everything that it delivered."""
 
-    def __init__(self, tap=False):
+    def __init__(self, tap=False, **options):
         self.host = PaperHost()
         self.delivered = []
         self.tapped = []
@@ -80,6 +83,7 @@ class Desk:
             alarm=self.host,
             deliver=self.delivered.append,
             tap=(lambda *call: self.tapped.append(call)) if tap else None,
+            **options,
         )
 
     def hello(self, endpoint="tcp://10.0.0.2:49152"):
@@ -282,3 +286,79 @@ def test_the_tap_sees_every_input_with_its_time_before_the_machine():
         "farewell",
     ]
     assert all(Kind[what.upper()] in _PLAYERS for _, what, _ in desk.tapped), "the journal can replay each of them"
+
+
+def met(**options):
+    """A desk with a connected peer."""
+    desk = Desk(**options)
+    desk.driver.start()
+    desk.driver.on_messages([desk.hello()])
+    desk.tapped.clear()
+    return desk
+
+
+def test_traffic_is_counted_until_its_last_user_ends_and_only_then_whispers_take_the_short_way():
+    desk = met(bursts=True)
+    traffic = desk.driver.begin_traffic()
+    assert desk.driver.begin_traffic() is traffic
+    desk.driver.end_traffic()
+    assert desk.driver.on_whisper(desk.whisper(2)) is None
+    desk.driver.on_messages([desk.whisper(2)])
+    desk.driver.whisper(PEER, (b"four",))
+    desk.driver.end_traffic()
+    desk.driver.whisper(PEER, (b"not counted",))
+    assert (traffic.sent, traffic.received) == (zre.HEADER_SIZE + 4, zre.HEADER_SIZE + 1)
+    assert desk.driver.on_whisper(desk.whisper(3)).content == (b"x",)
+
+
+def test_a_host_that_observes_all_events_gets_no_short_way():
+    desk = met()
+    assert desk.driver.on_whisper(desk.whisper(2)) is None
+
+
+def test_a_group_is_left_with_its_last_user(desk):
+    for user in ("state", "clock"):
+        desk.driver.join("G", user)
+    for user, groups in (("state", {"G"}), ("clock", set())):
+        desk.driver.release_group("G", user)
+        assert set(desk.driver.machine.own_groups) == groups
+
+
+def test_subscribers_hear_only_real_changes_of_the_own_headers(desk):
+    heard = []
+    subscriber = Mock(hear=heard.extend)
+    desk.driver.set_header("kept", "0")
+    desk.driver.subscribe(subscriber, lambda machine: None)
+    for _ in range(3):
+        desk.driver.set_header("a", "1")
+    for _ in range(3):
+        desk.driver.remove_header("a")
+    assert [(dict(one.changed), one.removed) for one in heard] == [({"a": "1"}, set()), ({}, {"a"})]
+    assert desk.driver.machine.headers == {"kept": "0"}
+
+
+@pytest.mark.parametrize("tap", [False, True])
+def test_a_message_of_a_service_is_recorded_once_for_each_peer(tap):
+    desk, peers = met(tap=tap), [PEER, peer_id(2)]
+    assert desk.driver.tell(peers, (b"x",)) == (1, [])
+    assert [arguments[0] for _, _, arguments in desk.tapped] == peers * tap
+
+
+@pytest.mark.parametrize(("count", "way"), [(1, "whisper"), (2, "bundle")])
+def test_only_several_messages_are_recorded_as_a_bundle(count, way):
+    desk = met(tap=True)
+    desk.driver.whisper(PEER, (b"first",))
+    assert desk.driver.bundle(PEER, "", [(b"x",)] * count) == (count, count)
+    assert desk.tapped[-1][1] == way
+    assert desk.driver.shout_many("G", [(b"x",)] * count) == (count, [])
+    desk.driver.shout_bundle("G", [(b"x",)] * 2)
+    assert desk.tapped[-1][1] == "shout_bundle"
+
+
+@pytest.mark.parametrize("has_room", [True, False])
+def test_a_refused_switch_to_the_direct_connection_blocks_the_link(has_room):
+    desk = met(direct_links=Mock(switch=lambda link, frames: has_room))
+    record = desk.driver.machine.directory.by_id[PEER]
+    desk.driver.machine.effects.append(SwitchToDirect(record.link, (encode_link(LinkMessage(Step.SWITCHED, 1)),)))
+    desk.driver.on_messages([])
+    assert record.blocked != has_room

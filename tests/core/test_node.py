@@ -525,3 +525,18 @@ def test_effects_and_events_are_taken_once(rig):
     assert rig.machine.take_events() == []
     assert any(isinstance(effect, Broadcast) for effect in rig.machine.take_effects())
     assert rig.machine.take_effects() == []
+
+
+def test_only_peers_with_delivery_reports_limit_their_bytes():
+    rig = Rig(extensions=["tally"])
+    peers = rig.ready(1, headers={"X-ZYRE-EXT": "tally"}), rig.ready(2), Foreign(rig, 3)
+    assert [rig.machine.limits_bytes(zre.identity_frame(one.id.octets)) for one in peers] == [True, False, False]
+
+
+@pytest.mark.parametrize("reason", ["on_hold", "awaits_count"])
+def test_messages_that_are_held_back_do_not_wait_for_room(rig, peer, reason):
+    peer.record.blocked = True
+    rig.machine.outgoing.whisper(peer.id, (b"x",))
+    assert rig.machine.has_queued
+    setattr(peer.record, reason, True)
+    assert not rig.machine.has_queued

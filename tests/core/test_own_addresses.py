@@ -65,3 +65,23 @@ def test_only_tcp_endpoints_have_a_beacon_port(bound, port):
 def test_loopback_is_known_by_its_network():
     assert LO.is_loopback
     assert not LAN.is_loopback
+
+
+def test_a_link_local_address_belongs_to_the_interface_that_it_names():
+    locality = Locality(ANYWHERE, (LAN, SIX), restricted=True)
+    for check in (locality.covers, locality.has_neighbour):
+        assert list(map(check, ["fe80::9%eth0", "fe80::9%eth1", "10.9.9.9"])) == [True, False, False]
+    assert not locality.is_attached_to(Endpoint("tcp", "10.9.9.9", 5))
+    assert (LAN.is_ipv6, SIX.is_ipv6) == (False, True)
+
+
+def test_a_link_local_peer_is_told_the_address_of_its_interface():
+    locality = Locality(ANYWHERE, (*HOME, Interface("eth1", "fe80::8%eth1", 64)))
+    assert Endpoint.parse(locality.toward(Endpoint("tcp", "fe80::9%eth1", 5))).host == "fe80::8"
+    assert locality.ipv6_interface_toward("10.20.0.9") == "eth1"
+
+
+@pytest.mark.parametrize("bound", ["*", "::"])
+def test_only_a_node_at_all_ipv6_addresses_listens_at_unknown_ones(bound):
+    locality = Locality(Endpoint("tcp", bound, 5), HOME)
+    assert list(map(locality.listens_at, [LAN.address, "10.9.9.9", "fd00::1"])) == [True, False, bound == "::"]

@@ -1,8 +1,8 @@
 import pytest
 
 from tests.core.rig import OWN
-from zyre.config import SUPPORTED_EXTENSIONS, NodeConfig
-from zyre.core.profile import NodeProfile
+from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
+from zyre.core.profile import _FOR_GAPS, _FOR_ROSTER, NodeProfile
 from zyre.errors import InvalidConfig, InvalidName
 
 
@@ -43,3 +43,15 @@ def test_invalid_arguments_are_refused():
         NodeProfile.make(OWN, config={"timing": 1})
     with pytest.raises(InvalidName, match="255"):
         NodeProfile.make(OWN, "n" * 256)
+
+
+@pytest.mark.parametrize(("extension", "needed"), [("roster", _FOR_ROSTER), ("gaps", _FOR_GAPS)])
+def test_an_extension_is_offered_only_with_all_that_it_needs(extension, needed):
+    assert extension in NodeProfile.make(OWN, extensions={extension, *needed}).extensions
+    assert extension not in NodeProfile.make(OWN, extensions={extension}).extensions
+
+
+@pytest.mark.parametrize("peers", [20, 21])
+def test_a_node_that_cannot_outgrow_its_mesh_has_no_roster(peers):
+    profile = NodeProfile.make(OWN, config=NodeConfig(limits=Limits(mesh=20, peers=peers)))
+    assert ("roster" in profile.extensions) == (peers > 20)

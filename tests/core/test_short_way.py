@@ -3,6 +3,7 @@
 import pytest
 
 from tests.core.rig import Rig, peer_id
+from zyre.config import Limits
 from zyre.core.effects import Send
 from zyre.core.membership.direct_links import DirectLink
 from zyre.core.messaging.outcome import Outcome
@@ -111,3 +112,17 @@ def test_a_message_of_a_stranger_or_to_a_stopped_node_is_left_to_the_ordinary_wa
     assert rig.machine.receive_whisper([zre.identity_frame(peer_id(2).octets), *frames], rig.now) is None
     rig.machine.stop(rig.now)
     assert rig.machine.receive_whisper([zre.identity_frame(peer.id.octets), *frames], rig.now) is None
+
+
+def test_the_usual_whisper_is_received_on_the_short_way():
+    rig, peer = meet()
+    message = [zre.identity_frame(peer.id.octets), zre.pack_header(zre.WHISPER, 2), b"x"]
+    assert rig.machine.receive_whisper(message, rig.now).content == (b"x",)
+
+
+def test_a_direct_connection_takes_the_short_way_up_to_the_size_of_chunks():
+    rig, peer = meet()
+    rig.machine.outgoing.whisper(peer.id, (b"first",))
+    peer.record.direct.sends = True
+    taken = [rig.machine.outgoing.number_whisper(peer.id, (bytes(Limits().chunk_window + more),)) for more in (0, 1)]
+    assert [message is not None for message in taken] == [True, False]

@@ -89,3 +89,14 @@ def test_cancelled_timers_are_removed_early(plans):
     assert len(deadlines) == kept
     assert len(deadlines._heap) <= 2 * kept + 64
     assert len(list(deadlines.due(5))) == kept
+
+
+def test_cancelled_timers_do_not_pile_up_and_the_others_stay():
+    deadlines = Deadlines()
+    for item in ("kept", "discarded"):
+        deadlines.add(1.0, item)
+    deadlines.discard("discarded")
+    for _ in range(100):
+        deadlines.cancel(deadlines.add(2.0, "cancelled"))
+    assert len(deadlines._heap) < 50
+    assert list(deadlines.due(3.0)) == ["kept"]

@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from tests.engine.helpers import close_engine
+from tests.engine.helpers import VirtualTime, close_engine
 from tests.support.clusters import LabCluster
 from tests.support.nodes import meeting
 from zyre.engine.background_thread import Engine
@@ -47,3 +47,17 @@ def listener():
     """A socket that listens at a free port."""
     with socket.create_server(("127.0.0.1", 0)) as made:
         yield made
+
+
+@pytest.fixture
+def virtual(monkeypatch):
+    """A function that gives some modules a common virtual time, and returns it."""
+
+    def install(*modules):
+        made = VirtualTime()
+        for module in modules:
+            for name in {"time", "clock"} & vars(module).keys():
+                monkeypatch.setattr(module, name, made)
+        return made
+
+    return install

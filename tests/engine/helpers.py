@@ -1,11 +1,15 @@
 """Steps that several tests of the engine share."""
 
 import errno
+import operator
+from unittest.mock import Mock
 
 import zmq
 
 import zyre
 from tests.support.nodes import expect, until
+from zyre.core.timers import NEVER
+from zyre.engine.background_thread import Engine
 
 
 def close_engine(engine):
@@ -47,3 +51,28 @@ def meet_all(*nodes):
     """Wait until each node knows all others."""
     for node in nodes:
         until(lambda node=node: len(node.peers) == len(nodes) - 1, "all are here")
+
+
+class VirtualTime:
+    """Stands in for the modules ``time`` and ``engine.clock``. It moves only if the test sets it or the code sleeps."""
+
+    def __init__(self):
+        self.at = 100.0
+
+    def now(self):
+        return self.at
+
+    monotonic = time = now
+
+    def sleep(self, seconds):
+        self.at += seconds
+
+    def ring(self, alarm):
+        """Go to the time of an alarm, and ring it as the engine does."""
+        self.at, alarm.deadline = alarm.deadline, NEVER
+        alarm.ring()
+
+
+def instant_engine():
+    """An engine without a thread. It makes all calls at once, and records the descriptors to watch."""
+    return Mock(Engine, call_soon=operator.call, run_soon=operator.call)

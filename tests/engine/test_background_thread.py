@@ -5,15 +5,16 @@ import selectors
 import socket
 import threading
 from contextlib import suppress
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
 
 from tests.engine.helpers import close_engine
-from tests.support.nodes import in_threads, repeat
+from tests.support.nodes import in_threads, repeat, until
 from tests.support.patience import PATIENCE
 from zyre.core.timers import NEVER
-from zyre.engine import clock
+from zyre.engine import background_thread, clock
 from zyre.engine.background_thread import Engine, EngineAlarm, shared_engine
 
 
@@ -341,3 +342,42 @@ def test_select_may_find_a_closed_socket(monkeypatch):
     assert done == [0, 1, 2]
     engine.release()
     close_engine(engine)
+
+
+@pytest.mark.parametrize(("deadline", "wakes"), [(9.0, True), (10.0, False)])
+def test_an_alarm_wakes_the_thread_only_if_it_would_sleep_too_long(deadline, wakes):
+    alarm = EngineAlarm(print)
+    alarm.engine = Mock(sleeping_until=10.0)
+    alarm.set(deadline)
+    assert alarm.engine.wake.called == wakes
+
+
+def test_an_alarm_rings_at_its_deadline_unless_an_earlier_one_has_cancelled_it(virtual, engine):
+    time, rung = virtual(background_thread), []
+    cancelled, last = EngineAlarm(partial(rung.append, "cancelled")), EngineAlarm(partial(rung.append, "last"))
+    alarms = EngineAlarm(partial(cancelled.set, NEVER)), cancelled, last
+    engine.acquire(*alarms)
+    try:
+        engine.call(lambda: [alarm.set(time.at - ago) for alarm, ago in zip(alarms, (2, 1, 0), strict=True)])
+        until(lambda: rung)
+    finally:
+        engine.release(*alarms)
+    assert rung == ["last"]
+
+
+def test_callbacks_that_have_failed_rest_for_a_second(virtual, engine, pipe):
+    time, alarm = virtual(background_thread), EngineAlarm(Mock(side_effect=KeyError))
+    engine.acquire(alarm)
+    try:
+        engine.call(lambda: engine.watch(pipe[0].fileno(), Mock(side_effect=KeyError)))
+        alarm.set(0.0)
+        until(lambda: alarm.deadline == engine._retry.deadline == time.at + 1.0)
+    finally:
+        engine.call(lambda: engine.unwatch(pipe[0].fileno()))
+        engine.release(alarm)
+
+
+def test_an_action_runs_in_the_thread_and_at_once_if_it_comes_from_there(engine):
+    seen = []
+    engine.call(lambda: (engine.run_soon(partial(seen.append, "first")), seen.append("second")))
+    assert seen == ["first", "second"]

@@ -1,5 +1,6 @@
 """The libzmq context of a process."""
 
+import pytest
 import zmq
 
 import zyre
@@ -55,3 +56,15 @@ def test_nodes_that_wait_for_one_inproc_endpoint_do_not_disturb_each_other():
         with zyre.Node("late", port=0, config=zyre.NodeConfig(endpoint="inproc://late")) as late:
             expect(one, zyre.Enter, peer=late.uuid)
             expect(other, zyre.Enter, peer=late.uuid)
+
+
+@pytest.mark.parametrize("end", [context.terminate_context, context.destroy_context])
+@pytest.mark.parametrize("was_interrupted", [False, True])
+def test_the_context_ends_unless_an_interrupted_call_may_have_left_a_socket(end, was_interrupted, monkeypatch):
+    with zmq.Context() as own:
+        monkeypatch.setattr(context, "_context", own)
+        monkeypatch.setattr(context, "_bare", set())
+        monkeypatch.setattr(context, "_unfinished", {"call"} if was_interrupted else set())
+        end()
+        end()
+        assert own.closed != was_interrupted

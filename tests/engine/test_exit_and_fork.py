@@ -1,7 +1,14 @@
 """Which nodes are stopped when a program ends. tests/lifecycle tests real programs."""
 
 import gc
+import os
+import sys
+from unittest.mock import Mock
 
+import pytest
+
+import zyre
+from zyre.core.host import Life
 from zyre.engine import exit_and_fork
 
 
@@ -43,3 +50,31 @@ def test_a_forked_child_abandons_the_nodes():
         assert not exit_and_fork._running
     finally:
         exit_and_fork._running |= kept
+
+
+def test_libzmq_ends_only_after_the_last_node_has_said_goodbye(monkeypatch):
+    steps = Mock()
+    monkeypatch.setattr(exit_and_fork, "_running", [steps.node])
+    monkeypatch.setattr(exit_and_fork, "shared_engine", lambda: steps.engine)
+    monkeypatch.setattr(exit_and_fork, "destroy_context", steps.destroy)
+    exit_and_fork._stop_all()
+    assert [name for name, _, _ in steps.mock_calls] == ["engine.acquire", "node.stop_at_exit", "engine.call"]
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="this system has no fork")
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_gives_up_the_sockets_and_the_history_of_a_node(port):
+    with zyre.Node(port=port, interface="lo") as node:
+        host = node._host
+        assert host.endpoints[0] == [node.endpoint]
+        if (child := os.fork()) == 0:
+            is_clean = False
+            try:
+                is_clean = (
+                    host.life is Life.FORKED and host.transport.beacons.is_dead and not host.flight_recorder.is_first
+                )
+                with pytest.raises(zyre.ForkedNodeError):
+                    node.recv(0)
+            finally:
+                os._exit(0 if is_clean and sys.exception() is None else 1)
+        assert os.waitpid(child, 0)[1] == 0

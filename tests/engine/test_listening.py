@@ -1,13 +1,18 @@
 """The choice of the port at which a node listens."""
 
+import errno
 import socket
+from types import SimpleNamespace
 
 import pytest
+import zmq
 
 import zyre
 from tests.support.nodes import until
 from zyre.config import NodeConfig, peer_ports
 from zyre.core.own_addresses import Interface
+from zyre.engine import listening
+from zyre.engine.context import shared_context
 from zyre.engine.listening import listening_host, wanted_endpoints, was_used_lately
 
 pytestmark = pytest.mark.lan
@@ -71,3 +76,25 @@ def test_a_node_listens_at_an_ipv6_address(host):
         one.connect(f"tcp://{'127.0.0.1' if host == '[::]' else host}:{six.endpoint.rpartition(':')[2]}")
         until(lambda: bool(one.peers) and bool(six.peers))
         assert six.peers[one].address == one.endpoint
+
+
+@pytest.mark.parametrize("platform", ["linux", "win32"])
+def test_a_forbidden_port_is_in_use_only_on_windows(platform, monkeypatch):
+    monkeypatch.setattr(listening, "sys", SimpleNamespace(platform=platform))
+    found = [listening.is_in_use(OSError(code, "")) for code in (errno.EADDRINUSE, errno.EACCES, errno.EINVAL)]
+    assert found == [True, platform == "win32", False]
+
+
+@pytest.mark.parametrize("code", [errno.EADDRNOTAVAIL, errno.EACCES])
+def test_only_a_missing_address_gets_the_advice_to_use_all(code):
+    error = listening.cannot_bind("tcp://10.77.0.9:5", zmq.ZMQError(code))
+    assert ("'tcp://*:5'" in str(error)) == (code == errno.EADDRNOTAVAIL)
+
+
+def test_a_chosen_address_stays_and_another_one_follows_the_interfaces():
+    with shared_context().socket(zmq.ROUTER) as inbox:
+        fixed, moving = (listening.Listener(inbox, ["tcp://127.0.0.1:*"], follows=follows) for follows in (False, True))
+        assert (fixed.is_fixed, fixed.is_complete, fixed.endpoint_at(ETH.address).host) == (True, True, LO.address)
+        moving.follow([ETH])
+        moving.adjust()
+        assert list(moving.places) == [str(moving.endpoint_at(ETH.address))]

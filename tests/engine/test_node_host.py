@@ -22,7 +22,10 @@ from tests.support.patience import PATIENCE, tolerance
 from tests.support.seeds import seeds
 from zyre import Enter, Exit, Gap, Join, Leave, Limits, NodeConfig, Shout, Timing, Whisper
 from zyre.core.node import NodeMachine
+from zyre.endpoint import Endpoint
+from zyre.engine import factory, node_host
 from zyre.wire.bundle import MOST_MESSAGES
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 pytestmark = pytest.mark.lan
 
@@ -605,3 +608,44 @@ def test_a_beacon_socket_that_dies_is_opened_again(port):
             expect(two, zyre.Enter, name="one")
         for descriptor in dead:
             os.close(descriptor)
+
+
+def test_each_step_of_stopping_waits_only_for_the_rest_of_the_timeout(virtual, monkeypatch):
+    time, waits = virtual(node_host), []
+
+    def spy(owner, name):
+        wait = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *arguments: waits.append(arguments[-1]) or wait(*arguments))
+
+    with meeting("alice") as alice:
+        host = alice._host
+        for step in (
+            (host.gossip, "close"),
+            (host._engine, "call"),
+            (host.event_reader, "finish"),
+            (host._store_link, "wait_closed"),
+        ):
+            spy(*step)
+        host.stop(64.0)
+        assert (waits, time.at) == ([64.0] * 5, 100.0), "only plain peers need a head start"
+
+
+def test_a_system_without_direct_connections_does_not_offer_them(monkeypatch):
+    monkeypatch.setattr(factory, "POSSIBLE", False)
+    with meeting("alice") as alice:
+        assert "direct" not in alice._host.machine.extensions
+        assert alice.statistics().failures == {}
+
+
+def test_a_beacon_from_another_socket_of_the_program_finds_a_peer():
+    with meeting("alice") as alice, meeting("bob") as bob:
+        beacon = encode_beacon(Beacon(bob.uuid.octets, Endpoint.parse(bob.endpoint).port))
+        alice._host.pass_on_beacon((beacon, ("127.0.0.1", 1)))
+        expect(alice, zyre.Enter, peer=bob.uuid)
+
+
+@pytest.mark.parametrize("level", [logging.INFO, logging.DEBUG])
+def test_messages_pass_in_bulk_unless_each_one_is_logged(level, caplog):
+    caplog.set_level(level, "zyre")
+    with meeting("alice") as alice:
+        assert alice._host._driver._is_observed == (level == logging.DEBUG)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from unittest.mock import Mock
 
 import pytest
 
@@ -9,6 +10,7 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import drain, expect, until
 from tests.support.patience import PATIENCE
+from zyre.engine.store_link import StoreLink
 
 
 class Pair:
@@ -194,3 +196,10 @@ def test_a_child_after_a_fork_leaves_the_store_alone(pair):
     assert alice.whisper("A" * 32, "2", mode="durable").wait_stored(PATIENCE)
     alice.stop()
     assert pair.node("alice").statistics().fates.in_flight == 2
+
+
+def test_stored_messages_are_restored_once_although_the_start_is_repeated():
+    restored, link = [], StoreLink(Mock(open=lambda: "messages"), None, print)
+    for _ in range(2):
+        link.open(restored.append)
+    assert restored == ["messages"]

@@ -3,7 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
-from zyre.wire import zre
+from zyre.wire import batch, zre
 from zyre.wire.batch import BATCH, Batch, decode_batch, encode_batch, first_of
 
 HEADER = zre.pack_header(BATCH, 9)
@@ -70,3 +70,14 @@ def test_malformed_batches_are_refused_or_hold_only_sent_bytes(
 def test_nonsense_is_refused(fields: str) -> None:
     with pytest.raises(DecodeError):
         decode_batch(HEADER + bytes.fromhex(fields), [b""])
+
+
+def test_only_small_batches_are_copied_into_one_frame():
+    counts = [len(batch.encode_batch(1, 0, [("", (bytes(size),))] * 2)) for size in (32767, 32768)]
+    assert counts == [2, 3]
+
+
+def test_a_batch_with_a_frame_too_many_is_refused():
+    fields, *frames = batch.encode_batch(1, 0, [("", (b"x",))])
+    with pytest.raises(DecodeError, match="number of frames"):
+        batch.decode_batch(bytes(6) + fields, [*frames, b"y"])

@@ -5,6 +5,7 @@ from hypothesis import strategies as st
 from tests.wire.strategies import mutated
 from zyre.errors import DecodeError
 from zyre.wire.discovery.beacon import MAX_SIZE, Beacon, decode_beacon, encode_beacon
+from zyre.wire.discovery.knock import KNOCK_START, is_knock
 
 UUIDS = st.binary(min_size=16, max_size=16)
 PORTS = st.integers(0, 65535)
@@ -62,3 +63,8 @@ def test_any_datagram_is_a_beacon_or_a_decode_error(data: bytes) -> None:
     except DecodeError:
         return
     assert data.startswith(encode_beacon(beacon))
+
+
+def test_a_knock_is_told_from_a_beacon():
+    assert is_knock(KNOCK_START + bytes(20))
+    assert not is_knock(encode_beacon(Beacon(bytes(16), 5)))

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
-from zyre.wire import zre
+from zyre.wire import bundle, zre
 from zyre.wire.bundle import BUNDLE, MOST_MESSAGES, Content, decode_bundle, encode_bundle, size_of
 
 HEADER = zre.pack_header(BUNDLE, 9)
@@ -94,3 +94,10 @@ def test_the_contents_are_one_frame(contents: list[bytes]) -> None:
     fields, _ = encode_bundle("", [(b"x",)])
     with pytest.raises(DecodeError):
         decode_bundle(HEADER + fields, contents)
+
+
+@pytest.mark.parametrize(("size", "body"), [(0, b""), (2, b"abc")])
+def test_equal_pieces_have_a_size_and_fill_the_body(size, body):
+    fields, _ = bundle.encode_bundle("", [(b"ab",)] * 2)
+    with pytest.raises(DecodeError, match="sizes"):
+        bundle.decode_bundle(bytes(6) + fields[:-4] + size.to_bytes(4), [body])

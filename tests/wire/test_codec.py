@@ -218,3 +218,14 @@ def test_an_unsupported_type(kind):
 def test_a_message_cannot_contain_itself():
     with pytest.raises(UsageError, match=r"^Node\.children contains the message itself"):
         Codec(Node)
+
+
+class Few(NamedTuple):
+    first: Number1
+    rest: Annotated[list[Number1], Count("", 2)]
+
+
+def test_a_list_without_a_count_takes_the_rest_up_to_its_limit():
+    assert Layout(Few).decode(b"\1\2\3") == Few(1, [2, 3])
+    with pytest.raises(DecodeError, match="limit"):
+        Layout(Few).decode(b"\1\2\3\4")

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from zyre.errors import DecodeError
 from zyre.wire import direct, zre
-from zyre.wire.direct import LinkMessage, Step
+from zyre.wire.direct import MOST_OFFER, LinkMessage, Step, decode_link, encode_link, is_link
 from zyre.wire.direct_offers import (
     SECRET_SIZE,
     Acceptance,
@@ -89,3 +89,18 @@ def test_wrong_sizes_are_refused_or_give_all_bytes(body: bytes, first: int, fram
     table = 8 * (frames - 1) if frames > 2 else 0
     assert len(found) == frames
     assert sum(map(len, found)) + table == len(body)
+
+
+def test_the_longest_offer_is_a_link_message():
+    message = LinkMessage(Step.OFFER, 1, bytes(MOST_OFFER))
+    assert is_link(encode_link(message))
+    assert decode_link(encode_link(message)) == message
+
+
+@pytest.mark.parametrize(("name", "place"), [("", "5"), ("socket", "socket")])
+def test_a_printed_offer_shows_only_its_place(name, place):
+    assert repr(SecuredOffer(5, 1, bytes(16), bytes(32), name)) == f"<SecuredOffer at {place}>"
+
+
+def test_a_message_may_end_with_empty_frames():
+    assert split_frames(b"a" + bytes(16), 1, 3) == [b"a", b"", b""]

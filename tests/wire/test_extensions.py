@@ -1,6 +1,8 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from zyre.wire import services
 from zyre.wire.extensions import EXTENSION_HEADER, application_headers, format_extensions, offered_extensions
 
 FEATURES = st.frozensets(st.from_regex(r"[a-z]{1,8}", fullmatch=True), max_size=6)
@@ -29,3 +31,12 @@ def test_the_application_does_not_see_headers_of_the_protocol() -> None:
     assert application_headers({EXTENSION_HEADER: "empty", "X-ZYRE-LATER": "1", "X-HELLO": "World"}) == {
         "X-HELLO": "World"
     }
+
+
+@pytest.mark.parametrize(
+    ("service", "more", "is_service", "stays"),
+    [(services.CLOCK, [b""], True, True), (services.FILES, [b""], True, False), (services.CLOCK, [], False, False)],
+)
+def test_of_all_services_only_files_cross_a_bridge(service, more, is_service, stays):
+    content = [services.MARK + bytes([service]), *more]
+    assert (services.is_service_message(content), services.stays_in_network(content)) == (is_service, stays)

@@ -100,3 +100,12 @@ def test_a_version_after_which_none_could_follow_is_refused() -> None:
 
 def test_every_message_can_be_read() -> None:
     assert set(DECODERS) == gossip.MESSAGES
+
+
+def test_the_highest_version_of_a_tuple_is_accepted():
+    item = Tuple("k", "v", Stamp(1 << 62, bytes(16)))
+    assert list(gossip.decode_tuples(gossip.encode_tuples([item]))) == [item]
+
+
+def test_a_header_alone_tells_the_kind_of_a_message():
+    assert gossip.read_message(gossip.encode_want([])[:4]) == gossip.WANT

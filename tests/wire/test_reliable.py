@@ -36,3 +36,8 @@ def test_a_stream_cannot_begin_at_the_last_numbers(numbers: tuple[int, int]) -> 
 def test_golden_bytes() -> None:
     assert reliable.encode_open(1, 2, 3).hex() == f"{1:016x}{2:016x}{3:016x}"
     assert reliable.encode_ack(reliable.Ack(2, 1, 9, 3, 4, 5)).hex() == f"02{1:016x}{9:016x}{3:016x}{4:016x}{5:016x}"
+
+
+def test_a_stream_may_open_at_the_highest_position():
+    position = 7, 1 << 62, 1 << 62
+    assert reliable.decode_open(bytes(6) + reliable.encode_open(*position)) == position

@@ -39,3 +39,7 @@ def test_nothing_else_is_raised(frames: list[bytes]) -> None:
 def test_replies() -> None:
     assert encode_zap_reply(b"1", ALLOWED, "alice") == [b"1.0", b"1", b"200", b"OK", b"alice", b""]
     assert encode_zap_reply(b"1", DENIED, "alice") == [b"1.0", b"1", b"300", b"No access", b"", b""]
+
+
+def test_a_field_may_have_255_bytes():
+    assert decode_zap_request([b"1.0", b"1", b"d" * 255, b"", b"", b"NULL"]).domain == "d" * 255

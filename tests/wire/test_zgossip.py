@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 
 from tests.wire.strategies import LONGSTR, STRING, mutated
 from zyre.errors import DecodeError
+from zyre.wire.discovery import zgossip
 from zyre.wire.discovery.zgossip import (
     COMMAND_NAMES,
     PUBLISH,
@@ -16,6 +17,7 @@ from zyre.wire.discovery.zgossip import (
     encode_publish,
     read_command,
 )
+from zyre.wire.fields import Cursor
 
 #: Sent by zgossip of CZMQ 4.2.1 as client and as hub; tests/interop/test_zgossip.py compares them with the current
 #: version.
@@ -64,3 +66,7 @@ def test_any_frame_is_a_message_or_a_decode_error(frame: bytes) -> None:
             decode_publish(frame)
     except DecodeError:
         return
+
+
+def test_a_key_may_fill_255_bytes_with_replacement_characters():
+    assert zgossip.read_key(Cursor(b"\x55" + b"\xff" * 85, 0)) == "\ufffd" * 85

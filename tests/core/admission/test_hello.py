@@ -88,3 +88,9 @@ def test_any_hello_is_valid_or_a_violation(fields, identity):
 @pytest.mark.parametrize(("name", "possible"), [("G", True), ("", False), ("a\0b", False), ("\ufffd" * 100, False)])
 def test_received_group_names_follow_our_own_rules(name, possible):
     assert is_group(name) is possible
+
+
+def test_a_hello_may_reach_its_limits():
+    said = hello(headers={"a": "", "b": ""})
+    limits = Limits(headers=2, header_value=10, hello=zre.HEADER_SIZE + len(zre.encode_hello(said)))
+    assert judge(said, limits).hello_fields.has_reachable_address

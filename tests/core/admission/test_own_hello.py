@@ -49,3 +49,10 @@ def test_peers_cannot_fill_the_memory_with_hellos():
 def test_there_is_no_hello_before_the_start():
     with pytest.raises(AssertionError):
         OwnHello(NodeProfile.make(OWN), Groups()).hello_to(PEER)
+
+
+def test_the_routes_to_far_hosts_are_bounded():
+    made, _ = own_hello()
+    for number in range(4097):
+        made.learn_route(f"host{number}", "10.0.0.1")
+    assert len(made._routes) <= 4096

@@ -5,6 +5,7 @@ import pytest
 from tests.core.rig import OWN, Foreign, Rig, peer_id
 from tests.security.test_keys import PUBLIC
 from zyre.core.discovery.introductions import EXTENSION
+from zyre.core.effects import OpenLink
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
 from zyre.testing import Lan
@@ -162,3 +163,25 @@ def test_an_endpoint_that_is_too_long_with_its_key_is_left_out(made):
     peer.send(introductions.ASK)
     (answer,) = made.sent(peer)
     assert answer.fields == encode_extension(introductions.Introduce([]))
+
+
+def test_earlier_peers_are_greeted_unless_they_are_known_or_this_node(made):
+    known = made.ready()
+    places = [(peer, f"tcp://10.0.0.9:{port}") for port, peer in enumerate((OWN, known.id, peer_id(2)), 1)]
+    made.machine.connect_earlier_peers(places, made.now)
+    assert [one.endpoint for one in made.effects() if isinstance(one, OpenLink)] == ["tcp://10.0.0.9:3"]
+
+
+def test_link_local_addresses_are_not_kept_for_the_next_run(made):
+    lasting = made.ready()
+    made.ready(2).record.endpoint = Endpoint("tcp", "fe80::2%eth0", 5)
+    assert made.machine.introductions.contacts() == [(lasting.id, lasting.endpoint)]
+
+
+def test_a_peer_that_knew_new_nodes_is_asked_again_after_a_second(made):
+    peer = dialled(made)
+    made.effects()
+    introduce_to(peer, introductions.Introduced(peer_id(2).octets, "tcp://10.0.0.3:5"))
+    for questions in (0, 1):
+        made.run_for(0.5)
+        assert ask_count(made, peer) == questions

@@ -258,3 +258,9 @@ def test_the_old_wave_of_a_restarted_candidate_is_dropped_after_two_timeouts():
     ballot = election.on_timeout(members)
     assert ballot.messages == ((ELECT, peer_id(5), members),)
     assert election.on_timeout(members).elected == peer_id(5)
+
+
+def test_the_limit_of_foreign_votes_grows_with_the_group_and_begins_again_after_ten_seconds():
+    election = Election(A)
+    assert sum(election.accepts_foreign_vote(2, 0.0) for _ in range(300)) == 240
+    assert [election.accepts_foreign_vote(2, now) for now in (9.0, 10.0)] == [False, True]

@@ -1,5 +1,6 @@
 from tests.core.rig import peer_id
 from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
+from zyre.identity import PeerId
 
 A, B = peer_id(1), peer_id(2)
 
@@ -48,3 +49,7 @@ def test_tokens_increase_with_terms_and_fit_into_63_bits():
     assert token_of(5, A) == token_of(5, B), "small identities differ in low digits only"
     assert token_of(5, peer_id(15 << 124)) < token_of(6, A)
     assert token_of(MOST_TERM - 1, peer_id(2**128 - 1)) < 2**63
+
+
+def test_two_claimants_have_different_tokens_in_one_term():
+    assert token_of(5, PeerId("1" * 32)) < token_of(5, PeerId("F" * 32)) < token_of(6, A)

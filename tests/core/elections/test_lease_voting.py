@@ -1,8 +1,9 @@
 from tests.core.rig import OWN, Rig, names
 from zyre.config import Timing
-from zyre.core.elections.lease_state import token_of
+from zyre.core.elections.lease_state import MOST_TERM, token_of
 from zyre.core.elections.lease_voting import LockFreed, LockTaken
 from zyre.events import Leader
+from zyre.wire import zre
 from zyre.wire.elections import leases
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
 from zyre.wire.zre import encode_group_change
@@ -230,3 +231,82 @@ def test_a_node_without_the_extension_ignores_leases():
     rig.run_for(5.0)
     assert "CLAIM" not in rig.commands(peer)
     assert rig.count("message_unknown") == 1
+
+
+def release(peer, term, name=""):
+    peer.send(leases.RELEASE, encode_extension(leases.Release("G", name, term)))
+
+
+def claims_within(rig, peer, seconds):
+    rig.run_for(seconds)
+    return rig.commands(peer).count("CLAIM")
+
+
+def test_a_claimant_that_has_voted_for_another_asks_soon_after_its_release():
+    rig, (one, _) = bench()
+    claim_of(one, 10**6)
+    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    assert claims_within(rig, one, 2.0) == 0
+    release(one, 10**6)
+    assert claims_within(rig, one, 0.0) == 0
+    rig.run_for(0.1)
+    assert asked(rig, one).term == 10**6 + 1
+
+
+def test_a_claimant_gives_way_only_to_a_higher_term():
+    rig, (one, _) = candidate()
+    term = asked(rig, one).term
+    claim_of(one, term)
+    assert rig.commands(one) == ["VOTE"]
+    claim_of(one, term + 1)
+    assert rig.commands(one) == ["RELEASE", "VOTE"]
+
+
+def test_a_claim_without_a_majority_is_repeated_after_a_delay_until_it_is_withdrawn():
+    rig, (one, _) = candidate()
+    rig.machine.leases.claim("G", "", 3.0, 3, rig.now)
+    assert [claims_within(rig, one, seconds) for seconds in (1.05, 1.0)] == [1, 1]
+    rig.machine.leases.unclaim("G", "")
+    assert claims_within(rig, one, 5.0) == 0
+
+
+def test_without_a_size_the_majority_is_that_of_the_present_members():
+    rig, (one, two, _) = bench(3)
+    rig.machine.leases.claim("G", "", 10.0, 0, rig.now)
+    claim = asked(rig, one)
+    vote(one, claim)
+    assert rig.events() == []
+    rig.now += 0.5
+    vote(two, claim)
+    assert decode_extension(leases.Claim, rig.frames(leases.HELD, one)[0]).milliseconds == 8500
+
+
+def test_a_leader_stays_for_its_lease_whatever_other_members_do():
+    rig, (one, two) = bench()
+    one.send(leases.HELD, encode_extension(leases.Claim("G", "", 5, 1, 3000)))
+    release(two, 5)
+    two.send(zre.GOODBYE)
+    for seconds, leader in ((2.5, one.id), (0.5, None)):
+        rig.run_for(seconds)
+        assert rig.machine.leases.leader("G") == leader
+
+
+def test_a_term_that_fits_into_no_token_is_ignored():
+    rig, (one, _) = candidate()
+    vote(one, asked(rig, one), highest=MOST_TERM)
+    one.send(leases.HELD, encode_extension(claim_of(one, MOST_TERM)))
+    assert (rig.commands(), rig.events()) == ([], [])
+
+
+def test_leaving_a_group_ends_the_wait_for_its_locks():
+    rig, _ = candidate()
+    rig.machine.leases.claim("G", "door", 3.0, 3, rig.now)
+    rig.machine.leave("G", rig.now)
+    assert [one for one in rig.machine.asides if isinstance(one, LockFreed)] == [LockFreed("G", "door")]
+
+
+def test_a_stopping_node_tells_only_voters_of_its_release():
+    rig, peers = candidate()
+    rig.ready(3, groups=("G",))
+    rig.machine.stop(rig.now)
+    assert len(rig.frames(leases.RELEASE)) == len(peers)

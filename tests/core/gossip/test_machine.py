@@ -4,7 +4,9 @@ import pytest
 
 from tests.core.gossip.rig import Rig
 from tests.support.seeds import seeds
+from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery, OpenRemote, Reply, Say
+from zyre.core.gossip.hubs import Hubs
 from zyre.core.gossip.transitions import CLIENT_RULES, HUB_RULES, Phase
 from zyre.wire.discovery import gossip, zgossip
 from zyre.wire.discovery.zgossip import HELLO, INVALID, PING, PONG, PUBLISH, encode_command, encode_publish
@@ -421,3 +423,49 @@ def test_tuples_do_not_expire_because_the_computer_slept(rig):
         ("of the dying", "lapsed"),
     ]
     assert len(rig.delivered["b"]) == 3, "the tuple of the dead service did not come back"
+
+
+@pytest.mark.parametrize("lasting", [True, False])
+def test_a_lasting_tuple_is_unsent_until_a_hub_has_answered(lasting):
+    rig = Rig()
+    service = rig.add("a")
+    rig.run(1.0)
+    assert rig.do("a", "publish", "k", "v", lasting=lasting)
+    assert not service.has_unsent, "there is no hub to wait for"
+    rig.join("a>hub")
+    assert (service.has_unsent, service.hubs) == (lasting, 0)
+    rig.add("hub")
+    rig.run(5.0)
+    assert (service.has_unsent, service.hubs) == (False, 1)
+
+
+def test_an_unchanged_value_is_not_sent_again(rig):
+    for _ in range(2):
+        rig.do("a", "publish", "k", "v")
+        rig.run(0.1)
+    assert tuples_between(rig, "a", "hub") == 1
+
+
+def test_tables_are_compared_only_after_two_pings_with_the_same_difference(rig):
+    rig.run(0.25)
+    rig.ours("hub").table.publish("k", "v", rig.now, lease=0.0)  # as if its message had been lost
+    for expected in ({}, {"k": "v"}):
+        rig.run(0.5)
+        assert rig.tuples("a") == expected
+
+
+def test_a_new_timeout_applies_to_present_clients_from_their_last_message(alone):
+    said(alone, zgossip.encode_command(zgossip.HELLO))
+    alone.do("hub", "expire_clients_after", 2.0)
+    alone.run(1.0)
+    said(alone, zgossip.encode_command(zgossip.PING))
+    for clients in (1, 0):
+        alone.run(1.0)
+        assert len(alone.ours("hub")._clients) == clients
+
+
+def test_a_hub_keeps_its_key_until_it_is_given_another():
+    hubs = Hubs(GossipConfig())
+    for key in ("old", "new", None):
+        hubs.add("hub", key, 0.0)
+    assert [(hub.public_key, hubs.close(hub, 0.0)) for hub in hubs] == [("new", None)]

@@ -4,6 +4,7 @@ import pytest
 
 from zyre.config import GossipConfig
 from zyre.core.gossip.effects import Delivery
+from zyre.core.gossip.resync import in_frames
 from zyre.core.gossip.tuple_table import TupleTable
 from zyre.core.timers import NEVER
 from zyre.wire.discovery.gossip import BUCKETS, Beat, Stamp, State, Tuple
@@ -209,3 +210,22 @@ def test_a_key_that_changes_often_does_not_fill_the_heap(made):
     for version in range(1, 1000):
         made.take(yours(version=version), version / 1000)
     assert len(made._deadlines) < 5
+
+
+def test_tuples_are_sent_in_frames_of_64_kib():
+    quarter = yours("k", "v" * (16384 - 39))
+    assert [len(portion) for portion in in_frames([quarter] * 9)] == [4, 4, 1]
+
+
+def test_a_tuple_is_gone_at_the_end_of_its_lease(made):
+    made.take(yours(), 0.0)
+    assert [made.entries(range(256), now)["k"].gone for now in (LEASE - 1, LEASE)] == [False, True]
+    made.pass_time(LEASE)
+    made.hear(Beat(YOU, 1, age=LEASE), LEASE + 1)
+    made.take(yours("late", left=0.0), LEASE + 1)
+    assert shown(made) == {}
+    assert not made.has_leases_of(YOU)
+
+
+def test_the_version_of_a_new_tuple_is_the_time_of_day():
+    assert TupleTable(ME, GossipConfig(), epoch=100.0).publish("k", "v", 2.0, lease=0.0).stamp.version == 102_000

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from zyre.core.guests.numbers import Numbers, missed_between, place_of
+from zyre.core.guests.numbers import Numbers, missed_between, place_of, process_of
 from zyre.core.guests.order import Order
 
 STREAM = "sender", "G"
@@ -51,3 +51,27 @@ def test_each_stream_counts_only_its_own_sent_messages():
     source.next("H", ())
     source.take_back("G", source.next("G", ()))
     assert missed_between(numbers[-1], source.next("G", ())) == 0
+
+
+def test_a_message_has_a_place_up_to_63_kib_with_its_length_fields():
+    assert [place_of(Numbers(1).next("G", [bytes((63 << 10) - less)])) for less in (4, 3)] == [1, 0]
+
+
+def test_a_stream_beyond_the_limit_looks_like_a_restart(monkeypatch):
+    monkeypatch.setattr("zyre.core.guests.numbers.MOST_STREAMS", 2)
+    source = Numbers(1)
+    first, *later = (process_of(source.next(stream, ())) for stream in "GHGI")
+    assert [process == first for process in later] == [True, True, False]
+
+
+@pytest.mark.parametrize(("limit", "value", "stream"), [("_MOST_HELD", 2, STREAM), ("MOST_STREAMS", 1, ("other", ""))])
+def test_a_message_stops_waiting_when_memory_is_needed(limit, value, stream, monkeypatch):
+    monkeypatch.setattr(f"zyre.core.guests.order.{limit}", value)
+    got, source = [], Numbers(7)
+    first, _, waiting, last = (source.next("G", ()) for _ in range(4))
+    order = Order(lambda stream, content: got.extend(content), lambda sender, missed: got.append(missed))
+    order.arrive(STREAM, first, [b"first"])
+    order.on_duplicate(STREAM)
+    order.arrive(STREAM, waiting, [b"waiting"])
+    order.arrive(stream, last, [b"last"])
+    assert got == [b"first", 1, b"waiting", b"last"]

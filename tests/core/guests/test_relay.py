@@ -6,15 +6,21 @@ from hypothesis import strategies as st
 
 from tests.core.rig import OWN, Foreign, Rig, names, peer_id
 from zyre.core.dispatch import ForGuests
-from zyre.core.guests.limits import BURST, GROUPS, GUESTS, HEADERS_BYTES
-from zyre.core.guests.numbers import KnownNumbers
+from zyre.core.guests.gateways import is_within_limits
+from zyre.core.guests.limits import BURST, GROUPS, GUESTS, HEADERS_BYTES, within_limit
+from zyre.core.guests.numbers import KnownNumbers, Numbers, place_of
 from zyre.events import Enter, Exit, Shout, Updated, Whisper
+from zyre.wire import zre
 from zyre.wire.guests import (
+    BROKER,
     CHANGE,
     FIRST,
     GUEST,
     LAST,
     MESSAGE_MARK,
+    MOVED,
+    NO_NODE_HEADER,
+    ROUTE_HEADER,
     SENDER,
     WANTS_ALL,
     Gone,
@@ -262,3 +268,198 @@ def test_a_shout_of_a_node_reaches_its_guests_but_not_its_program(rig, gateway):
     assert event == ForGuests(None, Shout(gateway.peer.id, "peer1", "CLASS", (b"x",)))
     assert gateway.say(RelayedShout(SENDER, "OTHER"), b"x") == []
     assert gateway.say(RelayedWhisper(SENDER, OWN.octets), b"x") == []
+
+
+FAR = {ROUTE_HEADER: "there"}
+
+
+def own_guest(rig, guest=MIA, claim=1, groups=()):
+    return rig.machine.guests.put(GuestState(guest.octets, claim, "Mia", {}, groups), rig.now)
+
+
+def via(rig):
+    return rig.machine.guests.table.by_id[MIA].peer.via
+
+
+def test_the_longest_headers_are_dropped_until_the_rest_fits():
+    fitting = {"needed": "x" * (HEADERS_BYTES - 8), "a": "1"}
+    assert within_limit({**fitting, "bb": "2"}, "needed") == fitting
+    assert is_within_limits(GuestState(MIA.octets, 1, "Mia", fitting, tuple(map(str, range(GROUPS)))))
+
+
+def test_a_guest_that_is_announced_again_changes_only_by_what_differs(rig, gateway):
+    gateway.put(groups=("G",))
+    assert names(gateway.put(groups=("G",), headers={"a": "1"})) == ["Updated"]
+    gateway.put(groups=("G",), headers={"a": "1"}, name="Maria")
+    assert rig.machine.roster[MIA].name == "Maria"
+
+
+def test_a_guest_that_leaves_a_group_does_not_take_the_others_along(rig, gateway):
+    gateway.put(groups=("G",))
+    gateway.put(peer_id(98), groups=("G",))
+    gateway.put()
+    assert list(rig.machine.guests.table.gateways("G")[gateway.peer.id]) == [peer_id(98)]
+
+
+@pytest.mark.parametrize(("edition", "flags"), [(1, 0), (3, WANTS_ALL)])
+def test_a_departure_out_of_order_removes_no_guest(gateway, edition, flags):
+    gateway.put()
+    assert gateway.say(Gone(edition, MIA.octets, 0)) == []
+    assert gateway.replies()[-1] == Noted(1, flags)
+
+
+def test_a_refused_claim_counts_when_the_guest_has_moved(rig, gateway):
+    rival = Gateway(rig, 2)
+    gateway.put(claim=5)
+    rival.put(claim=4)
+    rig.run_for(1.0)
+    assert via(rig) == gateway.peer.id
+    assert names(rival.say(RelayedWhisper(MIA.octets, OWN.octets), b"x")) == ["Whisper"]
+    gateway.say(Gone(2, MIA.octets, MOVED))
+    assert via(rig) == rival.peer.id
+
+
+def test_a_numbered_whisper_arrives_once(rig, gateway):
+    gateway.put()
+    assert [len(gateway.say(RelayedWhisper(MIA.octets, OWN.octets, number), b"x")) for number in (7, 7, 8)] == [1, 0, 1]
+    assert not rig.machine.counters.dropped["absent"]
+
+
+def test_recent_messages_follow_a_far_guest_to_its_next_bridge(rig, gateway):
+    successor = Gateway(rig, 2)
+    gateway.put(headers=FAR, groups=("G",))
+    rig.effects()
+    rig.machine.guests.messages.whisper(MIA, (b"x",))
+    (whisper,) = gateway.replies()
+    gateway.put(headers=FAR)
+    assert whisper not in gateway.replies()
+    successor.put(claim=2, headers=FAR)
+    assert whisper in successor.replies()
+
+
+def test_a_node_that_takes_a_guest_over_outbids_its_bridge_and_gives_it_the_recent_messages(rig, gateway):
+    gateway.put(claim=5, headers=FAR)
+    rig.machine.guests.messages.whisper(MIA, (b"x",))
+    rig.machine.guests.remove(MIA, rig.now)  # only the guest's own node can remove it
+    rig.machine.dispatch.has_services = True
+    own_guest(rig)
+    assert rig.machine.guests.table.by_id[MIA].claim == 6
+    assert rig.machine.roster[MIA].address == rig.machine.endpoint
+    assert [one.event for one in rig.events() if isinstance(one, ForGuests)] == [Whisper(OWN, "own", (b"x",))]
+
+
+def test_a_guest_cannot_have_the_identity_of_a_node(rig, gateway):
+    assert [own_guest(rig, guest) for guest in (OWN, gateway.peer.id)] == ["is the identity of a node"] * 2
+    own_guest(rig)
+    Foreign(rig, 99).hello()
+    assert isinstance(gateway.replies()[-1], Gone)
+
+
+def test_a_new_node_gets_the_list_of_guests_at_once_and_then_with_backoff(rig):
+    own_guest(rig)
+    Foreign(rig).hello(headers={"X-ZYRE-EXT": "services"})
+    lists = []
+    for _ in range(5):
+        lists.append(len(rig.frames(zre.WHISPER)))
+        rig.run_for(1.0)
+    assert lists == [1, 1, 0, 1, 0]
+
+
+def test_a_change_has_a_second_to_be_confirmed(rig, gateway):
+    own_guest(rig)
+    gateway.say(Noted(gateway.replies()[0].edition, 0))
+    rig.run_for(0.5)
+    own_guest(rig, groups=("G",))
+    rig.effects()
+    for lists in (0, 1):
+        rig.run_for(0.75)
+        assert len(gateway.replies()) == lists
+
+
+def test_a_peer_gets_the_list_at_most_four_times_a_second_and_only_from_a_gateway(rig, gateway):
+    gateway.say(Noted(0, WANTS_ALL))
+    assert gateway.replies() == []
+    for number in (98, 99):
+        own_guest(rig, peer_id(number))
+    rig.effects()
+    for lists in (1, 0, 1):
+        gateway.say(Noted(0, WANTS_ALL))
+        assert len(gateway.replies()) == lists
+        rig.now += 0.125
+
+
+def test_a_long_list_is_sent_in_parts(rig, gateway):
+    for number in (98, 99):
+        own_guest(rig, peer_id(number), groups=tuple(f"{group:0200}" for group in range(100)))
+    rig.effects()
+    gateway.say(Noted(0, WANTS_ALL))
+    assert [part.flags for part in gateway.replies()] == [FIRST, LAST]
+
+
+def test_guests_of_one_node_talk_under_their_own_names(rig, gateway):
+    rig.machine.dispatch.has_services = True
+    gateway.peer.join("G")
+    gateway.put(peer_id(97), groups=("G",))
+    for number in (98, 99):
+        own_guest(rig, peer_id(number), groups=("G",))
+    rig.events()
+    rig.effects()
+    messages = rig.machine.guests.messages
+    assert messages.shout_from(MIA, "G", (b"x",)) == 3
+    messages.whisper_from(MIA, peer_id(98), (b"y",))
+    assert [one.event for one in rig.events()] == [Shout(MIA, "Mia", "G", (b"x",)), Whisper(MIA, "Mia", (b"y",))]
+    assert (gateway.replies(), rig.machine.counters.dropped) == ([RelayedShout(MIA.octets, "G")], {})
+    assert not messages.whisper_from(peer_id(97), OWN, (b"z",))
+
+
+def test_a_node_with_the_most_guests_can_still_change_them(rig, monkeypatch):
+    monkeypatch.setattr("zyre.core.guests.relay.GUESTS", 1)
+    assert [bool(own_guest(rig, guest)) for guest in (MIA, MIA, peer_id(98))] == [False, False, True]
+
+
+def test_a_guest_that_has_moved_waits_five_seconds_for_its_next_node(rig, gateway):
+    gateway.put()
+    gateway.say(Gone(2, MIA.octets, MOVED))
+    for seconds, is_here in ((4.5, True), (0.5, False)):
+        rig.run_for(seconds)
+        assert (MIA in rig.machine.guests.table.by_id) == is_here
+
+
+@pytest.mark.parametrize(
+    ("kind", "route", "is_at_broker"),
+    [(BROKER, "", True), (BROKER, "a b b", True), (BROKER, "b a", False), ("", "a", False)],
+)
+def test_a_guest_is_at_its_broker_unless_a_trunk_lies_between(rig, gateway, kind, route, is_at_broker):
+    gateway.put(headers={NO_NODE_HEADER: kind, ROUTE_HEADER: route})
+    assert rig.machine.guests.table.by_id[MIA].is_at_broker == is_at_broker
+
+
+@pytest.mark.parametrize(("headers", "places"), [({}, [0, 0, 0, 0]), (FAR, [1, 1, 2, 2])])
+@pytest.mark.parametrize("is_from_guest", [False, True])
+def test_only_messages_to_other_sites_are_numbered(rig, gateway, headers, places, is_from_guest):
+    messages, sender = rig.machine.guests.messages, peer_id(98)
+    gateway.put(headers=headers, groups=("G",))
+    own_guest(rig, sender)
+    rig.effects()
+    for _ in range(2):
+        if is_from_guest:
+            messages.whisper_from(sender, MIA, (b"x",))
+            messages.shout_from(sender, "G", (b"x",))
+        else:
+            messages.whisper(MIA, (b"x",))
+            messages.shout_to(gateway.peer.id, "G", (b"x",))
+    assert [place_of(message.number) for message in gateway.replies()] == places
+
+
+@pytest.mark.parametrize("sign", ["duplicate", "new route"])
+def test_after_a_sign_of_a_second_way_a_whisper_waits_for_the_earlier_one(gateway, sign):
+    source = Numbers(1)
+    first, second, third = (RelayedWhisper(MIA.octets, OWN.octets, source.next("", ())) for _ in range(3))
+    gateway.put(headers=FAR)
+    gateway.say(first, b"1")
+    if sign == "duplicate":
+        gateway.say(first, b"1")
+    else:
+        gateway.put(headers={ROUTE_HEADER: "elsewhere"})
+    assert gateway.say(third, b"3") == []
+    assert gateway.say(second, b"2") == [Whisper(MIA, "Mia", (text,)) for text in (b"2", b"3")]

@@ -11,16 +11,18 @@ from zyre.core.effects import (
     LinkWritable,
     LocalityChanged,
     NotPersisted,
+    PeerJudged,
     Persisted,
     Restored,
     StoredMessage,
     Taken,
 )
-from zyre.core.journal.inputs import Kind, decode_payload, input_encoders
+from zyre.core.journal.inputs import Kind, decode_payload, encode_answer, input_encoders
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.sim.replay import _PLAYERS
 from zyre.wire import chunk, guests, zre
+from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
 
 INPUTS = {
     "start": (LOCALITY,),
@@ -143,3 +145,24 @@ def test_any_payload_is_decoded_or_raises_decode_error(kind, payload):
 def test_forged_counts_use_no_memory(forged):
     with pytest.raises(DecodeError):
         decode_payload(Kind.RECEIVE_FRAMES, forged)
+
+
+def recorded(what, *arguments):
+    kind, encode = input_encoders(True)[what]
+    return decode_payload(kind, encode(arguments))[1]
+
+
+def test_the_secrets_of_a_direct_connection_are_never_recorded():
+    ((_, frame),) = recorded("receive_frames", (b"identity", encode_link(LinkMessage(Step.OFFER, 1, b"secret"))))
+    assert decode_link(frame).offer == bytes(6)
+
+
+@pytest.mark.parametrize("groups", [None, ("G",)])
+def test_the_rights_of_a_peer_are_recorded(groups):
+    report = PeerJudged(peer_id(1), None, groups)
+    assert recorded("receive_report", report) == (report,)
+
+
+def test_returned_messages_are_recorded_with_their_count():
+    messages = ((b"header", b"content"),)
+    assert decode_payload(Kind.ANSWER, encode_answer(7, messages, True))[1] == (7, messages)

@@ -112,3 +112,9 @@ def test_a_changed_byte_is_detected():
     block[-1] ^= 1
     with pytest.raises(DecodeError, match="as it was written"):
         list(decode_records(bytes(block[BLOCK.size :]), checksum))
+
+
+def test_a_record_must_end_within_its_block():
+    block = encode_block(encode_record(Kind.JOIN, 12.5, b"group")[:-1])
+    with pytest.raises(DecodeError, match="longer than its block"):
+        list(decode_records(block[BLOCK.size :], BLOCK.unpack_from(block)[1]))

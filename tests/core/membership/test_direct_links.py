@@ -389,3 +389,27 @@ def test_questions_that_arrive_together_get_no_answer_before_the_count_is_known(
     pair.tell(Step.BROKEN, attempt)
     pair.report(DirectClosed(pair.link, 7))
     assert [told.messages for told in pair.told() if told.step is Step.RECEIVED] == [7]
+
+
+def test_reports_about_the_connection_of_a_departed_peer_are_ignored(pair):
+    for report in (DirectAccepted(99, 1, b""), DirectFailed(99), DirectClosed(99), DirectReturned(99)):
+        pair.report(report)
+    assert pair.effects() == []
+
+
+def test_an_open_connection_ignores_a_count_and_ends_when_the_peer_gives_it_up(pair):
+    attempt = pair.open()
+    pair.tell(Step.RECEIVED, attempt)
+    pair.tell(Step.SWITCHED, attempt + 2)
+    assert names(pair.effects()) == ["Send"]
+    pair.tell(Step.FAILED, attempt)
+    assert "CloseDirect" in names(pair.effects())
+
+
+def test_a_new_link_takes_back_no_messages_of_the_broken_connection(pair):
+    attempt = pair.open()
+    pair.report(DirectLost(pair.link))
+    pair.report(DirectClosed(pair.link, 0))
+    pair.tell(Step.RECEIVED, attempt)
+    pair.rig.machine.direct_links.on_link_closed(pair.peer.record, flush=False)
+    assert names(pair.effects()) == ["CloseDirect", "Send"]

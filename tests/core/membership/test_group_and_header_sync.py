@@ -1,7 +1,7 @@
 import pytest
 
 from tests.core.rig import Rig, names
-from zyre.config import Timing
+from zyre.config import Limits, Timing
 from zyre.events import Join, Updated
 from zyre.wire import state_sync, zre
 from zyre.wire.extensions import EXTENSION_HEADER, decode_extension, encode_extension
@@ -166,3 +166,11 @@ def test_only_messages_that_are_not_repeated_wait_for_a_full_link(rig, peer):
     peer.send(state_sync.CHECK, encode_extension(state_sync.Check(1, b"12345678")))
     assert [message_id for message_id, _ in peer.record.backlog] == [state_sync.CHANGE]
     assert zre.JOIN not in dict(peer.record.backlog)
+
+
+def test_changed_headers_may_reach_the_limits_and_leave_the_others_alone():
+    rig = Rig(extensions=["news"], limits=Limits(headers=3, header_value=4))
+    peer = supporting_peer(rig, headers={"kept": "1", "old": "2"})
+    change = state_sync.Change(1, state_sync.digest_of((), {}), {"a": "four", "b": ""}, ("old",))
+    peer.send(state_sync.CHANGE, encode_extension(change))
+    assert peer.record.headers == {"kept": "1", "a": "four", "b": ""}

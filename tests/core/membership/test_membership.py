@@ -7,12 +7,14 @@ import pytest
 from tests.core.invariants import check_machine
 from tests.core.rig import BEACON_PORT, LOCALITY, Foreign, Rig, check_lives, names, peer_id
 from zyre.config import Limits, Timing
+from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.beacon import BeaconDiscovery
 from zyre.core.effects import CloseLink, HelloFrom, LinkAnswered, LinkFailed, NameResolved, OpenLink, Probe, Send
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
 from zyre.events import Enter, Evasive, Exit, Gap, Join, Leave, Returned, Silent, Whisper
 from zyre.wire import zre
+from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.extensions import EXTENSION_HEADER
 
 # -- discovery and entering ------------------------------------------------------------------------------------------
@@ -630,3 +632,42 @@ def test_an_explicit_connection_may_use_a_local_socket(rig):
     rig.machine.connect(Endpoint.parse("ipc:///run/other.sock"), None, rig.now)
     Foreign(rig).hello(endpoint="ipc:///run/other.sock")
     assert names(rig.events()) == ["Enter"]
+
+
+@pytest.mark.parametrize(("address", "is_expected"), [("10.0.0.2", True), ("10.9.0.2", False)])
+def test_the_beacon_of_a_peer_in_a_used_network_is_known_from_its_hello(address, is_expected):
+    rig = Rig(locality=replace(LOCALITY, restricted=True))
+    peer = Foreign(rig, address=address)
+    peer.hello(headers={"X-ZYRE-EXT": "goodbye"})
+    assert (encode_beacon(Beacon(peer.id.octets, peer.port)) in rig.machine.directory.by_beacon) == is_expected
+
+
+def test_a_peer_with_beacons_only_from_elsewhere_is_tested_and_then_greeted_there(rig):
+    peer, moved = Foreign(rig), Foreign(rig, address="10.0.0.77")
+    peer.beacon()
+    peer.hello()
+    rig.effects()
+    for now, effects in ((100.0, []), (104.0, []), (105.0, ["Probe"]), (110.0, ["CloseLink", "OpenLink", "Send"])):
+        rig.now = now
+        moved.beacon()
+        assert names(rig.effects()) == effects
+
+
+def test_unanswered_hellos_are_not_all_repeated_at_once(rig):
+    for greetings in (2, 1):
+        for number in (1, 2):
+            Foreign(rig, number).beacon()
+        assert rig.commands() == ["HELLO"] * greetings
+        rig.now += 5.0
+
+
+@pytest.mark.parametrize(("delay", "commands"), [(0.5, []), (0.75, ["HELLO"])])
+def test_a_secured_peer_that_answers_late_has_refused_the_first_connection(delay, commands):
+    key = "a" * 40
+    rig = Rig(public_key=key)
+    peer = Foreign(rig)
+    rig.machine.connect(Endpoint.parse(peer.endpoint).with_key(key), peer.id, rig.now)
+    rig.effects()
+    rig.now += delay
+    peer.hello(headers={PUBLIC_KEY_HEADER: key})
+    assert rig.commands() == commands

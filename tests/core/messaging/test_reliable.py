@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.core.rig import LOCALITY, Foreign, Rig, fates
+from tests.core.rig import LOCALITY, Foreign, Rig, fates, peer_id
 from tests.support.seeds import seeds
 from zyre.config import Limits, NodeConfig, Timing
-from zyre.core.effects import Send
+from zyre.core.effects import LinkBlocked, LinkWritable, Pressure, Send
 from zyre.core.messaging.outcome import Outcome
 from zyre.events import ReliableShout, ReliableWhisper
 from zyre.fates import Fate, Fates
@@ -347,3 +347,115 @@ def test_a_returning_peer_is_asked_for_its_position_at_once(rig, peer):
     peer.hello(headers={"X-ZYRE-EXT": "reliable"})
     messages = [zre.unpack_header(effect.frames[0])[0] for effect in rig.effects() if isinstance(effect, Send)]
     assert messages == [zre.HELLO, reliable.OPEN]
+
+
+def acks(rig):
+    return [reliable.decode_ack(frame) for frame in rig.frames(reliable.ACK)]
+
+
+def batches(rig):
+    """The first number and the size of each new batch."""
+    return [batch.range_of(frame[zre.HEADER_SIZE :])[1:] for frame in rig.frames(batch.BATCH)]
+
+
+def post(peer, size=1):
+    return peer.rig.machine.reliable.post(peer.id, 0, "", (bytes(size),), peer.rig.now)
+
+
+def open_stream(peer):
+    """Post a first message, and confirm it. Returns a function that sends further acknowledgements."""
+    post(peer)
+    stream = reliable.decode_open(peer.rig.frames(reliable.OPEN)[0])[0]
+
+    def acknowledge(expected, flags=0):
+        peer.send(reliable.ACK, reliable.encode_ack(reliable.Ack(flags, stream, 1, expected, 1000, 1 << 20)))
+
+    acknowledge(0, reliable.ANSWER)
+    acknowledge(1)
+    peer.rig.effects()
+    return acknowledge
+
+
+def test_messages_in_quick_succession_are_collected_until_a_batch_is_full_or_old(rig, peer):
+    open_stream(peer)
+    for _ in range(16 + 64 + 3):
+        post(peer)
+    rig.run_for(0.0)
+    assert [size for _, size in batches(rig)] == [1] * 16 + [64]
+    rig.run_for(0.001)
+    assert batches(rig) == [(81, 3)]
+
+
+def test_messages_are_sent_again_after_a_gap_or_a_full_connection(rig, peer):
+    acknowledge = open_stream(peer)
+    for _ in range(4):
+        post(peer, 32768)
+    rig.report(LinkBlocked(*rig.effects()[-1]))
+    rig.report(LinkWritable(peer.link))
+    acknowledge(2)
+    assert batches(rig) == [(4, 1)]
+    acknowledge(2, reliable.GAP)
+    assert batches(rig) == [(2, 2), (4, 1)], "a batch ends at 64 KiB"
+    assert rig.machine.reliable.receivers() == ["peer1"]
+    peer.send(zre.GOODBYE)
+    assert rig.machine.reliable.receivers() == []
+
+
+def test_a_silent_receiver_is_asked_with_backoff(rig, peer):
+    acknowledge = open_stream(peer)
+    post(peer)
+    post(peer)
+    rig.run_for(0.125)
+    acknowledge(2)
+    asked = []
+    for _ in range(9):
+        rig.run_for(0.25)
+        asked.append(len(rig.frames(reliable.OPEN)))
+    assert asked == [0, 1, 1, 0, 1, 0, 0, 0, 1]
+
+
+def test_only_unacknowledged_bytes_count_towards_the_limit():
+    peer = Rig(extensions=["reliable"], limits=Limits(kept_bytes=100)).ready(headers={"X-ZYRE-EXT": "reliable"})
+    open_stream(peer)
+    assert [post(peer, size) for size in (50, 50, 1)] == [Outcome.SENT, Outcome.SENT, Outcome.BLOCKED]
+
+
+def test_a_sender_stops_when_its_credit_of_bytes_is_used(rig, peer):
+    open_stream(peer)
+    post(peer, (1 << 20) - 1)
+    post(peer)
+    assert batches(rig) == [(1, 1)]
+
+
+@pytest.mark.parametrize("quarter", [[b""] * 25, [bytes(25_000)]], ids=["messages", "bytes"])
+def test_an_acknowledgement_is_delayed_until_more_than_a_quarter_of_the_window_is_used(quarter):
+    rig = Rig(extensions=["reliable"], limits=Limits(window_messages=100, window_bytes=100_000))
+    peer = rig.ready(headers={"X-ZYRE-EXT": "reliable"})
+    peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
+    rig.effects()
+    send_batch(peer, 0, *quarter)
+    rig.run_for(0.0)
+    assert acks(rig) == []
+    send_batch(peer, len(quarter), b"x")
+    assert [ack.expected for ack in acks(rig)] == [len(quarter) + 1]
+
+
+def test_under_pressure_a_sender_gets_only_its_first_credit(rig, peer):
+    rig.report(Pressure(True))
+    peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
+    for number in (0, 0, 1):
+        send_batch(peer, number, bytes(reliable.FIRST_OCTETS))
+    assert (len(rig.events()), rig.count("credit_exceeded")) == (1, 1)
+    rig.effects()
+    rig.report(Pressure(False))
+    assert [ack.octets for ack in acks(rig)] == [reliable.FIRST_OCTETS + Limits().window_bytes]
+
+
+def test_the_stream_of_an_absent_sender_makes_room_for_a_new_one():
+    rig = Rig(extensions=["reliable"], limits=Limits(peers=2))
+    for number in (1, 2, 3):
+        peer = rig.ready(number, headers={"X-ZYRE-EXT": "reliable"})
+        peer.send(reliable.OPEN, reliable.encode_open(7, 0, 0))
+        if number == 2:
+            peer.send(zre.GOODBYE)
+    assert list(rig.machine.reliable._incoming) == [peer_id(1), peer_id(3)]

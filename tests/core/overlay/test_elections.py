@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.core.overlay.rig import lost
 from zyre.events import Leader
+from zyre.wire import zre
 
 from .cluster import Cluster, events, identity
 
@@ -37,3 +39,13 @@ def test_a_group_that_is_too_large_connects_not_everyone_and_elects_when_it_has_
         node.host.driver.leave("all")
     cluster.world.run_for(15.0)
     assert leaders(rest) == {identity(rest[0])}
+
+
+def test_an_election_waits_until_its_group_is_small_enough(rig, peer):
+    rig.learn(2, 3)
+    rig.machine.contest("all", rig.now)
+    rig.run_for(3.0)
+    assert not rig.told(zre.ELECT)
+    rig.table.merge([lost(2), lost(3)])
+    rig.run_for(1.0)
+    assert rig.told(zre.ELECT, peer)

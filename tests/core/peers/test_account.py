@@ -70,3 +70,21 @@ def test_accounts_over_a_lossy_link_match_the_actual_deliveries(steps):
             if not answer_lost:
                 assert sender.settle(answer)
                 assert (sender.delivered, sender.lost) == (arrived, sender.offered - arrived)
+
+
+def test_a_report_settles_the_bytes_up_to_its_question():
+    account = Account()
+    account.offered, account.weight = 1, 100
+    account.question()
+    account.take_back(0, 0)
+    account.offered, account.weight = 2, 300
+    account.settle(Tallied(1, 1, 0, 1))
+    assert account.unsettled_weight == 200
+
+
+def test_a_new_link_is_counted_from_its_first_question():
+    account = Account()
+    account.heard = 5
+    account.asked(2, 0)
+    account.heard += 3
+    assert account.answer(3) == Tallied(2, 3, 0, 3)

@@ -1,6 +1,8 @@
-from tests.core.rig import peer_record
+from tests.core.rig import Foreign, peer_id, peer_record
+from zyre.core.membership.direct_links import DirectLink
 from zyre.core.peers.directory import Directory
 from zyre.core.states import PeerState
+from zyre.endpoint import Endpoint
 from zyre.wire.zre import identity_frame
 
 
@@ -45,3 +47,29 @@ def test_the_roster_contains_only_peers_that_entered():
     directory.add(ready)
     assert list(directory.ready()) == [ready]
     assert [peer.uuid for peer in directory.roster()] == [ready.peer]
+
+
+def test_the_addresses_of_the_last_vanished_peers_are_kept():
+    directory = Directory(2)
+    for number in (1, 2, 3):
+        directory.remember_vanished(peer_record(number), "expired")
+    assert [directory.vanished_address(peer_id(number)) for number in (1, 2)] == [None, "tcp://10.0.0.3:49152"]
+
+
+def test_acquaintances_tell_which_peers_answer_and_lack_a_direct_connection(rig):
+    for number, pause in ((1, 0.0), (2, 30.0)):
+        record = rig.ready(number).record
+        record.direct = DirectLink()
+        record.direct.pause = pause
+    Foreign(rig, 3).beacon()
+    flags = [one[4:] for one in rig.machine.directory.acquaintances()]
+    assert flags == [(True, False, False), (True, True, False), (False, False, False)]
+
+
+def test_a_second_address_of_a_peer_is_not_vacant():
+    directory, record, second = Directory(9), peer_record(), Endpoint("tcp", "10.0.1.2", 5)
+    directory.add(record)
+    assert directory.is_vacant(second)
+    directory.note_other_address(record, second, 0.0)
+    assert not directory.is_vacant(second)
+    assert directory.at_endpoint(second, lambda record, at: True) is record

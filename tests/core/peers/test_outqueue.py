@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from zyre.config import Limits
-from zyre.core.peers.outqueue import OutQueue, Waiting, share_of_link, weight_of
+from zyre.core.peers.outqueue import OutQueue, Waiting, limited_bytes_of, share_of_link, weight_of
 
 
 def waiting(number, messages=1):
@@ -76,3 +76,23 @@ def test_the_weight_of_a_message_includes_overhead():
     assert weight_of(b"", (b"x" * 1000,)) > 1000
     assert weight_of(b"", ()) > 0
     assert weight_of(b"", (b"",) * 100) >= weight_of(b"", ()) + 100 * 33
+
+
+def test_a_queue_gives_out_bytes_up_to_the_limit_until_it_is_half_empty():
+    queue, limits = OutQueue(), Limits(link_messages=20)  # the connection itself has two of them
+    for number in range(12):
+        queue.add(waiting(number))
+    assert (len(queue.take(99, 200)), queue.is_half_empty(limits)) == (2, False)
+    assert (len(queue.take(1)), queue.is_half_empty(limits)) == (1, True)
+
+
+def test_a_bundle_leaves_the_queue_as_one_message():
+    queue = OutQueue()
+    for number in range(3):
+        queue.add(waiting(number, messages=10))
+    assert len(queue.take(2)) == 2
+
+
+def test_all_bytes_count_as_memory_but_only_large_messages_for_the_window():
+    assert weight_of(b"abc", (b"de",)) == weight_of(b"", (b"",)) + 5
+    assert [limited_bytes_of((bytes(size),)) for size in (4096, 4097)] == [0, 4097]

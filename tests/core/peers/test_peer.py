@@ -2,8 +2,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.core.rig import peer_record
+from tests.core.rig import peer_id, peer_record
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.sequence import SHORT_MODULUS, PeerSequence, missed_before
+from zyre.endpoint import Endpoint
 
 
 def test_the_first_number_is_1():
@@ -71,3 +73,29 @@ def test_the_public_peer_is_cached_until_a_change():
     one = peer_record()
     assert one.to_public() is one.to_public()
     assert (one.to_public().address, one.to_public().found_by) == ("tcp://10.0.0.2:49152", "beacon")
+
+
+@pytest.mark.parametrize(
+    ("found_by", "moves"),
+    [("beacon", [False, True, False]), ("remembered", [False, True, True]), ("connect", [False, False, False])],
+)
+def test_a_peer_that_has_not_answered_moves_to_another_port_or_from_a_remembered_host(found_by, moves):
+    places = [Endpoint.parse(f"tcp://{place}") for place in ("10.0.0.2:5", "10.0.0.2:6", "10.0.0.3:6")]
+    record = PeerRecord(peer_id(1), places[0], 1, found_by)
+    assert list(map(record.has_moved_to, places)) == moves
+    assert not record.is_misplaced(places[2], "10.0.0.3"), "only hearsay can be wrong"
+
+
+@pytest.mark.parametrize(("now", "is_loop"), [(9.5, True), (10.0, False)])
+def test_only_replacements_in_quick_succession_are_a_loop(peer, now, is_loop):
+    peer.record.replacements, peer.record.entered_again_at = 2, 10.0
+    successor = peer_record()
+    successor.count_replacement(peer.record, now)
+    assert (peer.record.replaced_often(now), successor.replacements) == (is_loop, 3 * is_loop)
+
+
+def test_a_number_is_taken_back_across_the_wrap(peer):
+    peer.record.sent = last = peer.record.peer_sequence.modulus(peer.record) - 1
+    assert peer.record.next_sequence() == 0
+    peer.record.take_back_sequence()
+    assert peer.record.sent == last

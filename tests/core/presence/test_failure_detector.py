@@ -203,3 +203,21 @@ def test_short_timeouts_work_with_the_other_defaults():
     assert [type(event) for event in rig.events()].count(Returned) == 2
     rig.run_for(1.1)
     assert rig.events()[-1] == Exit(peer.id, "peer1", "expired")
+
+
+def test_five_seconds_of_delay_are_a_sleep_but_not_twice_in_a_row(rig, peer):
+    on_late = rig.machine._membership.failure_detector.on_late
+    assert [on_late(late, now) for late, now in ((4.5, 105), (5.0, 110), (5.0, 119), (5.0, 120))] == [
+        False,
+        True,
+        False,
+        True,
+    ]
+
+
+@pytest.mark.parametrize(("silence", "is_doubted"), [(14.5, False), (15.0, True)])
+def test_a_test_connection_restores_trust_only_soon_after_the_last_message(rig, peer, silence, is_doubted):
+    detector = rig.machine._membership.failure_detector
+    detector.doubt_link(peer.record)
+    detector.trust_link(peer.record, rig.now + silence)
+    assert peer.record.doubted == is_doubted

@@ -1,11 +1,13 @@
 import pytest
 
-from tests.core.rig import Foreign, Rig
+from tests.core.rig import Foreign, Rig, names
 from zyre.config import Limits, Timing
-from zyre.core.effects import CloseLink, KeysChanged, OpenLink
+from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
+from zyre.core.effects import CloseLink, HelloFrom, KeysChanged, KeysComing, OpenLink
 from zyre.core.messaging.send_queue import Outcome
 from zyre.endpoint import Endpoint
 from zyre.events import Exit
+from zyre.wire import zre
 from zyre.wire.extensions import encode_extension
 from zyre.wire.security import key_rotation
 
@@ -135,3 +137,64 @@ def test_a_node_that_stops_sends_held_messages(peer, rig):
     rig.effects()
     rig.machine.stop(rig.now)
     assert "WHISPER" in [message.command for message in rig.sent()]
+
+
+OLD_KEY, NEW_KEY = "a" * 40, "b" * 40
+
+
+@pytest.mark.parametrize("does_answer", [True, False])
+def test_the_port_is_opened_again_when_all_peers_have_stopped_sending_or_had_time_to(rig, peer, does_answer):
+    slow = rig.ready(2, headers=EXTENSION_HEADERS)
+    rig.report(KeysComing())
+    assert rig.commands() == ["PARK", "PARK"]
+    peer.send(key_rotation.PARKED)
+    rig.run_for(1.5)
+    assert "Rebind" not in names(rig.effects())
+    if does_answer:
+        slow.send(key_rotation.PARKED)
+    else:
+        rig.run_for(0.5)
+    assert "Rebind" in names(rig.effects())
+    change_keys(rig)
+    assert rig.commands() == ["HELLO", "HELLO"]
+
+
+def secured_pair():
+    rig = Rig(extensions=("renewal", "incarnation"), public_key=OLD_KEY, incarnation=1)
+    return rig, rig.ready(headers=with_key(OLD_KEY))
+
+
+def with_key(key):
+    return {"X-ZYRE-EXT": "renewal incarnation", "X-ZYRE-INC": "0000000000000001 answer", PUBLIC_KEY_HEADER: key}
+
+
+def announce_key(peer, key):
+    peer.rig.machine.handshake.senders[zre.identity_frame(peer.id.octets)] = HelloFrom(
+        zre.identity_frame(peer.id.octets), peer.address, rekeyed=True
+    )
+    peer.hello(headers=with_key(key))
+
+
+def test_a_peer_that_changes_its_key_gets_the_held_messages_on_a_new_connection():
+    rig, peer = secured_pair()
+    peer.send(key_rotation.PARK)
+    whisper(rig, peer, b"held")
+    paused(peer)
+    assert rig.commands() == ["PAUSE", "PARKED"]
+    announce_key(peer, NEW_KEY)
+    assert rig.commands() == ["HELLO", "WHISPER"]
+    assert (peer.record.endpoint.key, peer.record.headers[PUBLIC_KEY_HEADER]) == (NEW_KEY, NEW_KEY)
+    announce_key(Foreign(rig, 2), OLD_KEY)
+    assert names(rig.events()) == ["Enter"]
+
+
+def test_beacons_have_the_new_key_only_after_all_connections_were_replaced():
+    rig, peer = secured_pair()
+    rig.run_for(1.0)
+    before = rig.beacons()[-1]
+    rig.report(KeysChanged(NEW_KEY, ""))
+    rig.run_for(1.0)
+    assert set(rig.beacons()) == {before}
+    paused(peer)
+    rig.run_for(1.0)
+    assert rig.beacons()[-1] != before

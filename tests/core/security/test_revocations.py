@@ -115,3 +115,11 @@ def test_malformed_messages_are_counted(rig):
     for message_id in (revocations.NOTICE, revocations.NOTED, revocations.BULLETIN):
         peer.send(message_id, b"")
     assert rig.count("frame_malformed") == 3
+
+
+def test_a_list_of_the_same_version_is_neither_announced_nor_sent_again(rig):
+    proven(rig)
+    peer = rig.ready(headers=EXTENSION_HEADERS)
+    proven(rig)
+    say(peer, revocations.NOTICE, 7)
+    assert rig.commands() == ["NOTED"]

@@ -1,7 +1,9 @@
 """Messages over a real pair of sockets: sizes, full buffers, acknowledgements, and the end of the connection."""
 
+import io
 import random
 import socket
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +13,7 @@ from zyre.engine.direct import streams
 from zyre.engine.direct.ciphers import AES_GCM
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
+from zyre.engine.direct.message_reader import MessageReader
 from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST
 from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.wire.direct_stream import ASK, HEADER, TWO_SIZES, encode
@@ -216,3 +219,53 @@ def test_the_stream_may_be_cut_anywhere(pair, seed):
         until(lambda: arrived.extend(other.reader.read()) or one.writer.flush())
     arrived += carry(one, other, len(sent) - len(arrived))
     assert arrived == [[IDENTITY, *frames] for frames in sent]
+
+
+@pytest.mark.parametrize("limits", [{"messages": 8}, {"octets": 800}])
+def test_a_sender_asks_after_each_quarter_of_its_window_and_goes_on_at_half(connect, limits):
+    one, other = connect(**limits)
+    with one.socket, other.socket:
+        asked = []
+        for _ in range(8):
+            assert one.send((b"", bytes(100)))
+            carry(one, other, 1)
+            asked.append(other.reader.take_duty() is ACKNOWLEDGE)
+        assert asked == [False, True] * 4
+        assert not one.send((b"", b""))
+        for one.reader.confirmed in (3, 4):
+            assert one.settle() == (one.reader.confirmed == 4)
+
+
+def test_messages_of_services_arrive_one_by_one(pair):
+    for frames in ((b"header", b"mark", b"content"), (b"header", b"", b"")):
+        assert pair[0].send(frames)
+        assert carry(*pair, 1) == [[IDENTITY, *frames]]
+
+
+def reader_of(*messages, longest=1 << 24):
+    """A reader of a socket in which these messages wait."""
+    wire = io.BytesIO(b"".join(encode(frames, 0) + b"".join(frames[1:]) for frames in messages))
+    stream = SimpleNamespace(recv=lambda size, flags: wire.read(size), recv_into=lambda view, *_: wire.readinto(view))
+    return MessageReader(stream, IDENTITY, longest)
+
+
+def test_a_stream_of_large_messages_gives_way_after_each_mebibyte():
+    reader = reader_of(*[(b"head", bytes(1 << 18))] * 12, longest=4 + (1 << 18))
+    assert [len(reader.read()) for _ in range(3)] == [4, 4, 4]
+
+
+@pytest.mark.parametrize("connect", ["encrypted"], indirect=True)
+@pytest.mark.parametrize(("progress", "is_stalled"), [(8191, True), (8192, False)])
+def test_records_that_only_trickle_in_count_as_withheld(pair, progress, is_stalled):
+    pair[0].expected, found = 1, []
+    for _ in range(4):
+        pair[0].reader.records.arrived += progress
+        found.append(pair[0].is_stalled(is_reading=True))
+    assert found == [False] * 3 + [is_stalled]
+
+
+@pytest.mark.parametrize("connect", ["encrypted"], indirect=True)
+def test_the_number_of_records_is_told_only_after_a_new_one(pair):
+    assert not pair[0].must_tell
+    pair[0].send((b"", b""))
+    assert pair[0].must_tell

@@ -1,15 +1,18 @@
 """Beacons are read at once on a quiet network, and in batches on a busy one."""
 
+import operator
 import socket
 import threading
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
-from tests.engine.helpers import close_engine
+from tests.engine.helpers import close_engine, instant_engine
 from tests.support.nodes import until
 from zyre.core.timers import NEVER
 from zyre.engine.background_thread import Engine
+from zyre.engine.discovery import beacon_reader
 from zyre.engine.discovery.beacon_reader import BeaconReception
 
 
@@ -104,3 +107,30 @@ def test_nothing_is_read_after_close(station):
     for _ in range(5):
         station.engine.call(lambda: None)
     assert not station.heard
+
+
+def reception_of(beacons, samples):
+    """A reception that has read its socket once, and the driver that got the beacons."""
+    driver, engine = Mock(), instant_engine()
+    made = BeaconReception(driver, threading.Lock(), 50, operator.call, samples=samples)
+    made.open(engine, Mock(descriptors=(7,), receive=lambda limit: [b"x"] * beacons))
+    engine.watch.call_args.args[1]()
+    return made, driver
+
+
+@pytest.mark.parametrize(("beacons", "does_pause"), [(1, False), (49, True), (50, False)])
+def test_many_beacons_cause_a_pause_unless_more_are_waiting(virtual, beacons, does_pause):
+    virtual(beacon_reader)
+    made, driver = reception_of(beacons, lambda: False)
+    made.catch_up()
+    assert driver.on_datagrams.call_count == 1 + does_pause
+
+
+def test_a_member_of_a_large_cluster_reads_every_two_seconds(virtual):
+    time, samples = virtual(beacon_reader), Mock(return_value=True)
+    made, driver = reception_of(1, samples)
+    made.read_now()
+    time.ring(made.alarm)
+    samples.return_value = False
+    time.ring(made.alarm)
+    assert (time.at, driver.on_datagrams.call_count, made.alarm.deadline) == (104.0, 3, NEVER)

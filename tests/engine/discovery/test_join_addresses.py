@@ -13,6 +13,7 @@ from zyre.engine.background_thread import shared_engine
 from zyre.engine.discovery import join_addresses
 from zyre.engine.discovery.join_addresses import JOIN_VARIABLE, SeedHost, SeedName, Seeds, SeedServices, parse_seeds
 from zyre.engine.network import dns_lookup
+from zyre.errors import InvalidEndpoint
 
 WORDS = {
     "10.0.0.7": SeedHost("10.0.0.7"),
@@ -226,3 +227,16 @@ def test_one_known_node_leads_to_five():
     with zyre.Node("seed", port=0) as seed, ExitStack() as stack:
         others = [stack.enter_context(zyre.Node(f"n{number}", port=0, join=[seed.endpoint])) for number in range(4)]
         until(lambda: all(len(node.peers) == 4 for node in (seed, *others)))
+
+
+@pytest.mark.parametrize("word", ["dns://a/b", "dns+srv://a[b"])
+def test_a_name_has_no_path_or_bracket(word):
+    with pytest.raises(InvalidEndpoint):
+        parse_seeds(word)
+
+
+def test_a_name_leads_to_at_most_64_endpoints(dns):
+    dns.answers["many"] = tuple(f"10.77.0.{number}" for number in range(1, 70))
+    with Followed(SeedName("many", 5)) as followed:
+        until(lambda: followed.endpoints and not followed.seeds._looking)
+        assert len(followed.endpoints) == 64

@@ -7,6 +7,7 @@ import stat
 import sys
 import threading
 import time
+from unittest.mock import Mock
 
 import pytest
 
@@ -14,7 +15,7 @@ import zyre
 from tests.support import network
 from tests.support.nodes import expect, until, unused_port
 from zyre.engine.discovery import known_peers
-from zyre.engine.discovery.known_peers import read_places, write_places
+from zyre.engine.discovery.known_peers import KnownPeers, read_places, write_places
 
 pytestmark = pytest.mark.lan
 
@@ -182,3 +183,17 @@ def test_an_unwritable_file_does_not_disturb_the_node(tmp_path):
         expect(two, zyre.Enter)
     with pytest.raises(zyre.InvalidConfig, match="remember"):
         zyre.Node(remember=7)
+
+
+def test_addresses_are_saved_every_five_seconds_and_tried_a_second_after_a_move(virtual, tmp_path, monkeypatch):
+    time, jobs = virtual(known_peers), []
+    monkeypatch.setattr(KnownPeers, "_in_background", lambda self, job: jobs.append((time.at, job.__name__)))
+    known = KnownPeers(tmp_path / "peers", Mock())
+    known.open()
+    time.ring(known.alarm)
+    for _ in range(2):
+        known.try_again(("10.77.0.1",))
+        time.ring(known.alarm)
+    known.close()
+    assert [at for at, job in jobs if job == "_save"] == [105.0, 111.0, 111.0]
+    assert [at for at, job in jobs if job != "_save"] == [100.0, 106.0]

@@ -9,8 +9,10 @@ import pytest
 import zyre
 from tests.support.nodes import until
 from zyre.core.own_addresses import Interface
+from zyre.engine.discovery import beacon_sockets
 from zyre.engine.discovery.beacon_sockets import BeaconSockets
 from zyre.engine.discovery.udp import UdpSockets
+from zyre.wire.discovery.knock import KNOCK_START
 
 pytestmark = pytest.mark.lan
 
@@ -117,3 +119,21 @@ def test_a_port_in_exclusive_use_raises_an_error():
         with pytest.raises(zyre.AddressInUse) as caught:
             UdpSockets(port, [LO])
         assert caught.value.endpoint == f"udp://*:{port}"
+
+
+def test_closed_sockets_are_replaced_with_backoff_and_counted(virtual, port):
+    time = virtual(beacon_sockets)
+    with closing(BeaconSockets(port, [LO])) as sockets:
+        for time.at, is_replaced in ((100.0, True), (100.5, False), (101.0, True), (102.5, False), (103.0, True)):
+            sockets._broadcast.receiver.close()
+            sockets.receive(1)
+            assert sockets.mend() == is_replaced
+        assert sockets.failed == 5 + 3, "the reads and the replacements"
+
+
+def test_knocks_are_taken_out_of_the_beacons(port):
+    knock, ordinary, knocks = (KNOCK_START, ("127.0.0.1", 1)), (beacon(b"x"), ("127.0.0.1", 1)), []
+    with closing(BeaconSockets(port, [LO])) as sockets:
+        sockets.on_knocks = knocks.extend
+        sockets.passed_on.extend([knock, ordinary])
+        assert (sockets.receive(10), knocks) == ([ordinary], [knock])

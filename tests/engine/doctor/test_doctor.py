@@ -1,13 +1,16 @@
 """The facts that the doctor gathers on real sockets, and a complete diagnosis."""
 
 import asyncio
+import errno
 import math
 import os
+import selectors
 import socket
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
+from unittest.mock import Mock
 
 import pytest
 
@@ -15,6 +18,7 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE, tolerance
+from zyre.core.own_addresses import Interface
 from zyre.engine.doctor import doctor, examination
 from zyre.engine.doctor.doctor import Heard, NetworkFacts, Reach, listen, reach
 from zyre.engine.network.interfaces import consider_interfaces, has_carrier, list_interfaces
@@ -185,3 +189,37 @@ def test_beyond_the_descriptors_that_select_accepts():
         for descriptor in taken:
             os.close(descriptor)
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+
+
+def test_only_changes_of_ports_and_owners_in_the_own_cluster_are_noted():
+    facts, one, two = NetworkFacts(5670, 0.0), b"1" * 16, b"2" * 16
+    for beacon in (Beacon(one, 5), Beacon(one, 5), Beacon(two, 5), Beacon(one, 6)):
+        doctor._read_datagram(Mock(recvfrom=Mock(return_value=(encode_beacon(beacon), ("10.77.0.2", 1)))), facts, set())
+    assert (facts.ports[one], facts.owners["10.77.0.2", 5]) == ([5, 6], [one, two])
+
+
+@pytest.mark.parametrize(("code", "reason"), [(errno.EPERM, "firewall"), (errno.ENETDOWN, os.strerror(errno.ENETDOWN))])
+def test_a_probe_that_cannot_be_sent_has_a_reason(code, reason, monkeypatch):
+    monkeypatch.setattr(doctor, "_udp_socket", Mock(side_effect=OSError(code, "")))
+    assert reason in doctor._send_probes(Interface("lo", "127.0.0.1", 8), 5, b"")
+
+
+def test_the_doctor_waits_for_the_next_beacon_of_a_node_that_it_has_heard(virtual, monkeypatch):
+    time = virtual(examination)
+    monkeypatch.setattr(examination, "_known_to", lambda host: {})
+    examination._peers_of(Mock(), NetworkFacts(5670, 0.0, heard={Heard(bytes(16), "10.77.0.2", 5)}))
+    assert time.at == pytest.approx(102.5, abs=0.06)
+
+
+def test_listening_and_connecting_wait_for_their_time(virtual, port, listener, monkeypatch):
+    virtual(doctor)
+    waits = []
+
+    class Selector(selectors.DefaultSelector):
+        def select(self, timeout):
+            waits.append(timeout)
+
+    monkeypatch.setattr(selectors, "DefaultSelector", Selector)
+    listen(NetworkFacts(port, 2.0))
+    doctor.reach([f"tcp://127.0.0.1:{listener.getsockname()[1]}"], 3.0)
+    assert waits == [2.0, 3.0]

@@ -1,6 +1,7 @@
 """Nodes that find each other by gossip, on real sockets."""
 
 import time
+from unittest.mock import Mock
 
 import pytest
 
@@ -212,3 +213,14 @@ def test_secured_nodes_meet_through_a_hub_without_encryption():
             node.gossip_connect(endpoint, encrypted=False)
         assert expect(a, Enter).headers["X-PUBLICKEY"] == b.public_key
         assert expect(b, Enter).headers["X-PUBLICKEY"] == a.public_key
+
+
+def test_the_hub_of_a_node_pauses_resumes_and_follows_new_keys_until_it_is_closed(port, monkeypatch):
+    monkeypatch.setattr(GossipHost, "listen_anew", listen_anew := Mock())
+    with zyre.Node(port=0, interface="lo", gossip_bind=f"tcp://127.0.0.1:{port}") as node:
+        gossip = node._host.gossip
+        for step, is_running in ((gossip.pause, False), (gossip.resume, True), (node.stop, False)):
+            step()
+            listen_anew.reset_mock()
+            gossip._on_keys()
+            assert gossip.running == listen_anew.called == is_running

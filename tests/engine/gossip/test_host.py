@@ -1,15 +1,20 @@
 import threading
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, closing
+from unittest.mock import Mock
 
 import pytest
 
+from tests.engine.helpers import VirtualTime
 from tests.support.gossip import until
 from tests.support.patience import PATIENCE
 from zyre import Gossip
 from zyre.config import GossipConfig
 from zyre.core.gossip.machine import GossipMachine
 from zyre.core.host import Closed
+from zyre.engine.gossip import host
 from zyre.engine.gossip.host import GossipHost
+from zyre.engine.gossip.settings_file import is_typed
 from zyre.engine.network import dns_lookup
 
 
@@ -75,3 +80,44 @@ def test_a_hub_is_found_at_any_address_of_its_host_name_while_another_name_block
         a.publish("k", "v")
         assert hub.recv(PATIENCE).key == "k"
         go_on.set()
+
+
+@pytest.fixture
+def service():
+    with closing(GossipHost("service", GossipConfig(unread=2))) as made:
+        yield made
+
+
+def publish(service, key):
+    service.step("publish", lambda machine, now: machine.publish(key, "v", now, lasting=True))
+    service._engine.call(lambda: None)
+
+
+def test_changes_beyond_the_unread_limit_are_counted_and_versions_are_the_time_of_day(service):
+    for key in "abc":
+        publish(service, key)
+    until(lambda: service.dropped == 1)
+    assert service._machine.table.get("c").stamp.version / 1000 == pytest.approx(time.time(), abs=PATIENCE)
+
+
+def test_a_flush_waits_for_a_hub_until_its_timeout(service, port, monkeypatch):
+    monkeypatch.setattr(host, "time", virtual := VirtualTime())
+    monkeypatch.setattr(host, "FLUSH_PAUSE", 0.25)
+    service.step("connect", lambda machine, now: machine.connect(f"tcp://127.0.0.1:{port}", now))
+    publish(service, "k")
+    service.flush(1.0)
+    assert virtual.at == 101.0
+
+
+@pytest.mark.parametrize(("outcomes", "attempts"), [([False, True], 2), ([False] * 9, 3)])
+def test_an_address_in_use_is_bound_again_a_limited_number_of_times(service, outcomes, attempts, monkeypatch):
+    monkeypatch.setattr(service._sockets, "listen_anew", bind := Mock(side_effect=outcomes))
+    monkeypatch.setattr(service, "listen_anew", service._listen_anew)
+    service.listen_anew(2)
+    assert bind.call_count == attempts
+
+
+def test_a_file_is_typed_only_if_it_exists(tmp_path):
+    assert not is_typed(tmp_path / "settings")
+    (tmp_path / "settings").write_text("server\n")
+    assert is_typed(tmp_path / "settings")

@@ -1,11 +1,13 @@
 """Network changes: real interfaces of a private network are added and removed."""
 
+import errno
 import sys
 from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.engine.helpers import instant_engine
 from tests.support import network
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
@@ -71,3 +73,12 @@ def test_a_node_notices_a_change_at_once(interface):
         network.delete_address(interface, "10.79.9.1/24")
         while "10.79.9.1" not in expect(node, zyre.NetworkChanged).vanished:
             pass
+
+
+def test_lost_notices_count_as_changes_which_are_told_at_most_five_times_a_second(virtual):
+    time, news = virtual(changes), NetworkChanges(instant_engine())
+    news._socket = Mock(recv=Mock(side_effect=OSError(errno.ENOBUFS, "")))
+    for at in (100.02, 100.22):
+        news._on_readable()
+        time.ring(news._alarm)
+        assert (time.at, news.running) == (pytest.approx(at), True)

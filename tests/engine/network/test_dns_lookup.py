@@ -143,3 +143,17 @@ def test_names_that_are_known_later_lead_to_one_connection_each(monkeypatch):
         addresses |= {name: (address,) for name, address in places.items()}
         entered = [node.recv(PATIENCE), node.recv(PATIENCE)]
         assert {event.name for event in entered if isinstance(event, zyre.Enter)} == set(places)
+
+
+def test_the_turns_of_the_last_endpoints_are_remembered(monkeypatch):
+    monkeypatch.setattr(dns_lookup, "_MOST_ENDPOINTS", 2)
+    choice, addresses = dns_lookup.AddressChoice(), ("::1", "10.77.0.1")
+    assert [addresses.index(choice.next(endpoint, addresses)) for endpoint in "abacb"] == [0, 0, 1, 0, 0]
+
+
+def test_only_a_limited_number_of_names_waits_for_a_thread(monkeypatch):
+    monkeypatch.setattr(dns_lookup, "_MOST_THREADS", 0)
+    look_ups = dns_lookup._LookUps()
+    for number in range(1100):
+        look_ups.add(f"{number}.invalid", print)
+    assert len(look_ups._queue) == 1024

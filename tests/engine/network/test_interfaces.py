@@ -1,6 +1,7 @@
 """Which interfaces a node uses."""
 
 import errno
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +13,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.network.interfaces import (
     INTERFACE_VARIABLE,
     ChoiceReason,
+    _interface,
     beacon_interfaces,
     choose_interfaces,
     choose_within,
@@ -203,3 +205,22 @@ def test_networks_of_containers_are_recognised(tmp_path, monkeypatch):
     (tmp_path / "veth2").mkdir()
     names = ("eth0", "docker0", "veth1", "br0", "nothing")
     assert [name for name in names if is_internal(name)] == ["docker0", "veth1"]
+
+
+def test_the_smallest_network_with_a_broadcast_has_four_addresses():
+    assert [_interface("eth0", "10.0.0.1", prefix).broadcast for prefix in (30, 31)] == ["10.0.0.3", None]
+
+
+def test_a_global_ipv6_address_is_no_interface():
+    assert _interface("eth0", ("fd00::1", 0, 0), 64) is None
+
+
+def test_an_interface_with_a_broadcast_comes_first(monkeypatch):
+    adapters = [
+        SimpleNamespace(
+            name=name, nice_name=name, ips=[SimpleNamespace(ip="10.0.0.1", network_prefix=prefix, nice_name=name)]
+        )
+        for name, prefix in (("tun0", 32), ("eth0", 24))
+    ]
+    monkeypatch.setattr("ifaddr.get_adapters", lambda: adapters)
+    assert [one.name for one in list_interfaces()] == ["eth0", "tun0"]

@@ -5,15 +5,19 @@ import threading
 from contextlib import contextmanager
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.engine.helpers import instant_engine
 from tests.peers.harness import ReferencePeer, unused_port
 from tests.support.nodes import drain, expect, in_threads, meeting, until
 from tests.support.patience import PATIENCE
 from zyre import Join, Limits, NodeConfig, Timing, Whisper
 from zyre.core.effects import Pressure
+from zyre.core.timers import NEVER
+from zyre.engine.receiving import backpressure
 from zyre.engine.receiving.backpressure import Backpressure, kept_behind, one_of_each
 
 pytestmark = pytest.mark.lan
@@ -232,3 +236,49 @@ def test_a_sip_reads_one_message_of_each_peer():
     assert len(of(*(bytes([number]) for number in range(50)))) == 10
     assert len(one_of_each(lambda limit: [[bytes(60), b""]], 10, 100)) == 2
     assert len(one_of_each(lambda limit: [[bytes([0]), bytes(1000)]], 10, 100)) == 1
+
+
+def flooded(messages, largest=1, **config):
+    """The backpressure of a node with unread messages, and its calls. The queue has room for 70, and 10 in reserve."""
+    limits, calls = Limits(mailbox_messages=80, mailbox_bytes=160_000, inbox_messages=10), Mock()
+    made = backpressure.Backpressure(
+        NodeConfig(limits=limits, **config), print, calls.read_on, calls.sip, calls.tell, lambda sender: False
+    )
+    made.engine = instant_engine()
+    for _ in range(messages):
+        made.event_queue.put([Whisper(zyre.PeerId("1" * 32), "peer", (b"",))])
+    made.look([[b"sender", bytes(largest)]])
+    return made, calls
+
+
+def test_the_reserve_is_spread_over_the_patience_and_then_messages_are_dropped(virtual):
+    time = virtual(backpressure)
+    made, calls = flooded(75)
+    assert (made.paused, made.alarm.deadline) == (True, 100.5)
+    time.ring(made.alarm)
+    assert (calls.sip.call_count, made.alarm.deadline) == (1, 100.52)
+    made.event_queue.get_nowait()
+    time.at = 101.0
+    made.alarm.ring()
+    assert (made.paused, made.event_queue.shedding, calls.read_on.call_count) == (False, True, 1)
+
+
+def test_a_program_is_asleep_after_a_whole_second_without_reading(virtual):
+    time = virtual(backpressure)
+    made, calls = flooded(50)
+    assert not made.paused
+    made.event_queue.get_nowait()
+    for at, is_asleep in ((101.0, False), (102.0, True)):
+        time.ring(made.alarm)
+        assert (time.at, calls.tell.call_args.args) == (at, (Pressure(True, is_asleep),))
+    assert flooded(50, when_full="drop_oldest")[0].alarm.deadline == NEVER
+
+
+@pytest.mark.parametrize(("largest", "is_paused"), [(1000, True), (1001, False)])
+def test_reading_goes_on_if_libzmq_would_hold_too_many_bytes(largest, is_paused):
+    assert flooded(75, largest)[0].paused == is_paused
+
+
+def test_a_sip_ends_at_its_limit_of_bytes():
+    senders = iter([b"a", b"b", b"c"])
+    assert len(backpressure.one_of_each(lambda limit: [[next(senders), bytes(9)]], 3, 20)) == 2

@@ -11,11 +11,15 @@ import pytest
 
 from tests.support.nodes import in_threads, repeat, until
 from tests.support.patience import PATIENCE
+from zyre import large_content
 from zyre.config import Limits
 from zyre.core.host import Closed, Empty
+from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.engine.receiving.event_queue import EventQueue
-from zyre.events import DurableWhisper, Enter, Leave, ReliableWhisper, Shout, Whisper
+from zyre.engine.receiving.event_sizes import BATCH, FRAME, MESSAGE, measure, weight_of
+from zyre.events import DurableWhisper, Enter, Evasive, Join, Leave, ReliableWhisper, Shout, Whisper
 from zyre.identity import PeerId
+from zyre.wire.bundle import Bundle
 
 PEER = PeerId("0" * 32)
 
@@ -525,3 +529,36 @@ def test_many_readers_get_each_durable_message_once_and_in_order():
     in_threads(*[reader] * 4)
     assert sorted(read) == list(range(500))
     assert [event.number for event in taken] == list(range(500))
+
+
+def test_a_message_takes_the_same_memory_in_each_form():
+    body = bytes(1000)
+    plain, large = Whisper(PEER, "peer", (body,)), large_content.Whisper(PEER, "peer", [memoryview(body)])
+    assert measure([plain]) == measure([large]) == (1, 1000 + FRAME + MESSAGE + BATCH)
+    for item in (plain, large, ReceivedBundle(PEER, "peer", Bundle("", 1, 1, body, 1000))):
+        box = event_queue()
+        box.put([item])
+        assert box._bytes == weight_of(plain)
+
+
+@pytest.mark.parametrize(
+    ("weight", "is_full", "reserve"), [(59_999, False, 0.0), (60_000, True, 0.0), (65_000, True, 0.5)]
+)
+def test_the_reserve_of_bytes_begins_where_the_queue_is_full(weight, is_full, reserve):
+    box = event_queue(mailbox_bytes=80_000)
+    box.put([whisper(size=weight - weight_of(whisper(size=0)))])
+    assert (box.full, box.reserve_used) == (is_full, reserve)
+
+
+def test_only_outdated_events_are_removed_from_a_long_queue(monkeypatch):
+    monkeypatch.setattr("zyre.engine.receiving.event_queue._MANY_BATCHES", 2)
+    box = event_queue()
+    for event in (enter(), Join(PEER, "peer", "G"), Leave(PEER, "peer", "G"), whisper(), Evasive(PEER, "peer")):
+        box.put([event])
+    assert list(map(type, take_all(box)))[-2:] == [Whisper, Evasive]
+
+
+def test_a_whisper_skips_only_an_empty_queue(box):
+    box.hand_over(whisper(1))
+    box.hand_over(whisper(2))
+    assert (box.handed, take_all(box)) == (whisper(1), [whisper(2)])

@@ -9,10 +9,13 @@ from unittest.mock import Mock
 import pytest
 
 import zyre
+from tests.core.rig import Rig
 from tests.support.nodes import expect, meeting
 from zyre.core.messaging.bundles import ReceivedBundle
-from zyre.engine.receiving import recent_warnings
+from zyre.engine.receiving import flight_recorder, recent_warnings
+from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.flight_recorder import FlightRecorder, LargeMessage, Skipped
+from zyre.wire.bundle import Bundle
 
 
 def history(node):
@@ -110,3 +113,88 @@ def test_a_long_flood_leaves_more_than_a_minute(monkeypatch):
     assert entries[-1][1][0].content == (b"slow",)
     assert sum(part.weight for part in recorder._segments) <= 16 << 20
     assert not [time for (time, _), (later, _) in pairwise(entries) if later - time > 1.0 and later < 300.0]
+
+
+PEER = zyre.PeerId("1" * 32)
+#: With this memory, a segment and a burst have room for four messages of 750 bytes.
+MEMORY = 64_000
+
+
+@pytest.fixture
+def recorder(virtual, monkeypatch):
+    """The only recorder of its process, without a node."""
+    virtual(flight_recorder)
+    monkeypatch.setattr(flight_recorder, "_open", {})
+    monkeypatch.setattr(flight_recorder, "_MEMORY", MEMORY)
+    return FlightRecorder(threading.Lock(), SimpleNamespace(now=100.0, machine=Rig().machine, roster=()), print)
+
+
+def kept(recorder):
+    return [item for part in recorder.history(0.0) for _, items in part.entries for item in items]
+
+
+def whisper(size):
+    return zyre.Whisper(PEER, "peer", (bytes(size),))
+
+
+def bundle(size):
+    return ReceivedBundle(PEER, "peer", Bundle("", 1, 1, bytes(size), size))
+
+
+WAYS = {
+    "alone": lambda recorder, size: recorder.add([whisper(size)], 1, size),
+    "unmeasured": lambda recorder, size: recorder.add([whisper(size)], 0, 0),
+    "bundle": lambda recorder, size: recorder.add_bundles([bundle(size)], 1),
+    "unmeasured bundle": lambda recorder, size: recorder.add([bundle(size)], 0, 0),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_after_a_burst_messages_are_only_counted_for_a_moment(recorder, way):
+    assert (recorder.is_first, recorder.alarm.deadline) == (True, 130.0)
+    for now in [100.0] * 5 + [100.04]:
+        recorder.driver.now = now
+        WAYS[way](recorder, 750)
+    assert len(recorder.history(0.0)) == 1
+    recorder.driver.now = 100.05
+    WAYS[way](recorder, 750)
+    assert [item if isinstance(item, Skipped) else "kept" for item in kept(recorder)] == [
+        *["kept"] * 4,
+        Skipped(2),
+        "kept",
+    ]
+    assert [len(recorder.history(since)) for since in (100.0, 100.05)] == [2, 1]
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("excess", [0, 1])
+def test_a_large_message_is_cut_and_a_large_bundle_is_counted(recorder, way, excess):
+    recorder._most = 1 << 30
+    largest, kinds = (65536, (ReceivedBundle, Skipped)) if "bundle" in way else (16384, (zyre.Whisper, LargeMessage))
+    WAYS[way](recorder, largest + excess)
+    assert list(map(type, kept(recorder))) == [kinds[excess]]
+
+
+def test_headers_count_as_memory_and_old_segments_go_after_ten_minutes(recorder):
+    for now in (110.0, 710.0, 711.0):
+        assert recorder.history(0.0)[0].started == 100.0
+        recorder.driver.now = now
+        recorder.add([zyre.Enter(PEER, "peer", "", {"n" * 2000: "v" * 2000})], 0, 0)
+    assert [part.started for part in recorder.history(0.0)] == [110.0, 710.0, 711.0]
+
+
+def test_while_the_recorder_pauses_its_queue_still_gives_it_events_about_peers(recorder):
+    queue, join = EventQueue(zyre.Limits(), print), zyre.Join(PEER, "peer", "G")
+    queue.flight_recorder, recorder.paused_until = recorder, 101.0
+    queue.put([join])
+    recorder.driver.now = 101.0
+    queue.put([whisper(1)])
+    queue.shedding = True
+    queue.put([bundle(1)])
+    assert (list(map(type, kept(recorder))), len(queue)) == ([zyre.Join, zyre.Whisper, ReceivedBundle], 2)
+
+
+def test_a_log_record_below_a_warning_is_not_kept(recorder):
+    for level in (logging.INFO, None):
+        logging.getLogRecordFactory()("recorder.calm", level, "", 0, "fine", (), None)
+    assert "recorder.calm" not in {line.logger for line in recent_warnings.lines}

@@ -153,3 +153,10 @@ def test_a_closed_queue_still_has_the_events_that_were_due(clock):
     assert text_of(queue.get_nowait()) == "due"
     with pytest.raises(Closed):
         queue.get_nowait()
+
+
+def test_a_reader_wakes_just_before_an_event_also_after_a_jump_of_the_clock(clock):
+    queue = queue_with(lambda: clock.now)
+    queue.hold(101.0, whisper("later"))
+    queue.held.move(2.0)
+    assert queue.held.patience() == pytest.approx(2.996)

@@ -2,19 +2,25 @@
 
 import os
 import signal
+import socket
 import threading
 import time
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.engine.helpers import instant_engine
 from tests.peers.harness import unused_port
 from tests.support.nodes import in_threads, meeting, until
 from tests.support.patience import PATIENCE, tolerance
+from zyre.core.host import Empty
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.receiving import inbox_reader
+from zyre.engine.receiving.event_queue import EventQueue
+from zyre.engine.receiving.held_events import HeldEvents
 from zyre.engine.receiving.inbox_reader import InboxReader
 
 pytestmark = pytest.mark.skipif(
@@ -156,3 +162,91 @@ def test_a_thread_without_an_event_loop_does_not_take_the_lock(monkeypatch):
         monkeypatch.setattr(inbox_reader, "watch_in_running_loop", lambda *arguments: tried.append(arguments))
         alice._host.attend()
         assert tried == []
+
+
+class Station:
+    """A reader of a socket pair in virtual time. Each byte is a message, and a wait takes all its time."""
+
+    def __init__(self, time, inbox, mouth):
+        self.time, self.inbox, self.mouth, self.waits, self.limits = time, inbox, mouth, [], []
+        self.queue, self.engine = EventQueue(zyre.Limits(), print), instant_engine()
+        self.reader = InboxReader(self.queue, self.take_in, lambda: False, 10, before_wait=lambda: None)
+        self.reader.open(self.engine, inbox.fileno(), lambda: False)
+
+    def take_in(self, limit):
+        self.limits.append(limit)
+        with suppress(BlockingIOError):
+            return len(self.inbox.recv(limit))
+        return 0
+
+    def wait(self, poll, milliseconds):
+        self.waits.append(milliseconds)
+        if not (ready := poll(0)):
+            self.time.sleep(int(milliseconds - 1) / 1000)
+        return ready
+
+    def read(self, **place):
+        return self.reader.read_for(Mock(**place), 1 / 64)
+
+
+@pytest.fixture
+def station(virtual, monkeypatch):
+    inbox, mouth = socket.socketpair()
+    with inbox, mouth:
+        inbox.setblocking(False)
+        made = Station(virtual(inbox_reader), inbox, mouth)
+        monkeypatch.setattr(inbox_reader, "interruptible", made.wait)
+        yield made
+        made.reader.close()
+        made.reader.release()
+
+
+def test_a_thread_of_a_service_waits_only_if_nothing_is_there(station):
+    station.mouth.send(b"x")
+    assert (station.read(), station.read(park=lambda waker: False), station.waits) == (True, True, [])
+    assert (station.read(), station.waits) == (False, [1000 / 64 + 1]), "rounded up"
+    assert station.read(park=lambda waker: waker() or True), "its service has woken it"
+    with station.reader.reading:
+        assert station.read() is None
+
+
+def test_the_engine_stays_away_longer_while_a_thread_comes_back_to_read(station):
+    alarm, time = station.reader.alarm, station.time
+    station.read()
+    for lease in (0.01, 0.02, 0.04, 0.08, 0.08):
+        assert alarm.deadline == time.at + lease
+        station.read(park=lambda waker: False)
+        time.ring(alarm)
+    assert (station.engine.unwatch.call_count, station.engine.watch.call_count) == (1, 1)
+    station.reader.end_lease()
+    assert (station.engine.watch.call_count, alarm.deadline) == (2, time.at + 0.01)
+
+
+def test_the_engine_reads_again_at_once_if_another_reader_waits(station):
+    station.queue.park(print)
+    station.read()
+    assert station.engine.watch.call_count == 2
+
+
+def test_a_reader_waits_for_its_timeout_and_no_longer(station, monkeypatch):
+    monkeypatch.setattr(inbox_reader, "first_piece", lambda thread: 60.0)
+    with pytest.raises(Empty):
+        station.reader.get(0.5)
+    assert station.waits == [501]
+    monkeypatch.setattr(station.queue, "get", lambda timeout: timeout)
+    with station.reader.reading:
+        assert station.reader.get(0.5) == 0.5
+
+
+def test_the_wait_of_a_reader_ends_just_before_a_held_event(station, monkeypatch):
+    monkeypatch.setattr(inbox_reader, "first_piece", lambda thread: 60.0)
+    monkeypatch.setattr(inbox_reader, "interruptible", lambda poll, limit: station.time.sleep((limit + 5) / 1000))
+    station.queue.held = HeldEvents(station.time.now)
+    station.queue.hold(101.0, event := zyre.Whisper(zyre.PeerId("1" * 32), "peer", ()))
+    assert (station.reader.get(5.0), station.time.at) == (event, pytest.approx(101.001))
+
+
+async def test_a_task_skips_most_attempts_after_one_in_vain(station):
+    assert [station.reader.read_now() for _ in range(17)] == [None] * 17
+    assert (len(station.limits), station.reader.alarm.deadline) == (2, 100.01)
+    station.reader.close()

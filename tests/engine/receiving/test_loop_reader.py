@@ -16,7 +16,7 @@ from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
 from zyre import AsyncNode, Enter, Event, Whisper
 from zyre.engine.receiving import loop_reader
-from zyre.engine.receiving.loop_reader import watch_in_running_loop
+from zyre.engine.receiving.loop_reader import is_loop_running, watch_in_running_loop
 
 pytestmark = pytest.mark.lan
 
@@ -232,3 +232,7 @@ async def test_the_loop_reads_again_if_there_is_more():
     await asyncio.sleep(0)
     os.close(reader)
     os.close(writer)
+
+
+def test_a_thread_without_an_event_loop_is_recognised():
+    assert not is_loop_running()

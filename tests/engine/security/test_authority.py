@@ -4,13 +4,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import zyre
 from tests.support.clusters import LabCluster
+from zyre.engine.clock import EARLIEST
 from zyre.engine.security import authority
 from zyre.engine.security.authority import Authority, check_member_name, load_member, new_request, save_revoked
 from zyre.engine.security.certificate_files import load_certificate, save_certificate
 from zyre.engine.storage.zplfile import save_zpl
 from zyre.errors import InvalidConfig, InvalidKey
 from zyre.security.certificate import Certificate
+from zyre.security.credential import credential_of
 from zyre.security.revocation import Revocations
 
 
@@ -213,3 +216,20 @@ def test_no_certificate_is_issued_with_a_clock_that_is_years_behind(lab, monkeyp
     monkeypatch.setattr(authority.time, "time", lambda: 3600.0)
     with pytest.raises(InvalidConfig, match="set the clock first"):
         lab.member("alice")
+
+
+def test_a_renewal_is_later_than_the_certificate_that_it_replaces(lab, virtual):
+    virtual(authority).at = EARLIEST
+    first, second = (credential_of(lab.authority.issue(new_request("alice"), days=1, renew=True)) for _ in range(2))
+    assert (second.issued - first.issued, second.expires - second.issued) == (1, 86400)
+
+
+def test_a_damaged_certificate_stops_only_the_revocation_of_its_member(lab, monkeypatch):
+    monkeypatch.setattr(authority, "MOST_REVOKED", 1)
+    for name in ("alice", "bob"):
+        lab.member(name)
+    damaged = lab.authority.directory / authority.ISSUED_FOLDER / "bob.cert"
+    damaged.write_text(damaged.read_text().replace("bob", "bib"))
+    with pytest.raises(zyre.InvalidConfig, match="damaged"):
+        lab.authority.revoke("bob")
+    assert len(lab.authority.revoke("alice")) == 1

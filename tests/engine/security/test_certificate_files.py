@@ -145,3 +145,21 @@ def test_former_certificates_in_a_subdirectory_have_no_priority(tmp_path):
     for name in ("former/zoe.1.cert", "zoe.cert"):
         save_certificate(Certificate(PUBLIC, None, {"name": name}), tmp_path / name)
     assert CertificateStore(tmp_path).look()[PUBLIC].metadata["name"] == "zoe.cert"
+
+
+@pytest.mark.parametrize(("code", "known", "warnings"), [(errno.EIO, 2, 0), (errno.EMFILE, 0, 1)])
+def test_a_bad_sector_costs_one_certificate_and_a_lack_of_descriptors_postpones_all(
+    tmp_path, code, known, warnings, monkeypatch, caplog
+):
+    store, load = CertificateStore(tmp_path), certificate_files.load_zpl
+    for name in "abc":
+        save_certificate(new_certificate().public, tmp_path / f"{name}.cert")
+
+    def fail_once(name):
+        if name.endswith("b.cert"):
+            raise OSError(code, "")
+        return load(name)
+
+    monkeypatch.setattr(certificate_files, "load_zpl", fail_once)
+    assert [len(store.look()) for _ in range(3)] == [known] * 3
+    assert caplog.text.count("cannot be read now") == warnings

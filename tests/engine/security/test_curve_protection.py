@@ -1,5 +1,7 @@
 """Nodes with certificates on real sockets: which peers are admitted, and how refusals are reported."""
 
+from unittest.mock import Mock
+
 import pytest
 import zmq
 
@@ -9,9 +11,11 @@ from tests.peers import raw
 from tests.support.nodes import drain, expect, maker, until
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import shared_engine
-from zyre.engine.security.certificate_files import new_pair
+from zyre.engine.security import curve_protection
+from zyre.engine.security.certificate_files import new_pair, save_certificate
 from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.engine.security.zap_handler import shared_zap_handler
+from zyre.security.access_rules import Access
 
 pytestmark = pytest.mark.lan
 
@@ -253,3 +257,24 @@ def test_the_secret_appears_in_no_output(nodes, tmp_path):
     assert certificate.secret_key.encode() not in journal
     shown = repr([one, certificate, one._protection, vars(one._protection)])
     assert certificate.secret_key not in shown
+
+
+def test_peers_are_judged_again_only_when_the_folder_of_certificates_changes(virtual, tmp_path, monkeypatch):
+    time, friend = virtual(curve_protection), zyre.new_certificate()
+    monkeypatch.setattr(curve_protection, "shared_zap_handler", Mock())
+    protection = CertificateProtection(zyre.new_certificate(), Access(certificates="*"))
+    protection.use(Access(certificates=str(tmp_path)))
+    protection.guard_inbox(Mock(), "domain")
+    protection.judge_again = Mock()
+    time.ring(protection.alarm)
+    assert not protection.judge_again.called
+    save_certificate(friend.public, tmp_path / "friend.cert")
+    time.ring(protection.alarm)
+    assert (time.at, protection.judge_again.call_count) == (104.0, 1)
+
+
+def test_an_endpoint_without_a_key_is_refused_for_that_reason():
+    protection = CertificateProtection(zyre.new_certificate(), Access(certificates="*", deny=["10.77.0.9"]))
+    protection.refuse = Mock()
+    assert not protection.guard_link(Mock(), Endpoint("tcp", "10.77.0.9", 5))
+    protection.refuse.assert_called_once_with("unknown key", "10.77.0.9")

@@ -1,9 +1,11 @@
 """Enrolment within one process: right codes, wrong codes, and what an eavesdropper sees."""
 
 import asyncio
+import socket
 import struct
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -13,7 +15,8 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 from zyre.core.own_addresses import Interface
-from zyre.engine.security.authority import load_member, save_revoked
+from zyre.engine.security import enrolling, inviting
+from zyre.engine.security.authority import load_member, new_request, save_revoked
 from zyre.engine.security.enrolling import enroll, find_invitation
 from zyre.engine.security.enrolment import (
     EnrolmentFailed,
@@ -23,6 +26,7 @@ from zyre.engine.security.enrolment import (
 )
 from zyre.engine.security.inviting import TRIES, Invitation
 from zyre.errors import DecodeError
+from zyre.security.keys import encode_key
 
 pytestmark = pytest.mark.lan
 
@@ -238,3 +242,55 @@ def test_announcements():
     assert read_announcement(encode_announcement(7, 5670)) == (7, 5670)
     assert read_announcement(b"ZRE\x01abc") is None
     assert read_announcement(b"ZYI\x01") is None
+
+
+async def test_an_invitation_is_found_by_its_number_among_other_broadcasts(lab, port):
+    invitation = Invitation(lab.authority)
+    tcp = await invitation.listen(port)
+    finding = asyncio.create_task(find_invitation(int(invitation.code.partition("-")[0]), port, PATIENCE))
+    await asyncio.sleep(0)
+    inviting._broadcast(HERE[0], b"something else", port)
+    waiting = asyncio.create_task(invitation.wait(HERE, port, PATIENCE))
+    assert await finding == ("10.77.0.1", tcp)
+    waiting.cancel()
+    await asyncio.gather(waiting, return_exceptions=True)
+    invitation.close()
+    with pytest.raises(zyre.NetworkError, match=r"cannot be reached: .*\d"):
+        await enroll(invitation.code, "new", "unused", "10.77.0.1", tcp)
+
+
+def test_an_announcement_is_a_broadcast(port):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as ear:
+        ear.settimeout(PATIENCE)
+        ear.bind((HERE[0].broadcast, port))
+        inviting._broadcast(HERE[0], b"news", port)
+        assert ear.recv(9) == b"news"
+
+
+async def test_an_invitation_serves_a_limited_number_of_connections(lab, monkeypatch):
+    served, invitation = [], Invitation(lab.authority)
+
+    async def exchange(reader, writer):
+        served.append(reader)
+        await asyncio.sleep(0)
+
+    monkeypatch.setattr(invitation, "_exchange", exchange)
+    invitation._outcome = asyncio.Future()
+    await asyncio.gather(*(invitation._on_connection(None, Mock()) for _ in range(20)))
+    assert len(served) == 16
+
+
+def test_after_three_wrong_codes_an_open_connection_gets_no_further_try(lab):
+    invitation, wrong = Invitation(lab.authority), Mock(open=Mock(side_effect=EnrolmentFailed("wrong")))
+    for _ in range(4):
+        with pytest.raises(EnrolmentFailed):
+            invitation._open_request(wrong, b"")
+    assert wrong.open.call_count == 3
+
+
+def test_a_certificate_with_changed_rights_is_not_stored(lab, tmp_path):
+    request = new_request("new")
+    metadata = {**lab.authority.issue(request).metadata, "groups": "*"}
+    answer = {"cluster": "lab", "authority": encode_key(lab.authority.public.octets), "metadata": metadata}
+    with pytest.raises(zyre.InvalidKey, match="not the one that was asked for"):
+        enrolling._store_membership(request, answer, tmp_path / "new")

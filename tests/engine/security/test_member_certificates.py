@@ -3,6 +3,7 @@
 import socket
 import time
 from contextlib import ExitStack
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -15,7 +16,8 @@ from tests.support.clusters import LabCluster
 from tests.support.nodes import SOON, drain, expect, maker, until
 from tests.support.patience import tolerance
 from zyre.core.effects import PeerRefused
-from zyre.engine.security.authority import load_member, save_revoked
+from zyre.engine.security import member_certificates
+from zyre.engine.security.authority import load_member, new_request, save_revoked
 from zyre.engine.security.member_certificates import MemberProtection, MemberRecords, SignedProof
 from zyre.engine.security.signing import signing_key_of
 from zyre.roster import Roster
@@ -383,3 +385,58 @@ def test_members_meet_by_gossip_at_the_authoritys_hub(nodes, lab):
     for node in (one, two):
         node.gossip_connect(contact, public_key=hub.public_key)
     see_each_other(one, two)
+
+
+@pytest.fixture
+def protection(lab):
+    """The protection of a member without a node. It has room for eight strangers."""
+    return MemberProtection(load_member(lab.member("own")), bytes(16), zyre.NodeConfig(limits=zyre.Limits(strangers=8)))
+
+
+def test_strangers_are_limited_for_each_address_and_in_all(protection, virtual):
+    clock = virtual(member_certificates)
+
+    def admitted(*hosts):
+        return sum(protection.judge(f"10.77.0.{host}", "0" * 40) is None for host in hosts)
+
+    assert [admitted(1, 1, 1), admitted(*range(2, 12))] == [2, 6]
+    clock.sleep(5.0)
+    assert admitted(1) == 1
+    protection.count_strangers = lambda: 8
+    assert admitted(2) == 0
+
+
+@pytest.mark.parametrize(("days_left", "warning"), [(19, ""), (18.25, "expires on"), (0, "expired on")])
+def test_a_member_is_warned_in_the_last_twentieth_of_its_time(protection, days_left, warning, virtual, caplog):
+    clock = virtual(member_certificates)
+    clock.strftime, clock.localtime = time.strftime, time.localtime
+    clock.at = credential_of(protection.member.certificate).expires - days_left * 86400
+    protection.member_records.take(credential_of(protection.member.certificate), None, clock.at)
+    protection._roster, protection.key_of = lambda: ["peer"], lambda peer: protection.public_key
+    protection.judge_again = Mock()
+    protection.alarm.ring()
+    assert [warning in message for message in caplog.messages] == [True] * bool(warning)
+    assert (protection.judge_again.called, protection.alarm.deadline) == (not days_left, clock.at + 2.0)
+
+
+@pytest.mark.parametrize(("name", "is_expected"), [("alice", False), ("bob", True)])
+def test_a_beacon_with_a_new_key_waits_for_its_hello_unless_it_is_from_another_member(
+    lab, protection, name, is_expected
+):
+    shown, new = (lab.authority.issue(new_request(one), renew=True) for one in ("alice", name))
+    for certificate in (shown, new):
+        protection.member_records.take(credential_of(certificate), certificate, 0.0)
+    protection._roster, protection.key_of = lambda: {"peer": shown}, lambda peer: peer.public_key
+    assert protection.expects("peer", new.public_key) == is_expected
+
+
+def test_a_renewal_with_the_same_key_keeps_the_connections(protection):
+    protection.rekey = Mock()
+    protection.renew(protection.member)
+    assert not protection.rekey.called
+    assert protection.judge_client("10.77.0.2", "0" * 40) == "unknown key"
+
+
+def test_a_list_of_revocations_is_learned_once(lab, protection):
+    lab.authority.revoke("own")
+    assert [protection.member_records.learn(lab.authority.revoked) for _ in range(2)] == [True, False]

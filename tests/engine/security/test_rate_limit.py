@@ -2,6 +2,7 @@
 
 import zyre
 from zyre.core.effects import PeerRefused
+from zyre.engine.security import curve_protection
 from zyre.engine.security.certificate_files import new_pair
 from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.engine.security.rate_limit import MOST_ADDRESSES, WINDOW, HandshakeLimiter
@@ -84,3 +85,11 @@ def test_a_removed_certificate_is_not_accepted_from_memory(tmp_path):
     for _ in range(MOST):
         assert not ask(protection, new_pair().public)
     assert not ask(protection, friend.public_key)
+
+
+def test_refusals_beyond_the_limit_are_reported_a_second_later(virtual, tmp_path):
+    time = virtual(curve_protection)
+    protection = CertificateProtection(zyre.new_certificate(), Access(certificates=str(tmp_path)))
+    for _ in range(MOST + 1):
+        ask(protection, "1" * 40)
+    assert protection.alarm.deadline == time.at + 1.0

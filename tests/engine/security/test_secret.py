@@ -1,6 +1,7 @@
 """A cluster with a shared secret on real sockets: nodes with the secret find each other, all others are refused."""
 
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -8,6 +9,7 @@ import threading
 import time
 from contextlib import closing, suppress
 from pathlib import Path
+from unittest.mock import Mock, call
 
 import pytest
 import zmq
@@ -18,14 +20,19 @@ from tests.peers import raw
 from tests.peers.harness import ReferencePeer, require, unused_port
 from tests.support.nodes import drain, expect, maker, until
 from tests.support.patience import PATIENCE
+from zyre.core.effects import PeerJudged
 from zyre.core.own_addresses import Interface
+from zyre.endpoint import Endpoint
+from zyre.engine.security import secret as module
 from zyre.engine.security.certificate_files import pair_from
 from zyre.engine.security.secret import SealedBeacons, SecretProtection
+from zyre.engine.security.secret_text import new_secret
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.secret import cluster_keys
 from zyre.sim.replay import Replay
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.discovery.sealed_beacon import sealed_time
+from zyre.wire.zre import identity_frame
 
 pytestmark = pytest.mark.lan
 
@@ -368,3 +375,59 @@ def test_waiting_beacons_with_the_former_secret_are_not_reported(attacker):
         younger = theirs.seal(beacon, ("127.0.0.1",), time.time() + 1)
         assert beacons.unwrap([(younger, ("127.0.0.1", 1))]) == []
         assert told == ["wrong secret"]
+
+
+def protection_of(*secrets, **config):
+    return module.SecretProtection(tuple(map(module.cluster_keys, secrets)), bytes(16), zyre.NodeConfig(**config))
+
+
+def with_peer(protection):
+    """Let a peer greet with the present secret. Returns the peer."""
+    peer = zyre.Peer(
+        zyre.PeerId("1" * 32), "peer", "tcp://10.77.0.2:5", {"X-PUBLICKEY": "shown"}, frozenset(), "beacon"
+    )
+    protection._roster, protection._report = lambda: zyre.Roster({peer.uuid: peer}), Mock()
+    protection.greeted("10.77.0.2", protection.link_keys.public, identity_frame(peer.uuid.octets), b"")
+    return peer
+
+
+def test_a_peer_with_the_former_secret_lags_and_is_refused_when_that_secret_ends():
+    protection, (old, new) = protection_of(SECRET), map(module.cluster_keys, (SECRET, "another secret"))
+    peer = with_peer(protection)
+    refusal = call(PeerJudged(peer.uuid, "wrong secret", None))
+    for clusters, lagging, is_refused in (
+        ((old, new), (), False),
+        ((new, old), (peer,), False),
+        ((new,), (peer,), True),
+    ):
+        protection.use(clusters)
+        assert (protection.lagging(), refusal in protection._report.mock_calls) == (lagging, is_refused)
+
+
+def test_for_a_minute_after_a_change_only_beacons_with_the_known_key_count(virtual):
+    clock, protection = virtual(module), protection_of(SECRET)
+    peer = with_peer(protection)
+    protection.use((module.cluster_keys("another secret"),))
+    for clock.at, expected in ((160.0, [True, False]), (161.0, [True, True])):
+        assert [protection.expects(peer.uuid, key) for key in ("shown", "other")] == expected
+
+
+def test_older_beacons_are_excused_for_a_minute(virtual):
+    clock, change = virtual(module), module.SecretChange()
+    change.note()
+    for clock.at, is_excused in ((159.0, True), (160.0, False)):
+        assert change.excuses("wrong secret", 99_000) == is_excused
+
+
+@pytest.mark.parametrize(("port", "is_derived"), [("5", True), ("*", False)])
+def test_only_a_fixed_port_has_a_key_that_follows_from_the_secret(port, is_derived):
+    one, two = (protection_of(SECRET, endpoint=f"tcp://127.0.0.1:{port}") for _ in range(2))
+    assert (one.public_key == two.public_key) == is_derived
+
+
+def test_a_hub_has_the_key_in_its_endpoint():
+    assert protection_of(SECRET).hub_key_at(Endpoint("tcp", "10.77.0.2", 5).with_key("a" * 40)) == "a" * 40
+
+
+def test_a_new_secret_has_eight_groups_of_four_letters():
+    assert re.search(r"([a-z2-7]{4}-){8}", new_secret())

@@ -8,12 +8,14 @@ import subprocess
 import sys
 from contextlib import closing
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from tests.support.patience import PATIENCE
-from zyre.core.effects import Discard, Keep
+from zyre.core.effects import Discard, Keep, Mark
 from zyre.engine.storage import durable_messages as store_module
+from zyre.engine.storage import message_tables
 from zyre.engine.storage.downtime import Moment
 from zyre.engine.storage.durable_messages import SqliteStore
 from zyre.errors import StoreError
@@ -191,3 +193,33 @@ def test_many_changes_need_few_commits(store):
     assert store.flush(PATIENCE)
     close(store)
     assert len(reports) < 1500
+
+
+def test_a_message_is_replaced_or_discarded_by_its_number(store):
+    assert store.flush(0.0), "before its opening, a store has nothing to wait for"
+    store.open()
+    for stream, number in ((7, 1), (7, 2), (7, 3), (8, 3)):
+        store.write(Keep(1, OTHER, stream, number, "", (b"x",), DAY))
+    store.write(Discard(2, OTHER, 0, (2,)))
+    store.write(Mark(3, OTHER, 5, 9))
+    close(store)
+    with closing(sqlite3.connect(store.path)) as connection:
+        assert connection.execute("SELECT stream, number FROM letters ORDER BY number").fetchall() == [(7, 1), (8, 3)]
+    assert store.open().taken == ((OTHER, 5, 9),)
+    close(store)
+
+
+@pytest.mark.parametrize(("about", "left"), [([], 990.0), ([("time", str(TODAY - 60))], 950.0)])
+def test_messages_of_an_earlier_version_lose_only_the_time_that_has_certainly_passed(about, left, monkeypatch):
+    monkeypatch.setattr(message_tables, "this_moment", lambda: Moment(False, TODAY, 10.0, "boot"))
+    peer, frames, tables = OTHER.octets, bytes(4), Mock(is_draft=True)
+    former = {
+        "about": about,
+        "taken": [],
+        "streams": [(b"damaged", 7, 1)],
+        "letters": [(peer, 5, "", frames, TODAY + 900, 1000.0)],
+        "expired": [(peer, "", frames, TODAY + seconds, 1000.0, 0) for seconds in (0, 20, 30)],
+    }
+    message_tables._upgrade(former.get, tables)
+    rows = [call.args[1] for call in tables.write.call_args_list if call.args[0] is message_tables.LETTERS]
+    assert [(row[3], row[5]) for row in rows] == [(5, left), (6, 20.0), (7, 30.0)]

@@ -206,3 +206,19 @@ def test_a_stopped_node_does_not_write_into_the_file_of_another(path, tmp_path):
     path.write_text(text)
     first.release()
     assert path.read_text() == text
+
+
+def test_a_used_identity_is_awaited_for_half_a_second_and_its_file_gets_the_time_that_it_ran(
+    path, virtual, monkeypatch
+):
+    clock = virtual(identity_file)
+    monkeypatch.setattr(identity_file, "_PAUSE", 0.125)
+    first = KeptIdentity(path)
+    with pytest.raises(zyre.IdentityInUse):
+        KeptIdentity(path)
+    assert clock.at == 100.5
+    clock.sleep(9999.5)
+    first.release()
+    second = KeptIdentity(path)
+    second.release()
+    assert round((second.incarnation - first.incarnation) / 1e9) == 10_000

@@ -4,6 +4,7 @@ import errno
 import logging
 import os
 import stat
+from contextlib import contextmanager
 from importlib.metadata import PackageNotFoundError
 
 import pytest
@@ -14,7 +15,7 @@ from tests.support.nodes import expect, meeting, until
 from zyre import large_content
 from zyre.config import ClusterConfig, NodeConfig
 from zyre.core.driver import Driver
-from zyre.core.journal.journal import VERSION_LINE
+from zyre.core.journal.journal import BLOCK, VERSION_LINE, decode_records
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
 from zyre.engine.storage.journal_file import Recorder
@@ -338,3 +339,52 @@ def test_an_input_that_cannot_be_written_down_ends_the_journal_and_not_the_node(
     desk.driver.leave("G")
     assert desk.machine.counters.failures == {"journal": 1}
     assert "KeyError" in caplog.text
+
+
+@contextmanager
+def without_standard_input():
+    """Close descriptor 0, as some daemons do. The next file gets this number."""
+    saved = os.dup(0)
+    os.close(0)
+    try:
+        yield
+    finally:
+        os.dup2(saved, 0)
+        os.close(saved)
+
+
+def kinds_in(path):
+    data, kinds = path.read_bytes().removeprefix(VERSION_LINE), []
+    while data:
+        size, checksum = BLOCK.unpack_from(data)
+        kinds += [record.kind.name for record in decode_records(data[BLOCK.size : BLOCK.size + size], checksum)]
+        data = data[BLOCK.size + size :]
+    return kinds
+
+
+def test_a_daemon_without_standard_input_gets_a_whole_journal(tmp_path):
+    with without_standard_input():
+        recorder = Recorder(tmp_path / "j", PROFILE, NodeMachine(PROFILE))
+        recorder.tap(1.0, "join", ("G",))
+        recorder.around_deliver(len)([])
+        recorder.note_answer(1)
+        recorder.close()
+        with pytest.raises(OSError, match="Bad file"):
+            os.fstat(0)
+    assert kinds_in(tmp_path / "j") == ["PROFILE", "JOIN", "EVENTS", "ANSWER", "END"]
+
+
+def test_a_journal_without_records_does_not_replace_the_previous_one(tmp_path):
+    (tmp_path / "j").write_bytes(VERSION_LINE)
+    (tmp_path / "j.1").write_bytes(VERSION_LINE + b"useful")
+    started(tmp_path / "j").recorder.close()
+    assert (tmp_path / "j.1").read_bytes() == VERSION_LINE + b"useful"
+
+
+def test_a_new_file_begins_only_when_no_event_is_pending(tmp_path):
+    desk = started(tmp_path / "j", limit=64 << 10)
+    desk.driver.whisper(OWN, (bytes(70_000),))
+    for desk.machine.events[:], has_begun in ((["pending"], False), ([], True)):
+        desk.recorder.tap(desk.time, "join", ("G",))
+        assert (tmp_path / "j.1").exists() == has_begun
+    desk.recorder.close()

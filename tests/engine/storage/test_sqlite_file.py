@@ -13,8 +13,9 @@ from tests.damage.frame import KINDS, damage_file
 from tests.damage.sqlite_formats import JOBS, KILLED, MESSAGES, OTHER, put_back, snapshot
 from tests.support.patience import PATIENCE
 from zyre.core.effects import Discard, Keep, Persisted
-from zyre.engine.storage import sqlite_file
-from zyre.engine.storage.sqlite_rows import Table
+from zyre.engine.storage import message_tables, sqlite_file
+from zyre.engine.storage.sqlite_file import SqliteFile
+from zyre.engine.storage.sqlite_rows import Damaged, Table
 from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.errors import StoreError
 from zyre.jobs.wire import pack_content
@@ -236,3 +237,11 @@ def test_a_damaged_file_of_an_earlier_version_keeps_its_other_records(stored, co
         assert not lost or "is damaged" in caplog.text, damage
         if damage.kind == "cut":
             assert found.items() <= expected.items(), damage
+
+
+def test_a_file_that_is_damaged_again_and_again_blames_the_disk(tmp_path, monkeypatch):
+    monkeypatch.setattr("zyre.engine.storage.sqlite_file._MOST_REPAIRS", 1)
+    with closing(SqliteFile(message_tables.FORMAT, str(tmp_path / "db"), timeout=PATIENCE)) as file:
+        assert file.recover(Damaged("a bit has flipped"))
+        with pytest.raises(StoreError, match="Replace the disk"):
+            file.recover(Damaged("a bit has flipped"))

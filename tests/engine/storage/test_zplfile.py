@@ -1,10 +1,13 @@
 import os
 import stat
+from unittest.mock import Mock
 
 import pytest
 
+from zyre.engine.storage import filewatch
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import InvalidConfig
+from zyre.support.disk.edited_text import with_checksum
 from zyre.wire.zpl import Setting
 
 
@@ -98,3 +101,22 @@ def test_a_file_with_the_line_ends_of_old_macs_is_read(tmp_path):
     """Regression test: the whole file was one comment, so a gossip hub had no settings."""
     (tmp_path / "hub").write_bytes(b"# the workshop\rserver\r    timeout = 5000\r")
     assert load_zpl(tmp_path / "hub").get("server/timeout") == "5000"
+
+
+@pytest.mark.parametrize(("value", "is_edited"), [("originam", True), ("\0\0\0", False)])
+def test_only_a_file_that_looks_edited_gets_the_advice_about_its_checksum(tmp_path, value, is_edited):
+    (tmp_path / "file").write_text(with_checksum("name = original\n").replace("original", value))
+    with pytest.raises(InvalidConfig) as raised:
+        load_zpl(tmp_path / "file")
+    assert ("If you have edited it" in str(raised.value)) == is_edited
+
+
+def test_a_watched_file_is_reloaded_once_for_each_change_and_not_when_it_is_gone(tmp_path, virtual, monkeypatch):
+    time, watch, path = virtual(filewatch), filewatch.FileWatch(), tmp_path / "file"
+    monkeypatch.setattr(filewatch, "threading", threads := Mock())
+    watch.begin(path, time.now)  # any method will do, because no thread starts
+    for step in (path.touch, path.exists, path.unlink):
+        step()
+        time.ring(watch.alarm)
+        assert threads.Thread.call_count == 1
+    assert time.at == 103.0

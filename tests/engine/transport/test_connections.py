@@ -1,8 +1,11 @@
 """Closed connections to a real inbox, and which peer each belonged to."""
 
 import socket
+from contextlib import ExitStack, closing
+from functools import partial
 from types import SimpleNamespace
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -10,7 +13,10 @@ import zmq
 from tests.support.nodes import until
 from zyre.core.effects import LinkLost
 from zyre.engine.context import shared_context
+from zyre.engine.security.curve_protection import AccessDecision
+from zyre.engine.transport import sender_info
 from zyre.engine.transport.connections import Connections
+from zyre.wire import zre
 
 pytestmark = pytest.mark.lan
 
@@ -135,3 +141,34 @@ def test_a_replaced_connection_is_closed_after_waiting_messages(inbox, pair, end
     connections.note(NAMES[1], by(new))
     connections.close_replaced()
     assert ended == [theirs.fileno()]
+
+
+def test_a_connection_is_a_stranger_until_it_identifies_itself_or_ends():
+    with (
+        shared_context().socket(zmq.ROUTER) as router,
+        closing(Connections(router, count_strangers=True)) as connections,
+        ExitStack() as stack,
+    ):
+        port = router.bind_to_random_port("tcp://127.0.0.1")
+
+        def connect():
+            dealer = stack.enter_context(shared_context().socket(zmq.DEALER))
+            dealer.connect(f"tcp://127.0.0.1:{port}")
+            dealer.send(b"hello")
+            return dealer, router.recv_multipart(copy=False)[1]
+
+        (_, early), (_, late), (silent, _) = connect(), connect(), connect()
+        for step, strangers in (
+            (partial(connections.mark_identified, early), 2),
+            (partial(connections.mark_identified, late), 1),
+            (silent.close, 0),
+        ):
+            step()
+            until(lambda strangers=strangers: connections.take_lost(100) and connections.strangers == strangers)
+
+
+@pytest.mark.parametrize("refusal", [None, "unknown key"])
+def test_only_an_accepted_hello_identifies_its_connection(refusal):
+    connections, protection = Mock(), Mock(greeted=lambda *_: AccessDecision(refusal, None))
+    sender_info.note([NAMES[0], zre.pack_header(zre.HELLO, 1)], Mock(get=lambda name: ""), protection, connections)
+    assert connections.mark_identified.called == (refusal is None)

@@ -4,12 +4,14 @@ own."""
 import sys
 import textwrap
 from contextlib import ExitStack
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
 from tests.lifecycle.programs import Program
 from tests.support.nodes import expect, until
+from zyre.engine.transport import descriptor_budget
 from zyre.engine.transport.descriptor_budget import DescriptorBudget
 
 pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform == "win32", reason="no such limit there")]
@@ -103,3 +105,44 @@ def test_counting():
     assert budget.take(1)
     assert not budget.take(1 << 29) or sys.platform == "win32"
     assert budget.take(1)
+
+
+@pytest.fixture
+def process(virtual, monkeypatch):
+    """A process in virtual time with a limit of 800 descriptors, of which ``used`` are open."""
+    made = virtual(descriptor_budget)
+    made.used, made.budget = 100, descriptor_budget.DescriptorBudget()
+    monkeypatch.setattr(descriptor_budget, "open_limit", lambda: 800)
+    monkeypatch.setattr(descriptor_budget, "_used", lambda: made.used)
+    return made
+
+
+def test_reserved_descriptors_count_once_until_they_are_open_or_five_seconds_old(process):
+    assert process.budget.take(600)
+    process.used += 200
+    assert (process.budget.take(69), process.budget.are_scarce) == (False, False)
+    assert process.budget.take(68)
+    assert (process.budget.take(1), process.budget.are_scarce) == (False, True)
+    process.sleep(5.0)
+    assert [process.budget.take(count) for count in (469, 468)] == [False, True]
+
+
+@pytest.mark.parametrize(("seconds", "count", "is_counted"), [(0.5, 300, False), (0.5, 301, True), (1.0, 1, True)])
+def test_descriptors_are_counted_again_after_a_second_or_half_of_the_free_ones(process, seconds, count, is_counted):
+    process.budget.take(34)
+    process.used = 800
+    process.sleep(seconds)
+    assert process.budget.take(count) != is_counted
+
+
+def test_spare_descriptors_leave_half_of_all_free(process):
+    assert [process.budget.take_spare(count) for count in (269, 268)] == [False, True]
+
+
+def test_older_kernels_are_asked_by_a_listing_which_fails_when_nothing_is_left(monkeypatch):
+    listdir = Mock(side_effect=[["0", "1", "the listing"], OSError])
+    monkeypatch.setattr(descriptor_budget, "os", Mock(stat=Mock(side_effect=OSError), listdir=listdir))
+    assert [descriptor_budget._used(), descriptor_budget._used()] == [2, descriptor_budget.open_limit()]
+    monkeypatch.setattr(descriptor_budget, "resource", None)
+    listdir.side_effect = OSError
+    assert (descriptor_budget._used(), descriptor_budget.open_limit()) == (0, 1 << 30)

@@ -4,6 +4,8 @@ import json
 import subprocess
 import sys
 import threading
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -11,6 +13,7 @@ import zmq
 from tests.peers.harness import ReferencePeer
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from zyre.engine.transport import large_messages
 from zyre.engine.transport.large_messages import LargeSends
 
 MIB = 1 << 20
@@ -160,3 +163,30 @@ def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit(port):
     assert told["dropped"] == {"peer_slow": 200 - told["taken"]}
     assert told["balanced"]
     assert told["taken"] >= 12
+
+
+@pytest.mark.parametrize(("seconds", "room"), [(0.01, 8), (0.02, 0)])
+def test_a_sender_is_woken_at_half_of_the_limit_which_a_slow_peer_halves(virtual, monkeypatch, seconds, room):
+    time, held, on_less = virtual(large_messages), [], Mock()
+    monkeypatch.setattr(large_messages, "zmq", SimpleNamespace(Frame=lambda view, copy: view))
+    sends = LargeSends(MIB, on_less)
+    sends._most = MIB
+
+    def fill():
+        return sum(sends.send(lambda frame, *_: frame and held.append(frame), (b"", bytes(65536))) for _ in range(20))
+
+    assert fill() == 16
+    for _ in range(8):
+        assert (sends.has_eased(), on_less.called) == (False, False)
+        del held[0]
+    time.sleep(seconds)
+    assert (on_less.called, sends.has_eased(), fill()) == (True, True, room)
+
+
+@pytest.mark.parametrize(
+    ("size", "is_copied"), [(large_messages._SHARE_FROM - 1, True), (large_messages._SHARE_FROM, False)]
+)
+def test_only_large_frames_are_shared_with_libzmq(size, is_copied):
+    for frames in ((bytes(size),), (bytes(size), b"")):
+        LargeSends(MIB, print).send(send := Mock(), frames)
+        assert send.call_args_list[0].args[2] == is_copied

@@ -1,13 +1,20 @@
 """Testing whether a process listens: all possible answers of a host."""
 
+import errno
 import socket
+import sys
+from unittest.mock import Mock
 
 import pytest
+import zmq
 
 from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 from zyre.core.effects import LinkAnswered, LinkRefused
 from zyre.endpoint import Endpoint
-from zyre.engine.transport.probing import Prober, Probes
+from zyre.engine.context import shared_context
+from zyre.engine.transport import silent_processes
+from zyre.engine.transport.probing import Prober, Probes, socket_for
 
 pytestmark = pytest.mark.lan
 
@@ -130,3 +137,44 @@ def test_an_unknown_host_name_causes_no_report(engine, monkeypatch):
     until(lambda: asked)
     engine.call(prober.close)
     assert told == []
+
+
+def test_a_silent_peer_is_dead_if_its_port_is_closed_or_taken_or_has_not_answered_three_times(
+    virtual, listener, port, monkeypatch
+):
+    time, checks = virtual(silent_processes), silent_processes.ProcessChecks()
+    monkeypatch.setattr(silent_processes, "_LOOK", 0.5)
+    silent = {"suspended": str(place(listener)), "replaced": f"tcp://127.0.0.1:{port}"}
+    for suspended in (None, None, False):
+        assert checks.run(silent, [Mock(address=silent["replaced"])]) == {"suspended": suspended, "replaced": False}
+    assert time.at == 106.0
+
+
+def test_libzmq_answers_for_a_busy_process(port, monkeypatch):
+    monkeypatch.setattr(silent_processes, "_LONGEST_CHECK", PATIENCE)
+    with shared_context().socket(zmq.ROUTER) as inbox:
+        inbox.bind("tcp://127.0.0.1:*")
+        silent = {"busy": inbox.last_endpoint.decode(), "dead": f"tcp://127.0.0.1:{port}"}
+        assert silent_processes.ProcessChecks().run(silent, []) == {"busy": True, "dead": False}
+
+
+@pytest.mark.parametrize(
+    ("pending", "raised", "result"),
+    [
+        (errno.ECONNREFUSED, 0, LinkRefused(1)),
+        (errno.EHOSTUNREACH, 0, False),
+        (0, errno.ENOTCONN, True),
+        (0, errno.ETIMEDOUT, False),
+    ],
+)
+def test_only_a_refusal_proves_that_a_process_is_gone(pending, raised, result):
+    probes = Probes()
+    probes._sockets[1] = Mock(getsockopt=lambda *_: pending, recv=Mock(side_effect=OSError(raised, "")))
+    assert probes.look(1) == result
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has abstract sockets")
+def test_an_abstract_socket_is_found_by_its_name():
+    made, address = socket_for(Endpoint("ipc", "@name"))
+    made.close()
+    assert address == "\0name"

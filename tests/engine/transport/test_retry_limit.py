@@ -83,3 +83,9 @@ def test_long_searches_come_rarely(engine, limit, cost):
         engine.run_until(101.0 + second)
     assert len(engine.searches) > 1
     assert len(engine.searches) * cost < 100 / 40
+
+
+def test_a_peer_has_time_to_answer_before_the_search(engine, limit):
+    limit.add(1, ALICE)
+    engine.run_until(101.0)
+    assert engine.searches[0][0] == 100.3

@@ -2,6 +2,8 @@
 
 import errno
 import socket
+from contextlib import closing
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -12,10 +14,13 @@ from tests.support.network import add_address, delete_address
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.config import Limits, NodeConfig
+from zyre.engine.context import shared_context
 from zyre.engine.storage.identity import new_identity
+from zyre.engine.transport import transport as module
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
+from zyre.wire.discovery.knock import QUESTION
 
 pytestmark = pytest.mark.lan
 
@@ -290,3 +295,40 @@ def test_new_ipv6_addresses_are_bound_later():
         until(bound_again)
     finally:
         side.transport.close()
+
+
+@pytest.mark.parametrize(("is_told", "looks"), [(False, range(102, 161, 2)), (True, [130, 160])])
+def test_interfaces_are_checked_rarely_if_the_system_tells_of_changes(virtual, port, is_told, looks):
+    clock, looked = virtual(module), []
+    with closing(Side(port).transport) as transport:
+        transport._is_told = lambda: is_told
+        for clock.at in range(101, 161):
+            transport.broadcast(b"")
+            looked.append(transport._looked_at)
+    assert sorted(set(looked)) == [100, *looks]
+
+
+def test_a_question_of_the_doctor_is_answered_on_its_connection_and_is_no_message(sides):
+    side = sides[0]
+    side.transport.on_question = bytes.upper
+    with shared_context().socket(zmq.DEALER) as doctor:
+        doctor.linger, doctor.rcvtimeo = 0, round(1000 * PATIENCE)
+        doctor.connect(side.endpoint)
+        doctor.send_multipart([QUESTION, b"well?"])
+        doctor.send(b"ordinary")
+        assert side.receive(1)[0][1:] == [b"ordinary"]
+        assert doctor.recv_multipart() == [QUESTION, b"WELL?"]
+
+
+def test_the_inbox_is_bound_with_new_keys_until_that_succeeds(sides):
+    transport = sides[0].transport
+    transport._protection = Mock(listen_again=Mock(side_effect=[False, True]))
+    transport.listen_anew()
+    for _ in range(3):
+        transport.receive(1)
+    assert transport._protection.listen_again.call_count == 2
+
+
+def test_a_chosen_endpoint_is_the_only_address_for_direct_connections():
+    with closing(Side(interface="va", endpoint="tcp://127.0.0.1:*").transport) as transport:
+        assert transport.listening_hosts() == ("127.0.0.1",)

@@ -1,0 +1,145 @@
+"""When batches open and close, and what senders do at full queues: in virtual time, without sockets."""
+
+import operator
+import threading
+from collections import defaultdict
+from unittest.mock import Mock
+
+import pytest
+
+from tests.core.rig import Rig, peer_id
+from tests.engine.helpers import instant_engine
+from zyre.config import Limits
+from zyre.core.driver import Driver
+from zyre.core.effects import LinkWritable
+from zyre.core.host import Life
+from zyre.core.messaging.outcome import Outcome
+from zyre.core.node import NodeMachine
+from zyre.engine.sending import batching, sending
+from zyre.engine.sending.waiting_senders import FullLinks
+from zyre.wire import zre
+
+
+class Desk:
+    """The sending side of a node with two plain peers in the group G."""
+
+    def __init__(self, time):
+        self.time, self.rig, self.got = time, Rig(limits=Limits(link_messages=10)), defaultdict(list)
+        self.slow, self.quick = (self.rig.ready(number, groups=("G",)) for number in (1, 2))
+        self.driver = Driver(self.rig.machine, links=self, transport=None, clock=time, alarm=Mock(), deliver=len)
+        self.sending = sending.Sending(threading.Lock(), self.driver, Mock(wait=time.sleep), 1.0, guard=operator.call)
+        self.sending.life, self.batches = Life.RUNNING, self.sending.send_batches
+
+    def send(self, link, frames):
+        self.got[link] += frames[1:]
+        return True
+
+    def whisper(self, count=1, size=1):
+        for _ in range(count):
+            self.sending.whisper(self.quick.id, (bytes(size),))
+
+    def shout(self, count=1, group="G"):
+        return [self.sending.shout(group, (b"x",)) for _ in range(count)][-1]
+
+    def block(self):
+        """Fill the connection and the queue of the slow peer."""
+        self.slow.record.blocked = True
+        assert Outcome.BLOCKED in [self.driver.whisper(self.slow.id, (b"filling",)) for _ in range(10)]
+
+    def unblock(self):
+        self.driver.on_report(LinkWritable(self.slow.link))
+
+
+@pytest.fixture
+def desk(virtual):
+    return Desk(virtual(batching, sending))
+
+
+@pytest.mark.parametrize(("count", "size", "waiting"), [(18, 1, 0), (19, 4096, 1), (19, 4097, 0), (35, 4096, 1)])
+def test_small_messages_in_quick_succession_wait_until_their_batch_is_full_or_the_program_waits(
+    desk, count, size, waiting
+):
+    desk.whisper(count, size)
+    assert len(desk.got[desk.quick.link]) == count - waiting
+    desk.sending.flush_batches()
+    assert len(desk.got[desk.quick.link]) == count
+
+
+def test_shouts_to_changing_or_empty_groups_open_no_batch(desk):
+    for _ in range(20):
+        desk.shout()
+        desk.shout(group="empty")
+    desk.shout(20, "empty")
+    assert not desk.batches.all
+
+
+def test_a_batch_stays_open_while_it_collects_32_messages_in_a_millisecond(desk):
+    desk.whisper(18)
+    for count, is_open in ((32, True), (31, False)):
+        assert desk.sending.alarm.deadline == desk.time.at + 0.001
+        desk.whisper(count)
+        desk.time.ring(desk.sending.alarm)
+        assert bool(desk.batches.all) == is_open
+
+
+def test_whispers_take_the_place_of_a_batch_of_shouts(desk):
+    desk.shout(20)
+    desk.whisper(20)
+    assert (list(desk.batches.groups), list(desk.batches.open)) == ([], [desk.quick.id])
+
+
+def test_a_member_that_is_behind_holds_up_only_its_own_messages(desk):
+    desk.shout(20)
+    desk.block()
+    peers = [desk.slow.id, desk.quick.id, peer_id(9)]
+    assert desk.sending.tell(peers, (b"service",)) == [desk.slow.id]
+    assert (desk.got[desk.quick.link][-3:], desk.batches.fates.in_flight) == ([b"x", b"x", b"service"], 2)
+    desk.unblock()
+    assert desk.sending.shout_to_nowait(desk.slow.id, "G", (b"last",)) is Outcome.SENT
+    assert desk.got[desk.slow.link][-3:] == [b"x", b"x", b"last"]
+
+
+def test_a_stopping_node_counts_the_shouts_that_a_member_has_not_taken(desk):
+    desk.shout(20)
+    desk.block()
+    desk.batches.give_up()
+    assert desk.rig.machine.counters.dropped == {"peer_slow": 2}
+
+
+def test_a_shout_waits_for_a_full_queue_as_long_as_the_patience(desk):
+    desk.block()
+    assert (desk.shout(), desk.time.at) == (1, 101.0)
+
+
+@pytest.mark.parametrize(("receivers", "seconds", "end"), [([], 0.0, 100.5), ([], 2.0, 102.0), (["peer1"], 0.0, 104.9)])
+def test_a_stopping_node_waits_longer_for_reliable_messages_than_for_queued_ones(
+    desk, receivers, seconds, end, monkeypatch
+):
+    monkeypatch.setattr(NodeMachine, "receivers", lambda machine: receivers)
+    desk.block()
+    desk.sending.drain(seconds, 105.0)
+    assert desk.time.at == pytest.approx(end)
+
+
+@pytest.mark.parametrize("end", [FullLinks.on_less, FullLinks.on_closed])
+def test_a_full_link_is_watched_until_it_has_room_or_is_closed(end):
+    links = FullLinks(threading.RLock(), lambda link: True, instant_engine())
+    links.on_blocked(1, 7)
+    links.engine.poke = lambda descriptor: links.engine.watch.call_args.args[1]()
+    links.engine.unwatch.reset_mock()
+    end(links, 1)
+    links.engine.unwatch.assert_called_once_with(7)
+
+
+def test_a_later_shout_does_not_overtake_those_for_which_a_member_is_behind(desk):
+    _, behind = batching._shout_past(desk.driver, "G", [(b"later",)], {desk.slow.id})
+    assert (behind, desk.got[desk.quick.link]) == ([(desk.slow.id, 0)], [b"later"])
+
+
+def test_a_batch_ends_with_its_peer(desk):
+    desk.whisper(20)
+    batch = desk.batches.open[desk.quick.id]
+    desk.quick.send(zre.GOODBYE)
+    desk.rig.effects()
+    desk.sending.flush_batches()
+    assert batch.over
