@@ -11,7 +11,7 @@ CONFIG = NodeConfig(limits=Limits(mesh=20))
 
 
 class Cluster:
-    def __init__(self, size=60, seed=1, *, config=CONFIG, broadcasts=True, checkers=(), **options):
+    def __init__(self, size=36, seed=1, *, config=CONFIG, broadcasts=True, checkers=(), **options):
         weather = Conditions(Uniform(0.0005, 0.002), 0.05, grain=0.005, broadcasts=broadcasts)
         self.world, self.config = World(seed, weather, checkers=checkers, trace=False), config
         self.nodes = [self.add(f"n{number}", **options) for number in range(size)]

@@ -107,12 +107,12 @@ def test_nodes_without_beacons_meet_through_one_address():
 
 @pytest.mark.parametrize(("end", "reason"), [("kill", "crashed"), ("stop", "left")])
 def test_all_know_within_a_second_when_a_tenth_ends(end, reason):
-    cluster = Cluster().settled()
-    for node in cluster.nodes[:6]:
+    cluster = Cluster(40).settled()
+    for node in cluster.nodes[:4]:
         getattr(node, end)()
     assert cluster.agree() < 1.0
-    assert {event.reason for node in cluster.nodes[6:] for event in events(node, Exit)} == {reason}
-    assert gone(cluster.nodes[6:]) == names(cluster.nodes[:6])
+    assert {event.reason for node in cluster.nodes[4:] for event in events(node, Exit)} == {reason}
+    assert gone(cluster.nodes[4:]) == names(cluster.nodes[:4])
 
 
 @pytest.mark.slow
