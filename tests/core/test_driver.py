@@ -362,3 +362,17 @@ def test_a_refused_switch_to_the_direct_connection_blocks_the_link(has_room):
     desk.driver.machine.effects.append(SwitchToDirect(record.link, (encode_link(LinkMessage(Step.SWITCHED, 1)),)))
     desk.driver.on_messages([])
     assert record.blocked != has_room
+
+
+@pytest.mark.parametrize(("count", "way"), [(1, "shout_to"), (2, "shout_bundle")])
+def test_several_shouts_are_encoded_once_for_all_members(count, way):
+    desk = met(tap=True)
+    desk.driver.machine.directory.by_id[PEER].extensions = frozenset({"bundle", "tally"})
+    desk.host.send = lambda link, frames: True
+    desk.driver.shout_many("G", [(b"x",)] * count)
+    assert desk.tapped[-1][1] == way
+
+
+def test_the_receipt_of_a_refused_message_is_not_kept(desk):
+    desk.driver.post(PEER, "", (b"x",), Mock())
+    assert not desk.driver._sinks

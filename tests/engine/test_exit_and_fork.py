@@ -10,6 +10,8 @@ import pytest
 import zyre
 from zyre.core.host import Life
 from zyre.engine import exit_and_fork
+from zyre.engine.node_host import NodeHost
+from zyre.engine.receiving.subscribers import Subscribers
 
 
 class Host:
@@ -78,3 +80,11 @@ def test_a_forked_child_gives_up_the_sockets_and_the_history_of_a_node(port):
             finally:
                 os._exit(0 if is_clean and sys.exception() is None else 1)
         assert os.waitpid(child, 0)[1] == 0
+
+
+def test_all_optional_parts_of_a_node_are_given_up_after_a_fork():
+    host = Mock()
+    NodeHost.abandon(host)
+    Subscribers(None, Mock(), Mock(), host.event_queue).abandon(None)
+    parts = host._direct, host._recorder, host.flight_recorder, host._kept_identity, host.event_queue.interceptor
+    assert [part.abandon.call_count for part in parts] == [1] * 5

@@ -7,9 +7,11 @@ import random
 import resource
 import select
 import socket
+import sys
 import threading
 import time
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -21,9 +23,12 @@ from tests.support.nodes import DeafPeer, drain, expect, in_threads, is_waited_f
 from tests.support.patience import PATIENCE, tolerance
 from tests.support.seeds import seeds
 from zyre import Enter, Exit, Gap, Join, Leave, Limits, NodeConfig, Shout, Timing, Whisper
+from zyre.core.host import Life
 from zyre.core.node import NodeMachine
+from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import factory, node_host
+from zyre.engine.background_thread import EngineAlarm
 from zyre.wire.bundle import MOST_MESSAGES
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
@@ -649,3 +654,20 @@ def test_messages_pass_in_bulk_unless_each_one_is_logged(level, caplog):
     caplog.set_level(level, "zyre")
     with meeting("alice") as alice:
         assert alice._host._driver._is_observed == (level == logging.DEBUG)
+
+
+@pytest.mark.parametrize(("until_time", "does_stop"), [(101.0, False), (100.0, True)])
+def test_a_dropped_node_looks_for_unsent_messages_until_its_deadline(virtual, until_time, does_stop):
+    virtual(node_host)
+    host = Mock(life=Life.RUNNING, _dropped_until=until_time, _dropping=EngineAlarm(print))
+    node_host.NodeHost._stop_when_sent(host)
+    assert (host.stop.called, host._dropping.deadline) == (does_stop, NEVER if does_stop else 100.01)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells of changes")
+def test_a_node_relies_on_notices_of_the_system_only_after_its_start(port):
+    node = zyre.Node(port=port, interface="lo")
+    assert not node._host.transport._is_told()
+    with node:
+        until(node._host.transport._is_told)
+        until(lambda: node.statistics().beacons_sent)

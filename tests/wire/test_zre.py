@@ -175,3 +175,9 @@ def test_a_shout_with_more_behind_its_group_is_read_and_not_remembered() -> None
     remembered = zre._decode_group.cache_info().currsize
     assert zre.decode_shout_group(HEADER + zre.encode_shout("G") + bytes(1000)) == "G"
     assert zre._decode_group.cache_info().currsize == remembered
+
+
+@pytest.mark.parametrize(("more", "is_cached"), [(b"", True), (b"?", False)])
+def test_unknown_bytes_after_the_longest_group_do_not_fill_the_cache(more, is_cached):
+    frame = zre.pack_header(zre.SHOUT, 1) + zre.encode_shout("g" * 255) + more
+    assert (zre.decode_shout_group(frame) is zre.decode_shout_group(frame)) == is_cached

@@ -56,3 +56,10 @@ def test_the_routes_to_far_hosts_are_bounded():
     for number in range(4097):
         made.learn_route(f"host{number}", "10.0.0.1")
     assert len(made._routes) <= 4096
+
+
+def test_the_encoded_hellos_are_bounded():
+    made, _ = own_hello()
+    for port in range(257):
+        made.hello(f"tcp://10.0.0.1:{port}")
+    assert len(made._hellos) <= 256

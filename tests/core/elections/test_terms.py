@@ -161,3 +161,16 @@ def test_a_plain_node_leads_without_a_term():
     rig = Rig(groups=["G"])
     rig.machine.contest("G", rig.now)
     assert elected(rig) == [0]
+
+
+def test_the_time_of_day_goes_on_from_the_start():
+    rig, _ = bench(stands=False)
+    assert rig.machine._elections.terms.time_of_day(rig.now) == 7000 + 20_000
+
+
+def test_only_a_lower_term_of_a_common_group_is_corrected():
+    rig, peer = bench(stands=False)
+    peer.join("H")
+    for term, group in ((1 << 62, "G"), (LATER, "G"), (LATER, "G"), (LATER, "H"), (BEFORE, "H"), (BEFORE, "G")):
+        say(peer, terms.TERM, term, group)
+    assert (said(rig, peer), rig.machine.leases.leader("G")) == ([("SEEN", LATER)], None)

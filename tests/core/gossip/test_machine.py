@@ -469,3 +469,11 @@ def test_a_hub_keeps_its_key_until_it_is_given_another():
     for key in ("old", "new", None):
         hubs.add("hub", key, 0.0)
     assert [(hub.public_key, hubs.close(hub, 0.0)) for hub in hubs] == [("new", None)]
+
+
+def test_a_stopping_service_leaves_a_tuple_that_another_one_has_published_too(rig):
+    for name in "ab":
+        rig.do(name, "publish", "k", "v")
+        rig.run(0.1)
+    assert [rig.ours(name)._publications.ending() for name in "ab"] == [[], ["k"]]
+    assert [record.key for record in rig.ours("a")._publications.renew(rig.now)] == ["k"]

@@ -49,12 +49,6 @@ def test_all_bridges_get_the_same_numbers_for_a_series_of_shouts(frames):
         assert [numbers.number_of("G", content, gateway) for _ in range(3)] == [1, 2, 3]
 
 
-def test_the_numbers_of_the_oldest_shouts_are_forgotten_beyond_four_mebibytes():
-    numbers, contents = ShoutNumbers(Mock(side_effect=count(1))), [[HALF[64:]] for _ in range(3)]
-    assert [numbers.number_of("G", content, FORMER) for content in contents] == [1, 2, 3]
-    assert [numbers.number_of("G", content, PRESENT) for content in reversed(contents)] == [3, 2, 4]
-
-
 def test_a_late_message_is_new_until_more_than_4096_have_overtaken_it():
     known = KnownNumbers()
     assert all(known.is_new(MIA, "", number) for number in [*range(2, 4098), 1])
@@ -65,3 +59,10 @@ def test_numbers_are_remembered_for_ten_thousand_streams():
     known = KnownNumbers()
     assert all(known.is_new(peer_id(number), "", 1) for number in range(10_001))
     assert [known.is_new(peer_id(number), "", 1) for number in (1, 0)] == [False, True]
+
+
+def test_the_numbers_of_the_oldest_shouts_are_forgotten_even_if_they_are_empty(monkeypatch):
+    monkeypatch.setattr("zyre.core.guests.resending._MOST_BYTES", 128)
+    numbers, contents = ShoutNumbers(Mock(side_effect=count(1))), [[] for _ in range(3)]
+    assert [numbers.number_of("G", content, FORMER) for content in contents] == [1, 2, 3]
+    assert [numbers.number_of("G", content, PRESENT) for content in reversed(contents)] == [3, 2, 4]

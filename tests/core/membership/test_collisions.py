@@ -1,3 +1,5 @@
+from unittest.mock import Mock
+
 import pytest
 
 from tests.core.rig import ADDRESS, OWN, Foreign, Rig, names
@@ -189,3 +191,10 @@ def test_peers_report_duplicates_and_collisions(bench):
     peer.send(incarnations.TWIN, encode_extension(incarnations.Twin("ipc:///somebody/elses")))
     assert bench.count("frame_malformed") == 1
     assert bench.effects() == []
+
+
+@pytest.mark.parametrize(("headers", "commands"), [(life(5), ["TWIN"]), ({}, [])])
+def test_only_a_peer_with_the_extension_is_told_of_its_twin(bench, headers, commands):
+    peer = bench.ready(headers=headers)
+    bench.machine.handshake._collisions.superseded(peer.record, Mock(hello_fields=Mock(endpoint="tcp://10.0.0.9:5")))
+    assert bench.commands() == commands

@@ -671,3 +671,10 @@ def test_a_secured_peer_that_answers_late_has_refused_the_first_connection(delay
     rig.now += delay
     peer.hello(headers={PUBLIC_KEY_HEADER: key})
     assert rig.commands() == commands
+
+
+def test_an_unanswered_endpoint_is_dialled_again_after_five_seconds(rig):
+    rig.machine.connect(Endpoint("tcp", "10.0.0.2", 5), None, rig.now)
+    for seconds in (4.0, 1.0):
+        rig.run_for(seconds)
+        assert rig.commands() == ["HELLO"]

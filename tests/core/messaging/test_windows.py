@@ -180,3 +180,33 @@ def test_messages_of_a_transfer_that_ends_with_its_peer_count_as_lost(rig, peer)
     record = peer.record
     peer.send(zre.GOODBYE)
     losses.skip.assert_called_once_with(record, 1)
+
+
+def test_each_shout_counts_its_receivers(rig, peer):
+    peer.join("G")
+    assert [rig.machine.outgoing.shout("G", (b"x",))[0] for _ in range(2)] == [1, 1]
+
+
+def test_a_series_of_large_messages_counts_towards_the_window(rig, peer):
+    whisper(peer, b"first")
+    rig.machine._delivery.offer_series(peer.record, zre.WHISPER, b"", [(QUARTER,)] * 2)
+    assert peer.record.account.unsettled_weight == 10_000
+
+
+def test_an_idle_node_stops_checking_whatever_commands_it_sends(rig, peer):
+    peer.send(zre.PING)
+    refuse_last(rig)
+    assert not rig.machine._delivery_reports._ask_peers(rig.now)
+
+
+def test_a_new_connection_gets_the_queue_after_its_hello(rig, peer):
+    peer.record.blocked = True
+    whisper(peer, b"x")
+    rig.machine._membership.reopen(peer.record, peer.record.endpoint)
+    assert rig.commands() == ["HELLO", "TALLY", "WHISPER"]
+    assert "MessagesLost" in names(rig.machine.asides)
+
+
+def test_after_a_hold_only_commands_are_sent_that_the_hello_does_not_replace(rig, peer):
+    rig.machine._delivery.release(peer.record, [(zre.JOIN, b""), (zre.ELECT, b"")])
+    assert rig.commands() == ["ELECT"]

@@ -115,3 +115,10 @@ def test_gaps_of_other_peers_are_counted():
     for made in (record(PLAIN), record(RANDOM, own=True)):
         made.received = 1
         assert [missed_before(made, number) for number in (4, 5)] == [2, 0]
+
+
+def test_half_of_all_numbers_ahead_counts_as_behind_and_a_former_link_may_go_on():
+    for sequence, missed in ((8, 0), (32769, 32767), (32770, -1)):
+        made = record(own=True)
+        made.received, made.previous_link_received = 1, 7
+        assert missed_before(made, sequence) == missed

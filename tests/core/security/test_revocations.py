@@ -123,3 +123,8 @@ def test_a_list_of_the_same_version_is_neither_announced_nor_sent_again(rig):
     proven(rig)
     say(peer, revocations.NOTICE, 7)
     assert rig.commands() == ["NOTED"]
+
+
+def test_a_revoked_peer_gets_no_list_while_there_is_none(rig):
+    rig.machine.handshake._revocations.inform(rig.ready(headers=EXTENSION_HEADERS).record)
+    assert rig.commands() == []

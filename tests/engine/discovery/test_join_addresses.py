@@ -3,11 +3,14 @@
 import time
 from contextlib import ExitStack
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 import zyre
+from tests.engine.helpers import instant_engine
 from tests.support.nodes import until, unused_port
+from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.discovery import join_addresses
@@ -240,3 +243,14 @@ def test_a_name_leads_to_at_most_64_endpoints(dns):
     with Followed(SeedName("many", 5)) as followed:
         until(lambda: followed.endpoints and not followed.seeds._looking)
         assert len(followed.endpoints) == 64
+
+
+def test_a_look_up_without_a_thread_is_tried_again_until_the_node_stops(virtual, monkeypatch):
+    time, seeds = virtual(join_addresses), Seeds((SeedName("nodes", 5),), Mock(), lambda: None)
+    monkeypatch.setattr(join_addresses, "threading", Mock(Thread=Mock(side_effect=RuntimeError)))
+    seeds.open(instant_engine())
+    time.ring(seeds.alarm)
+    assert seeds.alarm.deadline == time.at + 2.0
+    seeds.close()
+    seeds.alarm.ring()
+    assert seeds.alarm.deadline == NEVER

@@ -137,3 +137,12 @@ def test_knocks_are_taken_out_of_the_beacons(port):
         sockets.on_knocks = knocks.extend
         sockets.passed_on.extend([knock, ordinary])
         assert (sockets.receive(10), knocks) == ([ordinary], [knock])
+
+
+def test_destinations_beyond_the_rate_come_first_next_time(virtual, port):
+    time = virtual(beacon_sockets)
+    with closing(BeaconSockets(port, [LO])) as sockets:
+        sockets.most, sockets._count, sockets._sent_at = 2, beacon_sockets.FIRST_BEACONS, time.at
+        for turn in ("ab", "cd", "ea"):
+            time.sleep(1.0)
+            assert sockets._within_limit(list("abcde")) == list(turn)

@@ -224,3 +224,12 @@ def test_the_hub_of_a_node_pauses_resumes_and_follows_new_keys_until_it_is_close
             listen_anew.reset_mock()
             gossip._on_keys()
             assert gossip.running == listen_anew.called == is_running
+
+
+def test_a_node_publishes_its_endpoint_again_for_each_new_address_of_a_hub(port, monkeypatch):
+    with zyre.Node(port=0, interface="lo", gossip_bind=f"tcp://127.0.0.1:{port}") as node:
+        monkeypatch.setattr(node._host.gossip, "_publish", publish := Mock())
+        for address in ("10.77.0.2", "10.77.0.2", "10.77.1.2"):
+            node._host.gossip._on_connect("hub", address)
+    node._host.gossip._on_connect("hub", "10.77.0.3")
+    assert publish.call_count == 2

@@ -56,3 +56,11 @@ def test_new_keys_bind_only_the_secured_endpoints_outside_of_the_process_again(s
 def test_a_hub_must_have_the_given_key_or_that_of_the_cluster(given, used):
     guard_remote(dealer := Mock(), "tcp://127.0.0.1:5", given, Mock(hub_key_at=lambda endpoint: "shared"))
     assert dealer.curve_serverkey == used
+
+
+@pytest.mark.lan
+@pytest.mark.parametrize(("host", "checks"), [("*", 0), ("127.0.0.1", 1)])
+def test_only_a_single_address_needs_the_list_of_interfaces(sockets, host, checks, monkeypatch):
+    monkeypatch.setattr(module, "list_interfaces", listing := Mock())
+    sockets.bind(Endpoint.parse(f"tcp://{host}:*"))
+    assert listing.call_count == checks

@@ -2,6 +2,7 @@
 
 import gc
 import select
+import sys
 import threading
 from contextlib import suppress
 from itertools import count
@@ -17,6 +18,7 @@ from zyre.core.host import Closed, Empty
 from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.event_sizes import BATCH, FRAME, MESSAGE, measure, weight_of
+from zyre.engine.threads import ThreadParker
 from zyre.events import DurableWhisper, Enter, Evasive, Join, Leave, ReliableWhisper, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.wire.bundle import Bundle
@@ -562,3 +564,9 @@ def test_a_whisper_skips_only_an_empty_queue(box):
     box.hand_over(whisper(1))
     box.hand_over(whisper(2))
     assert (box.handed, take_all(box)) == (whisper(1), [whisper(2)])
+
+
+def test_a_wait_ends_at_its_deadline(virtual, box):
+    virtual(sys.modules[EventQueue.__module__], sys.modules[ThreadParker.__module__])
+    with pytest.raises(Empty):
+        box.get(0.0)

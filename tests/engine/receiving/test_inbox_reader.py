@@ -250,3 +250,30 @@ async def test_a_task_skips_most_attempts_after_one_in_vain(station):
     assert [station.reader.read_now() for _ in range(17)] == [None] * 17
     assert (len(station.limits), station.reader.alarm.deadline) == (2, 100.01)
     station.reader.close()
+
+
+def test_the_socket_may_be_closed_only_while_no_other_thread_reads(station):
+    with station.reader.reading:
+        assert not station.reader.lock_out(threading.get_ident())
+    assert station.reader.lock_out(threading.get_ident())
+
+
+def test_a_waiting_program_does_not_wake_an_engine_that_reads_already(station):
+    station.engine.call_soon = Mock()
+    station.reader.on_wait()
+    assert not station.engine.call_soon.called
+
+
+def test_a_reader_without_a_descriptor_for_its_wait_keeps_its_timeout(station, monkeypatch):
+    monkeypatch.setattr(inbox_reader, "Signal", Mock(side_effect=OSError))
+    monkeypatch.setattr(station.queue, "get", lambda timeout: timeout)
+    assert [station.reader.get(timeout) for timeout in (0.5, None)] == [0.5, None]
+
+
+@pytest.mark.parametrize(("arrived", "has_unread"), [(b"", True), (b"x", False), (b"x", True)])
+def test_a_task_reads_on_only_after_progress_and_not_beside_another_reader(station, arrived, has_unread):
+    station.reader._has_unread = lambda: has_unread
+    station.mouth.send(arrived)
+    with station.reader.reading:
+        assert not station.reader._read_event()
+    assert station.reader._read_event() == bool(arrived and has_unread)

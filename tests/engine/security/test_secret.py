@@ -431,3 +431,10 @@ def test_a_hub_has_the_key_in_its_endpoint():
 
 def test_a_new_secret_has_eight_groups_of_four_letters():
     assert re.search(r"([a-z2-7]{4}-){8}", new_secret())
+
+
+def test_the_file_of_secrets_is_read_every_two_seconds(virtual):
+    clock, protection = virtual(module), protection_of(SECRET)
+    protection.file = Mock(changed=tuple)
+    protection.alarm.ring()
+    assert protection.alarm.deadline == clock.at + 2.0

@@ -143,3 +143,17 @@ def test_a_batch_ends_with_its_peer(desk):
     desk.rig.effects()
     desk.sending.flush_batches()
     assert batch.over
+
+
+@pytest.mark.parametrize(("life", "sent"), [(Life.RUNNING, [b"late"]), (Life.STOPPED, [])])
+def test_a_message_in_a_batch_that_has_just_closed_is_sent_if_the_node_runs(desk, life, sent):
+    batch, desk.sending.life = batching.PeerBatch(desk.quick.id, 1, print), life
+    batch.pending.append((b"late",))
+    desk.sending._on_closed_meanwhile(batch)
+    assert (desk.got[desk.quick.link], batch.pending) == (sent, [])
+
+
+def test_a_sender_of_large_messages_waits_only_a_moment_for_confirmations(desk):
+    with desk.sending._lock:
+        desk.sending._wait_for_confirmations(Mock(is_crowded=True))
+    assert desk.time.at == pytest.approx(100.01)

@@ -16,7 +16,7 @@ from tests.support.patience import PATIENCE
 from zyre.core.effects import Discard, Keep, Mark
 from zyre.engine.storage import durable_messages as store_module
 from zyre.engine.storage import message_tables
-from zyre.engine.storage.downtime import Moment
+from zyre.engine.storage.downtime import Moment, downtime
 from zyre.engine.storage.durable_messages import SqliteStore
 from zyre.errors import StoreError
 from zyre.identity import PeerId
@@ -223,3 +223,8 @@ def test_messages_of_an_earlier_version_lose_only_the_time_that_has_certainly_pa
     message_tables._upgrade(former.get, tables)
     rows = [call.args[1] for call in tables.write.call_args_list if call.args[0] is message_tables.LETTERS]
     assert [(row[3], row[5]) for row in rows] == [(5, left), (6, 20.0), (7, 30.0)]
+
+
+@pytest.mark.parametrize(("boot", "seconds"), [("same", 0.0), ("next", 60.0)])
+def test_a_synchronised_date_measures_the_downtime_only_across_a_boot(boot, seconds):
+    assert downtime(Moment(True, TODAY, 5.0, "same"), Moment(True, TODAY + 60, 5.0, boot)) == seconds

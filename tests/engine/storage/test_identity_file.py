@@ -222,3 +222,8 @@ def test_a_used_identity_is_awaited_for_half_a_second_and_its_file_gets_the_time
     second = KeptIdentity(path)
     second.release()
     assert round((second.incarnation - first.incarnation) / 1e9) == 10_000
+
+
+def test_a_path_that_the_system_refuses_is_explained(tmp_path):
+    with pytest.raises(zyre.StoreError, match=r"cannot be used: .*null"):
+        KeptIdentity(tmp_path / "a\0b")

@@ -4,7 +4,7 @@ import errno
 import logging
 import os
 import stat
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from importlib.metadata import PackageNotFoundError
 
 import pytest
@@ -388,3 +388,17 @@ def test_a_new_file_begins_only_when_no_event_is_pending(tmp_path):
         desk.recorder.tap(desk.time, "join", ("G",))
         assert (tmp_path / "j.1").exists() == has_begun
     desk.recorder.close()
+
+
+def test_records_are_collected_for_a_hundredth_of_a_second(tmp_path):
+    with closing(Recorder(tmp_path / "j", PROFILE, NodeMachine(PROFILE), clock=lambda: 0.0)) as recorder:
+        for now, written in ((0.01, 0), (0.011, 2)):
+            recorder.tap(now, "join", ("G",))
+            assert kinds_in(tmp_path / "j").count("JOIN") == written
+
+
+def test_a_dropped_recorder_closes_its_file(tmp_path):
+    with without_standard_input():
+        Recorder(tmp_path / "j", PROFILE, NodeMachine(PROFILE))
+        with pytest.raises(OSError, match="Bad file"):
+            os.fstat(0)

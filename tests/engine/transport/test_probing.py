@@ -3,11 +3,13 @@
 import errno
 import socket
 import sys
+from contextlib import closing
 from unittest.mock import Mock
 
 import pytest
 import zmq
 
+from tests.engine.helpers import instant_engine
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.core.effects import LinkAnswered, LinkRefused
@@ -178,3 +180,17 @@ def test_an_abstract_socket_is_found_by_its_name():
     made, address = socket_for(Endpoint("ipc", "@name"))
     made.close()
     assert address == "\0name"
+
+
+def test_a_name_is_tested_by_ipv4_first_and_then_only_its_greeting_is_awaited(listener, monkeypatch):
+    monkeypatch.setattr("zyre.engine.transport.probing.shared_retry_limit", Mock())
+    monkeypatch.setattr(
+        "zyre.engine.transport.probing.look_up_beside", lambda host, tell: tell(host, ("::1", "127.0.0.1"))
+    )
+    listener.settimeout(PATIENCE)
+    prober = Prober(print, instant_engine())
+    prober.begin(1, f"tcp://name:{listener.getsockname()[1]}")
+    with closing(prober), listener.accept()[0]:
+        for _ in range(3):
+            prober.engine.watch.call_args.args[1]()
+        assert (prober.engine.watch.call_count, prober.engine.unwatch.call_count) == (2, 1)

@@ -141,3 +141,11 @@ def test_a_number_that_another_file_has_got_costs_no_descriptor(monkeypatch):
 
     until(costs_none)  # other threads of this process may close some at the same time
     os.close(reused)
+
+
+def test_a_connection_that_is_not_tcp_is_left_alone():
+    one, other = socket.socketpair(type=socket.SOCK_DGRAM)
+    with one, other:
+        assert not tcp_options.end_connection(one.fileno(), inode_of(one.fileno()))
+        other.send(b"x")
+        assert one.recv(1, socket.MSG_DONTWAIT) == b"x"

@@ -332,3 +332,9 @@ def test_the_inbox_is_bound_with_new_keys_until_that_succeeds(sides):
 def test_a_chosen_endpoint_is_the_only_address_for_direct_connections():
     with closing(Side(interface="va", endpoint="tcp://127.0.0.1:*").transport) as transport:
         assert transport.listening_hosts() == ("127.0.0.1",)
+
+
+def test_the_route_to_a_host_name_is_that_of_its_address(sides):
+    transport = sides[0].transport
+    transport._routes = Mock(find=lambda name, address, locality: address)
+    assert transport.find_route("far", "10.77.5.5") == transport.find_route("10.77.5.5") == "10.77.5.5"
