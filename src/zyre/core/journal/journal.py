@@ -52,8 +52,6 @@ _RECORD: Final = struct.Struct(">IBd")
 #: times are far below. With much larger numbers, adding the duration of a timer would have no effect, and the replay of
 #: a damaged journal would never end.
 _LATEST: Final = float(1 << 31)
-#: Shortest duration of a timer in seconds that a journal may contain. A duration of 0 would also make a replay endless.
-_SHORTEST: Final = 1e-6
 _U32: Final = struct.Struct(">I")
 _U64: Final = struct.Struct(">Q")
 
@@ -129,8 +127,6 @@ def decode_profile(about: Mapping[str, Any]) -> NodeProfile:
     try:
         config = dict(about["config"])
         timing, limits = Timing(**config.pop("timing")), Limits(**config.pop("limits"))
-        if min(asdict(timing).values()) < _SHORTEST:
-            raise DecodeError("the profile has a timing that no node could keep")
         return NodeProfile(
             identity=PeerId.parse(about["identity"]),
             name=str(about["name"]),
