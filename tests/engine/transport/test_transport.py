@@ -31,6 +31,7 @@ class Side:
     def __init__(self, port=0, interface="lo", **config):
         self.identity = new_identity()
         self.blocked = []
+        self.less = []
         self.closed = []
         self.moved = []
         self.transport = ZmqTransport(
@@ -39,6 +40,7 @@ class Side:
             interface,
             port,
             on_blocked=lambda link, descriptor: self.blocked.append(link),
+            on_less=self.less.append,
             on_closed=self.closed.append,
             on_moved=self.moved.append,
             on_probe=lambda link, endpoint: None,
@@ -134,6 +136,25 @@ def test_a_full_queue_refuses_messages_and_calls_on_blocked():
     assert one.closed == [7]
     assert one.links.is_writable(7) is None
     one.transport.close()
+
+
+def test_a_message_to_a_full_queue_asks_for_a_check_because_it_can_consume_the_signal():
+    one, endpoint = Side(limits=Limits(link_messages=50)), f"tcp://127.0.0.1:{unused_port()}"
+    with closing(one.transport), shared_context().socket(zmq.ROUTER) as reader:
+        one.links.open_link(7, endpoint)
+        assert [one.links.send(7, [b"a"]) for _ in range(6)] == [True] * 5 + [False]
+        assert one.less == []
+        reader.bind(endpoint)
+
+        def is_accepted():
+            one.less.clear()
+            return one.links.send(7, [b"b"])
+
+        until(is_accepted)
+        assert one.less == [7]
+        until(lambda: one.links.is_writable(7))
+        assert is_accepted()
+        assert one.less == []
 
 
 @pytest.mark.parametrize(

@@ -74,7 +74,7 @@ class FullLinks:
         return False
 
     def on_less(self, link: int) -> None:
-        """Check a full queue again, because libzmq has sent large messages. Any thread may call this."""
+        """Check a full queue again, which may have room without a signal of libzmq. Any thread may call this."""
         self.engine.call_soon(partial(self._look, link))
 
     def on_closed(self, link: int) -> None:

@@ -113,6 +113,8 @@ class Dealers:
         """Called before a link is closed, with the arguments of ``close_link``."""
         self._large_sends: dict[int, LargeSends] = {}
         """Counters for the connections on which large messages were sent."""
+        self._full: set[int] = set()
+        """The links that have refused a message, until ``is_writable`` finds room."""
 
     def open_link(self, link: int, endpoint: str) -> bool:
         """Open a socket for a peer, which connects in the background. Returns False if no connection is possible."""
@@ -205,6 +207,8 @@ class Dealers:
         send = self._senders.get(link)
         if send is None:
             return True
+        if link in self._full:  # any use of a socket can consume the only signal by which libzmq reports room
+            self._on_less(link)
         last = frames[-1]
         if len(last) >= COUNTED_FROM or len(frames) > 2:
             return self._send_large(link, send, frames)
@@ -213,26 +217,29 @@ class Dealers:
                 send(frame, MORE)
             send(last, LAST)
         except zmq.Again:
-            self._on_blocked(link, int(self._links[link].get(_FD)))
-            return False
+            return self._refuse(link)
         return True
 
     def _send_large(self, link: int, send: Callable[..., object], frames: Sequence[bytes]) -> bool:
         large_sends = self._large_sends.get(link)
         if large_sends is None:
             large_sends = self._large_sends[link] = LargeSends(self._share[1], partial(self._on_less, link))
-        if not large_sends.send(send, frames):
-            self._on_blocked(link, int(self._links[link].get(_FD)))
-            return False
-        return True
+        return large_sends.send(send, frames) or self._refuse(link)
+
+    def _refuse(self, link: int) -> bool:
+        self._full.add(link)
+        self._on_blocked(link, int(self._links[link].get(_FD)))
+        return False
 
     def is_writable(self, link: int) -> bool | None:
         """Whether a peer's queue has room for messages. None if the connection is closed."""
         dealer, large_sends = self._links.get(link), self._large_sends.get(link)
         if dealer is None:
             return None
-        has_room = bool(int(dealer.get(_EVENTS)) & _WRITABLE)
-        return has_room and (large_sends is None or large_sends.has_eased())
+        has_room = bool(int(dealer.get(_EVENTS)) & _WRITABLE) and (large_sends is None or large_sends.has_eased())
+        if has_room:
+            self._full.discard(link)
+        return has_room
 
     def close_link(self, link: int, flush: bool) -> None:
         """Close a connection. With ``flush``, its remaining messages are sent for up to ``flush_ms`` milliseconds."""
@@ -243,6 +250,7 @@ class Dealers:
         self._senders.pop(link, None)
         was_connected = self._unresolved.pop(link, None) is None
         self._large_sends.pop(link, None)
+        self._full.discard(link)
         if dealer is not None:
             budget.give(self._reserved.pop(link))
             self._on_closed(link)

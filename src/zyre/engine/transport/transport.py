@@ -76,7 +76,7 @@ class ZmqTransport:
     Args:
         on_blocked: called with a link and a file descriptor when the link's send queue is full. When the descriptor is
             readable, or after ``on_less``, the queue may have room again.
-        on_less: called with a link, in any thread, when libzmq has sent large messages to its peer.
+        on_less: called with a link, in any thread, when its queue may have room although libzmq gives no signal.
         on_closed: called with a link before its file descriptor is closed.
         on_moved: called when the addresses of this computer have changed. The thread that reads the inbox must then
             call ``receive``.
