@@ -163,3 +163,27 @@ async def test_a_refused_subject_is_reported_once_and_explains_the_end_of_the_co
 def test_a_cluster_with_a_name_has_subjects_of_its_own(lan):
     bridge = NatsBridge(lan.node("gateway", cluster="north.1"), "nats://hub", ["lab-*"])
     assert bridge._topics.group("lab-1") == "zyre.north%2E1.lab-1"
+
+
+def test_bytes_that_are_not_utf8_in_subjects_and_headers_block_no_message(server, stack):
+    _, camera, _ = new_house(stack, new_bridge, server, "camera", "lab-1")
+    device = stack.enter_context(socket.create_connection(("127.0.0.1", server.port)))
+    device.sendall(b'CONNECT {"headers":true}\r\nPUB zyre.K\xfcche 1\r\n0\r\nPUB zyre.lab-1 K\xfcche 1\r\n1\r\n')
+    device.sendall(b"HPUB zyre.lab-1 18 19\r\nNATS/1.0 500 \xfc\r\n\r\n2\r\nHPUB zyre.lab-1 1 2\r\nx3\r\n")
+    assert [event.text for event in shouts(camera, 3)] == ["1", "2", "3"]
+
+
+@pytest.mark.slow
+def test_each_account_of_a_server_has_one_active_bridge(server, stack):
+    server.stop()
+    a, b, c = (f"{{user: {user}, password: {user}}}" for user in "abc")
+    server.settings.write_text(f"accounts {{ A {{users: [{a}]}}, B {{users: [{b}, {c}]}} }}\n")
+    server.start()
+    first = new_node(stack, "a")
+    alone, *pair = (
+        stack.enter_context(NatsBridge(node, server.url_of(node.name), ["lab-1"]))
+        for node in (first, new_node(stack, "b", first), new_node(stack, "c", first))
+    )
+    until(lambda: not any(bridge.problem for bridge in (alone, *pair)), "all are connected")
+    until(lambda: alone._uuid != pair[0]._uuid == pair[1]._uuid, "they know their accounts")
+    until(lambda: alone.active and pair[0].active != pair[1].active, "one is active in each account")

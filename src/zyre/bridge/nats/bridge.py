@@ -65,6 +65,8 @@ class NatsBridge(BrokerBridge):
         """The peers in the latest list that this bridge has published."""
         self._listed_at = 0.0
         user, password = (None if text is None else unquote(text) for text in (parts.username, parts.password))
+        self._user = "" if password is None else user
+        """Users of one server can have separate accounts. If they do not, their bridges hear each other."""
         by_name = [self._topics.peers, *map(self._topics.group, self._names)]
         own = [self._topics.all] if self._groups - self._names else by_name
         self._connection = Connection(
@@ -94,7 +96,7 @@ class NatsBridge(BrokerBridge):
                 return
             if self._has_signs is None:  # FFFF, so that the proposals of earlier versions win: they adopt no far ones
                 self._has_signs = True
-                place = f"{self._connection.server_id} {self._topics.base}"
+                place = f"{self._connection.server_id} {self._topics.base} {self._user}"
                 self._uuid = PeerId.parse("FFFF" + sha256(place.encode()).hexdigest()[:28])
             self._publish(Message(self._topics.peers, b"", {}, is_value=True, reply=self._topics.peers))
             if self.active:

@@ -58,6 +58,17 @@ class Server(NamedTuple):
     password: str | None
 
 
+class _TolerantClient(Client):
+    """Servers pass on any bytes in subjects and headers. The library ends the connection if it cannot read them."""
+
+    async def _process_msg(self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes) -> None:
+        subject, reply = (text.decode(errors="backslashreplace").encode() for text in (subject, reply))
+        try:
+            await super()._process_msg(sid, subject, reply, data, headers)
+        except (ValueError, IndexError):
+            await super()._process_msg(sid, subject, reply, data, b"")
+
+
 class Connection:
     """Sends messages to a server, and receives messages from it. ``on_message`` is called for each message on
     ``subjects``. ``on_change`` is called with an empty text when the connection begins, and with the reason when it
@@ -139,7 +150,7 @@ class Connection:
     async def _keep_connected(self) -> None:
         delay = _FIRST_RETRY
         while not self._end.is_set():
-            client = Client()
+            client = _TolerantClient()
             connecting, end = asyncio.create_task(self._connect(client)), asyncio.create_task(self._end.wait())
             try:
                 await asyncio.wait([connecting, end], return_when=asyncio.FIRST_COMPLETED)
