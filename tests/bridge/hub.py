@@ -36,7 +36,7 @@ class Hub:
     def bridge(self, site="east", groups=("lab-*",), host="hub", node=None, **options):
         """Start a node with a bridge in the cluster ``site``, and give the bridge time to become active."""
         node = node or self.lan.node("gateway", cluster=site)
-        self.monkeypatch.setattr(paho, "Client", partial(MqttClient, self))
+        self.monkeypatch.setattr("zyre.bridge.mqtt.bridge._TolerantClient", partial(MqttClient, self))
         self.monkeypatch.setattr(nats, "Connection", partial(NatsClient, self))
         self.lan.run_for(0.5)
         kind, base = (mqtt.MqttBridge, "topic") if self.scheme == "mqtt" else (nats.NatsBridge, "subject")

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties
 from paho.mqtt.reasoncodes import ReasonCode
 
 import zyre
@@ -166,7 +167,7 @@ def test_a_message_does_not_run_in_circles_through_connected_brokers(broker, sta
 @pytest.mark.parametrize("shared", ["", pytest.param("$share/zyre/", marks=pytest.mark.slow)])
 def test_a_message_on_several_chosen_topics_arrives_once_in_each_group(shared, broker, stack):
     """Regression test: each group got one copy for each topic that matched."""
-    subscribe = {f"{shared}home/+/temperature": "SENSORS", "#": "ALL"}
+    subscribe = {f"{shared}home/+/temperature": "SENSORS", "#": "ALL", "home/#": "ALL"}
     _, screen, _ = new_house(stack, new_bridge, broker, "screen", "SENSORS", "ALL", subscribe=subscribe)
     until(lambda: screen.peers_in("ALL"), "the broker is a member of the other group, too")
     device = new_device(stack, broker, "unused")
@@ -316,3 +317,11 @@ def test_a_computer_that_moves_to_the_other_cluster_is_a_node_there(broker, stac
         return b"from the west" in device.payloads("zyre/group/SENSORS")
 
     until(heard, "its messages reach the broker")
+
+
+def test_a_byte_order_mark_in_a_property_does_not_end_the_bridge(broker, stack):
+    _, screen, _ = new_house(stack, new_bridge, broker, "screen", "SENSORS")
+    properties = Properties(PacketTypes.PUBLISH)
+    properties.UserProperty = ("\ufeffroom", "\ufeffhall")
+    new_device(stack, broker, "unused").client.publish("zyre/group/SENSORS", "\ufeff21", 1, properties=properties)
+    assert [event.content for event in shouts(screen, 1)] == [("\ufeff21".encode(),)]

@@ -10,6 +10,7 @@ import ssl
 import sys
 import threading
 import time
+from codecs import BOM_UTF8
 from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
@@ -20,9 +21,9 @@ from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
 from paho.mqtt import client as paho
-from paho.mqtt.enums import CallbackAPIVersion
+from paho.mqtt.enums import CallbackAPIVersion, MQTTErrorCode
 from paho.mqtt.packettypes import PacketTypes
-from paho.mqtt.properties import Properties
+from paho.mqtt.properties import Properties, VariableByteIntegers
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
 import zyre
@@ -30,6 +31,7 @@ from zyre.bridge.broker import FAREWELL, RETURN, BrokerBridge
 from zyre.bridge.broker_address import parse_address, refusal_of, tls_context
 from zyre.bridge.broker_outbox import Message
 from zyre.bridge.broker_records import Labels, PeerRecord, read_identity
+from zyre.bridge.equal_shouts import EqualShouts
 from zyre.bridge.mqtt.home_assistant import STATUS, HomeAssistant, buttons_of
 from zyre.bridge.mqtt.publisher import Publisher
 from zyre.bridge.mqtt.topics import OFFLINE, ONLINE, Topics, check_filter, filter_of
@@ -79,6 +81,17 @@ _PRESS_TIMEOUT: Final = 10.0
 _MOST_PRESSES: Final = 8
 
 
+class _TolerantClient(paho.Client):
+    """MQTT allows a byte order mark in the properties of a message, but the library ends the connection for it."""
+
+    def _handle_publish(self) -> MQTTErrorCode:
+        packet, has_number = self._in_packet["packet"], self._in_packet["command"] & 0b110  # with QoS 1 or 2
+        start = 2 + int.from_bytes(packet[:2]) + (2 if has_number else 0)  # after the topic and the packet's number
+        end = start + sum(VariableByteIntegers.decode(packet[start : start + 4]))  # type: ignore[no-untyped-call]
+        packet[start:end] = packet[start:end].replace(BOM_UTF8, b"???")
+        return super()._handle_publish()
+
+
 class MqttBridge(BrokerBridge):
     """Connects ``groups`` with the MQTT broker at ``url``: ``mqtt://HOST``, or ``mqtts://HOST`` with TLS. A user, a
     password and a port may be given: ``mqtt://USER:PASSWORD@HOST:1884``.
@@ -123,6 +136,7 @@ class MqttBridge(BrokerBridge):
         the broker sends a message once for each, with the number of the subscription."""
         for name in self._other_topics:
             self._subscriptions.setdefault(name, _OWN + len(self._subscriptions))
+        self._overlaps = EqualShouts()
         self._has_session = True
         """False if the broker has restarted, and has forgotten the clients that were connected."""
         self._retained: deque[Callable[[], object]] = deque(maxlen=_MOST_RETAINED)
@@ -138,7 +152,7 @@ class MqttBridge(BrokerBridge):
         self._outbox = self._publisher.outbox
 
     def _new_client(self, tls: ssl.SSLContext | None, user: str | None, password: str | None) -> paho.Client:
-        client = paho.Client(
+        client = _TolerantClient(
             CallbackAPIVersion.VERSION2, client_id=f"zyre-{secrets.token_hex(8)}", protocol=paho.MQTTv5
         )
         client.reconnect_delay_set(1, _RETRY)
@@ -328,7 +342,7 @@ class MqttBridge(BrokerBridge):
         for pattern, group in self._other_topics.items():
             is_meant = numbers is None or self._subscriptions[pattern] in numbers
             if is_meant and paho.topic_matches_sub(filter_of(pattern), topic):
-                self._when_active(message.retain, partial(self._shout, group, topic.encode(), payload))
+                self._when_active(message.retain, partial(self._shout, pattern, group, topic.encode(), payload))
 
     def _when_active(self, is_retained: bool, job: Callable[[], object]) -> None:
         """Pass a message on now. A retained one waits until this bridge is active, because the broker sends it only
@@ -338,8 +352,11 @@ class MqttBridge(BrokerBridge):
         else:
             job()
 
-    def _shout(self, group: str, *frames: bytes) -> None:
-        self._deliver(Shout(self._uuid, group, frames))
+    def _shout(self, pattern: str, group: str, *frames: bytes) -> None:
+        """Pass a message to a group, unless another subscription of this group has brought it."""
+        shout, now = Shout(self._uuid, group, frames), time.monotonic()
+        if not self._overlaps.is_copy(shout, pattern, now - _SESSION, now):
+            self._deliver(shout)
 
     def _gets_itself(self, shout: Shout) -> bool:
         if shout.sender != self._uuid or len(shout.content) != 2:
