@@ -23,6 +23,7 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.wire.guests import ROUTE_HEADER
+from zyre.wire.services import MARK
 
 A, B = PeerId("0A" * 16), PeerId("0B" * 16)
 SHOUT = encode(Shout(A, "G", (b"hello",)))
@@ -233,7 +234,7 @@ def test_another_bridge_cannot_fill_the_memory(monkeypatch):
 
 def test_a_long_message_begins_again_when_the_other_bridge_has_restarted():
     outbox = Outbox()
-    long, short = encode(Shout(A, "G", (b"x" * 3 * PIECE,))), encode(Shout(A, "G", (b"x",)))
+    long, short = encode(Shout(A, "G", (b"x" * 3 * PIECE,))), encode(Shout(A, "H", (b"x",)))
     outbox.put(long, Urgency.MESSAGE)
     outbox.put(short, Urgency.MESSAGE)
     assert outbox.next() == short
@@ -308,3 +309,31 @@ def test_copies_without_a_number_are_counted_for_each_way(monkeypatch):
     for number in range(3):
         shouts.is_copy(Shout(A, "G", (b"%d" % number,)), "a", 0, 4)
     assert [shouts.is_behind(shout, way, 0) for way in ("a", "slow")] == [False, True]
+
+
+@pytest.mark.parametrize("is_collecting", [False, True])
+@pytest.mark.parametrize(
+    ("long", "short", "overtakes"),
+    [
+        (Shout(A, "G", (bytes(1 << 20),)), Shout(A, "G", (b"",)), False),
+        (Shout(A, "G", (bytes(2 << 20),)), Shout(A, "G", (b"",)), True),
+        (Shout(A, "G", (bytes(PIECE),)), Shout(A, "H", (b"",)), True),
+        (Shout(A, "G", (bytes(PIECE),)), Shout(B, "G", (b"",)), True),
+        (Whisper(A, B, (bytes(PIECE),)), Whisper(A, B, (b"",)), False),
+        (Whisper(A, B, (MARK, bytes(PIECE))), Whisper(A, B, (b"",)), True),
+        (Shout(A, "G", (bytes(2 << 20),)), Gone(1, A), False),
+        (Shout(A, "G", (bytes(PIECE),)), Gone(1, B), True),
+    ],
+)
+def test_a_photo_is_overtaken_neither_by_its_caption_nor_by_its_senders_exit(long, short, overtakes, is_collecting):
+    outbox = Outbox()
+    outbox.is_collecting = is_collecting
+    for message in (long, short):
+        outbox.put(encode(message), Urgency.MESSAGE)
+    outbox.sort(bool)
+    outbox.restart()
+    waiting, arrived = outbox.messages(), list(wire.join(sent(outbox)))
+    assert [len(encoded) > PIECE for encoded in arrived] == [not overtakes, overtakes]
+    assert waiting == list(filter(wire.is_message, arrived))
+    outbox.confirm(outbox.last_sent)
+    assert outbox.size == 0

@@ -7,7 +7,18 @@ from collections.abc import Callable, Iterator
 from enum import IntEnum
 from typing import Final
 
-from zyre.bridge.wire import MOST_AT_ONCE, PIECE, Part, completes_message, encode, is_message, is_part, join, number_of
+from zyre.bridge.wire import (
+    MOST_AT_ONCE,
+    PIECE,
+    Part,
+    completes_message,
+    encode,
+    is_message,
+    is_part,
+    join,
+    must_follow,
+    number_of,
+)
 
 __all__ = ["CAPACITY", "Outbox", "Urgency"]
 
@@ -24,7 +35,6 @@ class Urgency(IntEnum):
 
     MEMBERSHIP = 0
     MESSAGE = 1
-    BULK = 2
 
 
 class Outbox:
@@ -44,10 +54,12 @@ class Outbox:
         self.piece = PIECE
         """Size in bytes of the parts into which long messages are divided."""
         self.is_collecting = False
-        """Whether new short messages are collected, to be sorted before they are sent; see ``sort``."""
+        """Whether new messages are collected, to be sorted before they are sent; see ``sort``."""
         self._collected: list[bytes] = []
         self._capacity = capacity
         self._waiting: tuple[deque[bytes], ...] = tuple(deque() for _ in Urgency)
+        self._long: deque[list[bytes]] = deque()
+        """Each waiting long message, followed by the short ones that must not overtake it."""
         self._begun = 0
         """Number of bytes of the first waiting long message that were already sent in parts."""
         self._sent: deque[bytes] = deque()
@@ -85,11 +97,21 @@ class Outbox:
             self.dropped += 1
             return False
         self._sizes[is_long] += len(encoded)
-        if self.is_collecting and urgency is Urgency.MESSAGE and not is_long:
+        if self.is_collecting and urgency is Urgency.MESSAGE:
             self._collected.append(encoded)
         else:
-            self._waiting[Urgency.BULK if is_long else urgency].append(encoded)
+            self._enqueue(encoded, urgency)
         return True
+
+    def _enqueue(self, encoded: bytes, urgency: Urgency) -> None:
+        if len(encoded) > PIECE:
+            self._long.append([encoded])
+            return
+        for row in reversed(self._long):
+            if urgency is Urgency.MESSAGE and must_follow(encoded, row[0]):
+                row.append(encoded)
+                return
+        self._waiting[urgency].append(encoded)
 
     def next(self) -> bytes | None:
         """Return the message to send next. Returns None if no message waits, or if only long messages wait and the
@@ -97,12 +119,11 @@ class Outbox:
         if self._again:
             self._again -= 1
             return self._sent[len(self._sent) - self._again - 1]
-        *short, long = self._waiting
-        for waiting in short:
+        for waiting in self._waiting:
             if waiting:
                 return self._note(waiting.popleft())
-        if long and self._under_way < self.window:
-            return self._note(self._cut(long))
+        if self._long and self._under_way < self.window:
+            return self._note(self._cut())
         return None
 
     def _note(self, encoded: bytes) -> bytes:
@@ -110,13 +131,14 @@ class Outbox:
         self._under_way += len(encoded)
         return encoded
 
-    def _cut(self, long: deque[bytes]) -> bytes:
+    def _cut(self) -> bytes:
         """Return the next part of the first long message."""
-        data = long[0][self._begun : self._begun + self.piece]
+        long = self._long[0][0]
+        data = long[self._begun : self._begun + self.piece]
         self._begun += len(data)
-        is_last = self._begun == len(long[0])
+        is_last = self._begun == len(long)
         if is_last:
-            long.popleft()
+            self._waiting[Urgency.MESSAGE].extend(self._long.popleft()[1:])
             self._begun = 0
         part = encode(Part(is_last, data))
         self._sizes[True] += len(part) - len(data)
@@ -146,11 +168,14 @@ class Outbox:
         """Stop collecting messages. The collected ones are sent in the order of their numbers, without those that
         ``is_wanted`` refuses. Returns the number of refused messages."""
         collected, self._collected, self.is_collecting = self._collected, [], False
-        collected.sort(key=number_of)
-        wanted = [encoded for encoded in collected if is_wanted(encoded)]
-        self._sizes[False] -= sum(map(len, collected)) - sum(map(len, wanted))
-        self._waiting[Urgency.MESSAGE].extend(wanted)
-        return len(collected) - len(wanted)
+        refused = 0
+        for encoded in sorted(collected, key=number_of):
+            if is_wanted(encoded):
+                self._enqueue(encoded, Urgency.MESSAGE)
+            else:
+                self._sizes[len(encoded) > PIECE] -= len(encoded)
+                refused += 1
+        return refused
 
     def messages(self) -> list[bytes]:
         """Return all whispers and shouts that were not sent or not confirmed."""
@@ -163,6 +188,7 @@ class Outbox:
         found = self.messages()
         for waiting in (*self._waiting, self._collected):
             waiting.clear()
+        self._long.clear()
         self.confirmed += len(self._sent)
         self._sent.clear()
         self._sizes = [0, 0]
@@ -170,12 +196,12 @@ class Outbox:
         return found
 
     def _all(self) -> Iterator[bytes]:
-        yield from self._sent
-        *short, long = self._waiting
-        for number, encoded in enumerate(long):  # long ones come first, so that the parts of a message stay together
-            yield encode(Part(True, encoded[self._begun :])) if number == 0 and self._begun else encoded
-        for waiting in (*short, self._collected):
+        for waiting in (self._sent, *self._waiting):
             yield from waiting
+        for number, (long, *later) in enumerate(self._long):
+            yield encode(Part(True, long[self._begun :])) if number == 0 and self._begun else long
+            yield from later
+        yield from self._collected
 
     def restart(self) -> None:
         """Forget all sent messages, because the other bridge has restarted, and will never confirm them. If only some
@@ -184,8 +210,6 @@ class Outbox:
         self._sent.clear()
         self.confirmed = self._begun = self._under_way = self._again = 0
         self._waiting[Urgency.MEMBERSHIP].clear()  # ``Site`` describes all peers again
-        *short, long = self._waiting
-        self._sizes = [
-            sum(len(encoded) for waiting in (*short, self._collected) for encoded in waiting),
-            sum(map(len, long)),
-        ]
+        self._sizes = [0, 0]
+        for encoded in self._all():
+            self._sizes[len(encoded) > PIECE] += len(encoded)

@@ -39,11 +39,12 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.wire.codec import Codec, Dictionary, Number1, Number8, Rest, ShortStr, raw
 from zyre.wire.fields import Cursor, pack_string
+from zyre.wire.services import MARK
 
 __all__ = [
     "BYE", "CODEC", "COMPLETE", "LONGEST", "MOST_AT_ONCE", "NO_SESSION", "PIECE", "VERSION", "Bye", "Complete",
     "FarPeer", "Gone", "Hello", "Message", "Part", "Received", "Shout", "Whisper", "check_hello", "completes_message",
-    "decode", "encode", "is_counted", "is_message", "is_part", "join", "number_of", "pack",
+    "decode", "encode", "is_counted", "is_message", "is_part", "join", "must_follow", "number_of", "pack",
 ]  # fmt: skip
 
 VERSION: Final = 1
@@ -63,7 +64,11 @@ _SHOUT_HEAD: Final = struct.Struct(">BQ16sB")
 _WHISPER_HEAD: Final = struct.Struct(">BQ16s16s")
 _Session: TypeAlias = Annotated[bytes, raw(16)]
 _MESSAGES: Final = (b"\x05", b"\x06")
-_PEER, _WHISPER, _SHOUT, _PART, _BYE = 3, 5, 6, 7, 9
+_PEER, _GONE, _WHISPER, _SHOUT, _PART, _BYE = 3, 4, 5, 6, 7, 9
+#: Position of the sender in WHISPER and SHOUT, and of the peer in GONE.
+_SENDER: Final = 1 + _COUNT.size
+#: Messages with more bytes may be overtaken, as within a site: 1 MiB, and room for the other fields.
+_IN_ORDER: Final = (1 << 20) + 1024
 
 
 class Hello(NamedTuple):
@@ -253,6 +258,17 @@ def is_message(encoded: bytes) -> bool:
 def number_of(encoded: bytes) -> int:
     """The number of an encoded whisper or shout. For other messages, it is greater than all these numbers."""
     return int.from_bytes(encoded[1:9], "big") if is_message(encoded) else 1 << 64
+
+
+def must_follow(short: bytes, long: bytes) -> bool:
+    """Whether an encoded message must not overtake a long one: it has the same sender and target, or tells that the
+    sender has left. Pieces of files delay no message of the program."""
+    if short[0] == _GONE:
+        return long.startswith(short[_SENDER:], _SENDER)
+    if short[0] != long[0] or len(long) > _IN_ORDER:
+        return False
+    end = _WHISPER_HEAD.size if long[0] == _WHISPER else _SHOUT_HEAD.size + long[_SHOUT_HEAD.size - 1]
+    return short[_SENDER:end] == long[_SENDER:end] and not long.startswith(MARK, end + _SINGLE.size)
 
 
 def is_part(encoded: bytes) -> bool:

@@ -20,7 +20,7 @@ __all__ = ["MOST_STREAMS", "KnownNumbers", "Numbers", "Stream", "missed_between"
 MOST_STREAMS: Final = 10_000
 #: Maximum number of message numbers that are remembered for each stream. Older ones count as duplicates.
 _NUMBERS: Final = 4096
-#: Messages with more bytes have the place 0, because trunks let short messages overtake those of about this size.
+#: Messages with more bytes have the place 0, because trunks of earlier versions let short messages overtake them.
 _LONG: Final = 63 << 10
 _HAS_PLACE: Final = 1 << 63
 _PROCESSES, _PROCESS_SHIFT = (1 << 19) - 1, 44
