@@ -45,3 +45,24 @@ def test_litter_stays_in_the_root_and_behind_a_link(tmp_path):
     (tmp_path / "link").symlink_to(root)
     remove_emptied(root, [root / "sea"]), remove_emptied(tmp_path, [tmp_path / "link" / "sea"])
     assert (root / ".DS_Store").exists()
+
+
+def test_a_shared_folder_vanishes_when_its_document_is_closed(tmp_path, monkeypatch):
+    with SteppedHall(tmp_path, monkeypatch) as hall:
+        here, there = hall.share("here", {"trip/plan": b"", "letter": b"a"}), hall.share("there")
+        hall.until((there / "trip/plan").exists)
+        (there / "trip/~$plan").touch()
+        shutil.rmtree(here / "trip")
+        hall.until(lambda: not (there / "trip/plan").exists())
+        (there / "trip/~$plan").unlink()
+        hall.until(lambda: not (there / "trip").exists())
+
+
+@pytest.mark.parametrize(("name", "stays"), [("~$plan", False), ("own", True)])
+def test_a_subscription_waits_for_a_lock_but_not_for_own_files(tmp_path, name, stays):
+    inbox = Inbox(tmp_path)
+    (other := inbox.complete("trip/plan", "").with_name(name)).touch()
+    inbox.delete("trip/plan"), inbox.drop_empty_folders()
+    other.unlink()
+    inbox.drop_empty_folders(), inbox.close()
+    assert other.parent.exists() == stays

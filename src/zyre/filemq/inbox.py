@@ -87,6 +87,7 @@ class Inbox:
         self._received = self._load()
         self._is_saved = not (folder / _EARLIER_RECORD).exists()
         self._part: IO[bytes] | None = None
+        self._remaining: set[Path] = set()
         kind = f"filemq {folder.stat().st_ino} "  # a copy of the folder gets a mark of its own
         marks = marks_in(folder)
         self._marks = marks if marks and marks[0][0].startswith(kind) else []
@@ -230,8 +231,12 @@ class Inbox:
             _log.warning("%s was deleted by the server, but stays, because it was changed here", path)
             return None
         path.unlink(missing_ok=True)
-        remove_emptied(self.folder, [path], self._is_received)
+        self._remaining |= remove_emptied(self.folder, [path], self._is_received)
         return path
+
+    def drop_empty_folders(self) -> None:
+        """Delete the deleted folders that had to stay because a document was open."""
+        self._remaining = remove_emptied(self.folder, self._remaining, self._is_received)
 
     def _place(self, name: str) -> Path:
         if any(part.startswith(".") for part in name.split("/")):  # a server never publishes hidden files

@@ -54,7 +54,7 @@ class Disk:
         self.elsewhere = Elsewhere(self._start, self.control / "elsewhere")
         self._plain = {""}
         """Folders without a symbolic link in their paths, as checked since the last scan."""
-        self._removed: set[Path] = set()
+        self.removed: set[Path] = set()
         """Files that were removed. Their folders are deleted if they are empty."""
         self._mounted: dict[str, str] = {}
         """Folders of the last scan in which another disk is mounted, and these disks; see ``disk_at``."""
@@ -283,7 +283,7 @@ class Disk:
                 os.unlink(target)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
-            self._removed.add(Path(target))
+            self.removed.add(Path(target))
             return None
         about = os.stat(target if content is None else content)
         mode = about.st_mode if mode is None or content is None else mode & ~0o7000  # no setuid for new content
@@ -320,7 +320,7 @@ class Disk:
         self._require(target, None)
         if self._replace(source, target):
             about = _stat_of_written(target, about)
-        self._removed.add(Path(source))
+        self.removed.add(Path(source))
         self.places.forget(path)
         self.places.remember(new, self._place(target))
         return file._replace(mark=self._new_mark(target, about))
@@ -359,7 +359,7 @@ class Disk:
         try:
             return _rename(content, target)
         except IsADirectoryError:
-            remove_if_empty(Path(target), self._removed)
+            remove_if_empty(Path(target), self.removed)
             return _rename(content, target)
         except FileNotFoundError:
             if not self.is_there:  # the drive is gone: ``makedirs`` would create a folder in its place
@@ -388,8 +388,8 @@ class Disk:
 
     def drop_empty_folders(self) -> None:
         """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files."""
-        removed, self._removed = self._removed, set()
-        remove_emptied(self.root, removed)
+        removed, self.removed = self.removed, set()
+        self.removed.update(remove_emptied(self.root, removed))
 
 
 def _rename(source: Path | str, target: str) -> bool:

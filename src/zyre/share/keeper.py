@@ -220,7 +220,7 @@ class Keeper:
         self._take(stable, known)
         if was_confirmed and not is_moving:  # there was nothing to delete
             self.confirmed = False
-        if was_held:
+        if was_held or self.disk.removed:
             self.is_outdated = True
         self.has_news |= was_held and not self.held  # after a pause, peers may still need contents from here
         # The next scan finds that a new disk lacks nothing any more. From then on, missing files were deleted there.

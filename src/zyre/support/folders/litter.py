@@ -9,23 +9,26 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-__all__ = ["is_litter", "remove_emptied", "remove_if_empty"]
+from zyre.support.folders.names import is_litter, is_system_file
 
-_VIEWS: Final = (".ds_store", "thumbs.db", "ehthumbs.db", "desktop.ini")
+__all__ = ["remove_emptied", "remove_if_empty"]
+
 #: The first bytes of ``._NAME``, in which macOS keeps the attributes of NAME on the drives of other systems.
 _APPLE_DOUBLE: Final = b"\0\x05\x16\x07"
 
 
-def is_litter(name: str) -> bool:
-    """Whether file managers write files with this name to describe a folder or another file."""
-    return name.lower() in _VIEWS or name.startswith("._")
-
-
-def remove_emptied(root: Path, deleted: Collection[Path], keeps: Callable[[Path], bool] | None = None) -> None:
-    """Delete the folders below ``root`` that are empty without the ``deleted`` files. ``keeps`` protects litter."""
+def remove_emptied(root: Path, deleted: Collection[Path], keeps: Callable[[Path], bool] | None = None) -> set[Path]:
+    """Delete the folders below ``root`` that are empty without the ``deleted`` files. ``keeps`` protects litter.
+    Returns the files that remain if all are files of the system, such as the lock of an open document. Pass them as
+    ``deleted`` later."""
+    remaining: set[Path] = set()
     for folder in {path.parent for path in deleted}:
         while folder != root and remove_if_empty(folder, deleted, keeps):
             folder = folder.parent
+        with suppress(OSError), os.scandir(folder) as entries:
+            if folder != root and all(is_system_file(entry.name) for entry in entries):
+                remaining.update(folder.iterdir())
+    return remaining
 
 
 def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callable[[Path], bool] | None = None) -> bool:
@@ -48,7 +51,7 @@ def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callabl
 def _is_useless(path: Path, deleted: Collection[Path]) -> bool:
     if not is_litter(path.name) or path.is_symlink() or not path.is_file():
         return False
-    if path.name.lower() in _VIEWS or path.parent / path.name[2:] in deleted:
+    if not path.name.startswith("._") or path.parent / path.name[2:] in deleted:
         return True
     with path.open("rb") as file:
         return file.read(len(_APPLE_DOUBLE)) == _APPLE_DOUBLE

@@ -7,15 +7,14 @@ import unicodedata
 from functools import lru_cache
 from typing import Final
 
-from zyre.support.folders.litter import is_litter
-
-__all__ = ["NOT_UTF8", "OWN", "as_text", "composed", "is_system_file", "is_utf8", "readable"]
+__all__ = ["NOT_UTF8", "OWN", "as_text", "composed", "is_litter", "is_system_file", "is_utf8", "readable"]
 
 NOT_UTF8: Final = "the name is not UTF-8, so rename it"
 #: The beginning of the names of zyre's working files.
 OWN: Final = ".zyre-"
 #: Bytes in a name that are not UTF-8, as Python represents them. Windows also allows other halves of a pair.
 _NO_TEXT: Final = re.compile("[\ud800-\udfff]")
+_VIEWS: Final = (".ds_store", "thumbs.db", "ehthumbs.db", "desktop.ini")
 #: docs/folders.md lists them for users.
 _NAMES: Final = re.compile(
     r"""
@@ -35,6 +34,11 @@ _NAMES: Final = re.compile(
     """,
     re.VERBOSE | re.IGNORECASE,
 )
+
+
+def is_litter(name: str) -> bool:
+    """Whether file managers write files with this name to describe a folder or another file."""
+    return name.lower() in _VIEWS or name.startswith("._")
 
 
 @lru_cache(10_000)

@@ -11,9 +11,8 @@ from pathlib import Path
 from typing import Final, Literal
 
 from zyre.support.folders.left_out import reason_of
-from zyre.support.folders.litter import is_litter
 from zyre.support.folders.marks import MARK_FILES, marks_in
-from zyre.support.folders.names import NOT_UTF8, OWN, is_utf8
+from zyre.support.folders.names import NOT_UTF8, OWN, is_litter, is_utf8
 
 __all__ = ["DEEPEST", "Walk", "files_in", "is_link"]
 
