@@ -232,3 +232,13 @@ def test_a_slow_c_client_still_deletes_a_file_that_has_shrunk_and_grown():
     for size in (9, 1, 1, 2, 2):
         server.update({"/a": (size, 0, 0)})
     assert server.next_job().message.deleted
+
+
+def test_a_client_with_the_layout_of_the_specification_is_answered_in_it():
+    server, long = Server(), "/" + "a" * 255
+    server.update({long: (0, 0, 0), "/b": (0, 0, 0)})
+    subscription = b"\xaa\xa3\x05\x01/\0\0\0\x01\x06RESYNC\0\0\0\x011" + bytes(4)
+    for frame in (encode(OHAI), subscription, encode(Nom(1))):
+        server.receive(b"client", frame, 0.0)
+    assert encode(server.next_job().message)[12:15] == b"\x02/b"
+    assert server.too_long == {long}

@@ -189,6 +189,7 @@ class Publisher(Worker):
         self._skipped = skipped
         reasons |= dict.fromkeys(self._server.settling.long_writes, STILL_WRITTEN)
         reasons |= {name: why for name, (_, why) in self._unread.items()}
+        reasons |= dict.fromkeys(self._server.too_long, "one client takes only paths of up to 255 bytes")
         self._left_out.update({name.removeprefix(self._prefix): why for name, why in reasons.items()})
 
     def _read(self, read: Read) -> bytes | None:

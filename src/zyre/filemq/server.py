@@ -21,6 +21,7 @@ from zyre.filemq.wire import (
     HUGZ_OK,
     ICANHAZ_OK,
     KTHXBAI,
+    MOST_KEY,
     OHAI,
     OHAI_OK,
     Bare,
@@ -104,6 +105,7 @@ class _Client:
     sequence: int = 0
     paths: list[str] = field(default_factory=list)
     wants_digests: bool = False
+    is_short: bool = False
     resync: dict[str, Icanhaz] = field(default_factory=dict)
     """Subscriptions that have arrived before the first listing of the folder, by path. Their files are sent after this
     listing."""
@@ -125,6 +127,8 @@ class Server:
         self.marks: Collection[tuple[str, str]] = ()
         """The marks of the last listing; see ``zyre.support.folders.marks``."""
         self.settling = Settling()
+        self.too_long: set[str] = set()
+        """Files with a name that the messages of some client cannot hold."""
         self._clients: OrderedDict[bytes, _Client] = OrderedDict()
         self._files: dict[str, State] | None = None
         """The files that were announced to clients; None before the first listing of the folder."""
@@ -152,6 +156,7 @@ class Server:
         program may still be writing it.
         """
         self._listing = listing
+        self.too_long = {name for name in self.too_long if name in listing}
         self._unseen = {*unseen, *empty}
         if self._files is None:
             self._files = dict(listing)
@@ -254,6 +259,7 @@ class Server:
         if not any(map(path.startswith, client.paths)):
             client.paths.append(path)
         client.wants_digests = DIGEST_OPTION in message.options
+        client.is_short = message.is_short
         if message.options.get("RESYNC") == "1":
             if self._files is None:
                 client.resync[path] = message
@@ -309,6 +315,9 @@ class Server:
                 if not client.pending or not client.credit:
                     return None
                 name, action = client.pending.popitem(last=False)
+                if client.is_short and len(name.encode()) > MOST_KEY:
+                    self.too_long.add(name)
+                    continue
                 if action == _DELETE_AND_SEND:
                     client.pending[name] = _SEND
                 if action in (_DELETE, _DELETE_AND_SEND):
@@ -370,6 +379,6 @@ class Server:
         return self._part(identity, client, transfer.name, offset=transfer.offset, eof=True, headers=headers)
 
     def _part(self, identity: bytes, client: _Client, name: str, **fields: Any) -> Send:
-        message = Cheezburger(client.sequence, name, **fields)
+        message = Cheezburger(client.sequence, name, is_short=client.is_short, **fields)
         client.sequence += 1
         return Send(identity, message)

@@ -3,7 +3,7 @@
     0  AA A3 signature   2 message id   3 fields
 
 This is the layout of the C implementation, in which four bytes before ``path`` and ``filename`` give their length. The
-specification uses a single byte for the length, but no known program follows it.
+specification uses a single byte for the length. A client that subscribes in this way (``is_short``) is answered in it.
 """
 
 from __future__ import annotations
@@ -87,6 +87,7 @@ class Icanhaz:
     path: str
     options: Mapping[str, str] = field(default_factory=dict)
     cache: Mapping[str, str] = field(default_factory=dict)
+    is_short: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +110,7 @@ class Cheezburger:
     chunk: bytes = b""
     headers: Mapping[str, str] = field(default_factory=dict)
     deleted: bool = False
+    is_short: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +141,7 @@ def encode(message: Message) -> bytes:
             return _frame(
                 _CHEEZBURGER,
                 _FIRST.pack(message.sequence, _DELETE if message.deleted else _CREATE),
-                pack_longstr(message.filename),
+                (pack_string if message.is_short else pack_longstr)(message.filename),
                 _MIDDLE.pack(message.offset, message.eof),
                 pack_dictionary(message.headers),
                 _LENGTH.pack(len(message.chunk)),
@@ -165,7 +167,9 @@ def decode(frame: bytes) -> Message:
             raise DecodeError("protocol or version is not FILEMQ 2")
         return OHAI
     if number == _ICANHAZ:
-        return Icanhaz(cursor.longstr("path"), cursor.dictionary("options"), cursor.dictionary("cache"))
+        is_short = frame[3:4] != b"\0"  # a length of four bytes begins with 0, because of MOST_FRAME
+        path = cursor.string("path") if is_short else cursor.longstr("path")
+        return Icanhaz(path, cursor.dictionary("options"), cursor.dictionary("cache"), is_short)
     if number == _NOM:
         return Nom(cursor.number8("credit"), cursor.number8("sequence"))
     if number == _CHEEZBURGER:
