@@ -127,3 +127,16 @@ def test_wrong_usage_and_nobody_here(room):
     ):
         code, _, error = run("jobs", *arguments, *options)
         assert (code, words in error) == (2, True), error
+
+
+@pytest.mark.slow
+def test_put_leaves_out_odd_files_and_its_own(room, tmp_path):
+    node, options = room
+    threading.Thread(target=node.jobs("PUT").work, args=(lambda job: "result",), daemon=True).start()
+    (tmp_path / "farm.blend").touch(), (tmp_path / "folder").mkdir(), (tmp_path / "link").symlink_to("gone")
+    options += ("--results", tmp_path / "{}.png", "--store", tmp_path / "farm")
+    for _ in range(2):
+        code, lines, error = run("jobs", "put", "PUT", "--file", *tmp_path.iterdir(), *options)
+        assert (code, [line.split()[1] for line in lines]) == (1, ["farm.blend"]), error
+    for words in ("folder (a folder", "link (not a regular", "farm.png (the result", "a part of the store"):
+        assert words in error

@@ -37,16 +37,20 @@ class ResultFiles:
     def path(self, info: JobInfo) -> str:
         """Return the path of the file for a job. The file name contains the job's ID if an earlier job has the same
         name, or if the job's text is too long and was cut."""
-        text, suffix = os.path.splitext(info.text)
-        if suffix[1:].isdigit() or not suffix[1:].isalnum():  # no file name, but a text such as "0.25" or "Mr. Smith"
-            text = info.text
-        text = text.replace("/", "_").replace(os.sep, "_").replace("\0", "_")
+        text = _stem(info.text)
         stem = text.encode()[:_LONGEST].decode("utf-8", "ignore")
-        path = os.path.join(self._folder, self._name.replace("{}", stem))
+        path = self._filled(stem)
         if stem != text or path.casefold() in self._taken:  # some file systems do not distinguish upper and lower case
-            path = os.path.join(self._folder, self._name.replace("{}", f"{stem}-{info.id}"))
+            path = self._filled(f"{stem}-{info.id}")
         self._taken.add(path.casefold())
         return path
+
+    def usual_path(self, file: str) -> str:
+        """Return the path for the result of a file, without a job's ID."""
+        return self._filled(_stem(os.path.basename(file)))
+
+    def _filled(self, stem: str) -> str:
+        return os.path.join(self._folder, self._name.replace("{}", stem))
 
     def save(self, path: str, result: Result) -> None:
         """Write the last frame of a result. Other programs never see an incomplete file. Raises SystemFailure."""
@@ -61,3 +65,10 @@ class ResultFiles:
                 f"{path} cannot be written: {error.strerror}. Jobs with --store keep their results: run the command "
                 "again with --store and --results, and without a TEXT"
             ) from None
+
+
+def _stem(text: str) -> str:
+    stem, suffix = os.path.splitext(text)
+    if suffix[1:].isdigit() or not suffix[1:].isalnum():  # no file name, but a text such as "0.25" or "Mr. Smith"
+        stem = text
+    return stem.replace("/", "_").replace(os.sep, "_").replace("\0", "_")

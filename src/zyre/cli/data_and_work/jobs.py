@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -32,6 +33,7 @@ from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
 from zyre.support.event_json import content_record, timestamp
+from zyre.support.folders.left_out import LeftOut, reason_of
 
 __all__ = ["jobs"]
 
@@ -41,6 +43,8 @@ _SETTLE = 0.5
 _NO_WORKER = 5.0
 #: Largest size in bytes of a file that is put as a job. The job also needs room for the file's name.
 _MOST_BYTES = Jobs.MOST_BYTES - 1024
+#: The endings of the files that a node keeps beside its store.
+_BESIDE_STORE = r"(\.(identity|jobs|eventlogs)\b.*|-wal|-shm|-commits)?"
 _FINAL = ("done", "failed", "cancelled")
 
 _group_argument = click.argument("group")
@@ -106,7 +110,8 @@ def put(
         raise click.UsageError("--retry needs --store: without it, no earlier jobs are here")
     if not texts and store is None:
         raise click.UsageError("give at least one TEXT, or '-' for the lines of standard input")
-    contents = _files(texts) if as_files else _contents(texts)
+    left_out = LeftOut("not put")
+    contents = _files(_inputs(texts, files, store), left_out) if as_files else _contents(texts)
     output = make_output(as_json)
     with settings.node("jobs", store=store) as node, refusals_reported(node):
         queue = node.jobs(group)
@@ -136,6 +141,8 @@ def put(
         finally:
             if store is None:
                 waiting.cancel()
+    if left_out.reasons:
+        raise NoResult(f"not put: {len(left_out.reasons):,} of {len(texts):,} files")
 
 
 def _contents(texts: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...] | None]:
@@ -148,19 +155,46 @@ def _contents(texts: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...] | None
         yield from ((text,) for text in texts)
 
 
-def _files(paths: tuple[str, ...]) -> Iterator[tuple[bytes | str, ...]]:
-    """Yield name and content of each file. All are checked before the first job is put."""
+def _inputs(paths: tuple[str, ...], files: ResultFiles | None, store: str | None) -> list[str]:
+    """Return the paths without the store and the results of an earlier run, which ``*`` includes. Raises UsageError."""
+    real, own = os.path.realpath, {}
+    results = {result for path in paths if files and (result := real(files.usual_path(path))) != real(path)}
     for path in paths:
-        if os.path.isdir(path):
-            raise click.UsageError(f"{path} is a folder: name its files, as in {os.path.join(path, '*')}")
-        if not os.path.isfile(path):
+        if not os.path.lexists(path):
             raise click.UsageError(f"there is no file {path}")
-        if os.path.getsize(path) > _MOST_BYTES:
-            raise click.UsageError(
-                f"{path} is larger than {Jobs.MOST_BYTES >> 20} MiB: share its folder with the workers, for instance "
-                "with 'zyre share', and put its name without --file"
-            )
-    return ((os.path.basename(path), Path(path).read_bytes()) for path in paths)
+        if real(path) in results:
+            own[path] = "the result of another file"
+        elif store and re.fullmatch(re.escape(real(store)) + _BESIDE_STORE, real(path)):
+            own[path] = "a part of the store"
+    if paths and all(map(_obstacle, paths)):
+        raise click.UsageError(f"{paths[0]} is {_obstacle(paths[0])}")
+    LeftOut("not put").update(own)
+    return [path for path in paths if path not in own]
+
+
+def _obstacle(path: str) -> str:
+    """Return the reason why a path cannot be a job, or an empty text."""
+    if os.path.isdir(path):
+        return f"a folder: name its files, as in {os.path.join(path, '*')}"
+    if not os.path.isfile(path):
+        return "not a regular file"
+    if os.path.getsize(path) > _MOST_BYTES:
+        return (
+            f"larger than {Jobs.MOST_BYTES >> 20} MiB: share its folder with the workers, for instance "
+            "with 'zyre share', and put its name without --file"
+        )
+    return ""
+
+
+def _files(paths: list[str], left_out: LeftOut) -> Iterator[tuple[bytes | str, ...]]:
+    """Yield name and content of each file that can be a job."""
+    for path in paths:
+        try:
+            if why := _obstacle(path):
+                raise OSError(why)
+            yield os.path.basename(path), Path(path).read_bytes()
+        except OSError as error:
+            left_out.add(path, reason_of(error))
 
 
 class _Waiting:
