@@ -33,7 +33,7 @@ _SHOWN: Final = 3
 
 class Source:
     """The files of an outgoing transfer: those at ``paths``, and all files in folders there. Raises InvalidConfig if a
-    path is empty, or neither a file nor a folder, or if nothing can be read."""
+    path is empty or does not exist, or if nothing can be read."""
 
     def __init__(self, paths: Iterable[str | os.PathLike[str]], *, links: bool = False) -> None:
         paths = list(paths)
@@ -66,7 +66,7 @@ class Source:
         left_out: dict[str, str] = {}
         unreadable: dict[str, str] = {}
         for root, top in zip(self._current_roots(), self._tops, strict=True):
-            if not self._listings and not os.path.exists(root):
+            if not self._listings and not os.path.lexists(root):
                 raise InvalidConfig(f"there is no file or folder {root}")
             for path, name, about in self._walk(root, top, left_out, unreadable):
                 size, mtime_ns, stamp = state_of(about)
@@ -99,7 +99,7 @@ class Source:
         try:
             about = os.stat(root)
             if not stat.S_ISREG(about.st_mode) and not stat.S_ISDIR(about.st_mode):
-                raise InvalidConfig(f"{root} is neither a file nor a folder")
+                raise OSError("it is neither a file nor a folder")
             yield root, top, about
             for name, inner in walk if stat.S_ISDIR(about.st_mode) else ():
                 path = f"{root}{os.sep}{name}"

@@ -11,6 +11,7 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import ending_options, for_option, json_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.waiting import deadline_after, sleep_until
+from zyre.cli.files.paths import reports_itself
 
 __all__ = ["filemq"]
 
@@ -69,7 +70,8 @@ def subscribe(
                 break
             seen += 1
             sentence = f"{change.kind}: {change.name}" + (f" ({change.why})" if change.why else "")
-            output.result(change.kind, sentence, name=change.name, path=str(change.path), why=change.why)
+            if change.why or not reports_itself(change.path, change.name):
+                output.result(change.kind, sentence, name=change.name, path=str(change.path), why=change.why)
             change = None
         problem = subscriber.problem
     if count is not None and seen < count:

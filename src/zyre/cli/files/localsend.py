@@ -15,6 +15,7 @@ from zyre.cli.common.options import combined, ending_options, for_option, json_o
 from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.progress import follow, readable
 from zyre.cli.common.waiting import deadline_after, sleep_until
+from zyre.cli.files.paths import existing
 from zyre.cli.files.receive import ask
 from zyre.errors import IdentityInUse, InvalidPeer
 from zyre.localsend import Device, Offer, RemoteDevice
@@ -71,7 +72,7 @@ def _line(device: RemoteDevice) -> str:
 
 
 @localsend.command()
-@click.argument("paths", nargs=-1, type=click.Path(exists=True), metavar="PATH...")
+@click.argument("paths", nargs=-1, type=existing, metavar="PATH...")
 @click.argument("target", metavar="DEVICE")
 @click.option("--pin", default="", metavar="PIN", help="PIN that the other device asks for.")
 @seconds_option("--timeout", default=5.0, help="Seconds to look for the device.")
@@ -161,7 +162,7 @@ def _ask(offer: Offer) -> bool:
 
 
 @localsend.command()
-@click.argument("paths", nargs=-1, required=True, type=click.Path(exists=True), metavar="PATH...")
+@click.argument("paths", nargs=-1, required=True, type=existing, metavar="PATH...")
 @click.option("--pin", default="", metavar="PIN", help="Ask for this PIN.")
 @for_option
 @click.option("--name", metavar="NAME", help="Title of the page.  [default: name of this host]")

@@ -16,13 +16,14 @@ from zyre.cli.common.progress import follow
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import let_others_answer, wait_for
+from zyre.cli.files.paths import existing
 from zyre.files.values import RECEIVES_NO_FILES
 
 __all__ = ["send"]
 
 
 @click.command()
-@click.argument("paths", nargs=-1, type=click.Path(exists=True), metavar="PATH...")
+@click.argument("paths", nargs=-1, type=existing, metavar="PATH...")
 @click.argument("target", metavar="PEER|GROUP")
 @click.option("--links", is_flag=True, help="Also send symbolic links whose target is in the same folder.")
 @timeout_option

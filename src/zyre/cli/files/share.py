@@ -17,6 +17,7 @@ from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.progress import readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import deadline_after
+from zyre.cli.files.paths import reports_itself
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
@@ -145,7 +146,9 @@ def _of_a_moment(shared: SharedFolder) -> Iterator[Change]:
     end = time.monotonic() + _MOMENT
     while (left := end - time.monotonic()) > 0:
         change = shared.next(left)
-        if change is not None:
+        if change is not None and not (
+            change.kind == "changed" and reports_itself(shared.path / change.path, change.path)
+        ):
             yield change
 
 
