@@ -250,3 +250,17 @@ def test_a_program_ends_without_close(source, tmp_path):
     command = [sys.executable, "-W", "error", "-c", program, str(source / "photos"), str(tmp_path / "copy")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert (done.returncode, done.stdout, done.stderr) == (0, "updated\n", "")
+
+
+def test_a_server_deletes_only_the_copies_of_its_own_folder(tmp_path, copy, caplog):
+    for name in ("a/1", "b/2"):
+        (tmp_path / name).parent.mkdir(), (tmp_path / name).touch()
+    with copying(tmp_path / "a", copy):
+        until((copy / "1").exists)
+    with copying(tmp_path / "b", copy):
+        until(lambda: "came from another server" in caplog.text)
+    assert (copy / "1").exists()
+    (tmp_path / "a/1").rename(tmp_path / "a/3")
+    with copying(tmp_path / "a", copy):
+        until(lambda: not (copy / "1").exists())
+    assert (copy / "2").exists()

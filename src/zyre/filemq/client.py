@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.errors import DecodeError
-from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER
+from zyre.filemq.server import DIGEST_HEADER, DIGEST_OPTION, MARKS_HEADER, ORIGIN_HEADER
 from zyre.filemq.wire import (
     HUGZ,
     HUGZ_OK,
@@ -84,6 +84,7 @@ class Complete(NamedTuple):
     name: str
     digest: str
     marks: tuple[tuple[str, str], ...] = ()
+    origin: str = ""
 
 
 class Discard(NamedTuple):
@@ -98,6 +99,7 @@ class Delete(NamedTuple):
     """Delete a file, because the server has deleted it."""
 
     name: str
+    origin: str = ""
 
 
 Effect: TypeAlias = Connect | Disconnect | Say | Write | Complete | Discard | Delete
@@ -108,6 +110,10 @@ class _Arriving:
     name: str
     offset: int = 0
     sha1: Any = field(default_factory=hashlib.sha1)
+
+
+def _origin(headers: Mapping[str, str]) -> str:
+    return headers.get(ORIGIN_HEADER, "")[:MOST_KEY]  # it is stored
 
 
 class Client:
@@ -214,7 +220,7 @@ class Client:
             self.counters["stale"] += 1
             return effects
         if part.deleted:
-            return [*effects, *self._drop("its end did not arrive"), Delete(name)]
+            return [*effects, *self._drop("its end did not arrive"), Delete(name, _origin(part.headers))]
         if part.offset == 0:
             effects += self._drop("its end did not arrive")
             self._arriving, self._skipped = _Arriving(name), ""
@@ -262,7 +268,7 @@ class Client:
         digest = arriving.sha1.hexdigest().upper()
         if expected is None or expected == digest:
             self.counters["files"] += 1
-            return Complete(arriving.name, digest, self._marks(headers.get(MARKS_HEADER, "[]")))
+            return Complete(arriving.name, digest, self._marks(headers.get(MARKS_HEADER, "[]")), _origin(headers))
         self._skipped = arriving.name
         return Discard(arriving.name, "it arrived damaged" if expected else "")
 

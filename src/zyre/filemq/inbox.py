@@ -62,6 +62,7 @@ class _Received(NamedTuple):
     size: int
     mtime_ns: int
     digest: str
+    origin: str = ""
 
 
 class Inbox:
@@ -151,7 +152,7 @@ class Inbox:
         self.discard()
         self._part = open(self.folder / _PART, "wb")  # noqa: SIM115  # closed by complete() or discard()
 
-    def complete(self, name: str, digest: str, marks: Collection[tuple[str, str]] = ()) -> Path:
+    def complete(self, name: str, digest: str, marks: Collection[tuple[str, str]] = (), origin: str = "") -> Path:
         """Rename the received file from its hidden name to ``name``. An earlier version from the server is replaced;
         another file with this name gets a number. Returns the path. Raises OSError, DecodeError."""
         if self._part is None:  # an empty file has no parts
@@ -178,7 +179,7 @@ class Inbox:
             self._keep_own(name, path)
             os.replace(part, path)
         about = path.stat()
-        self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest)
+        self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest, origin)
         self.digests[name] = digest
         self._is_saved = False
         return path
@@ -215,13 +216,16 @@ class Inbox:
             self._part = None
             (self.folder / _PART).unlink(missing_ok=True)
 
-    def delete(self, name: str) -> Path | None:
+    def delete(self, name: str, origin: str = "") -> Path | None:
         """Delete a file, and then the folders that are empty without it. A file that did not come from the server, or
         that was changed here, stays, and the result is None. Otherwise, returns the path of the file. Raises OSError,
         DecodeError."""
         self._drive.make()
         path = self._place(name)
         if name not in self._received:
+            return None
+        if origin and self._received[name].origin not in ("", origin):
+            _log.warning("%s stays, because it came from another server or folder", path)
             return None
         is_changed = self._is_changed(name, path)
         del self._received[name]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
+import platform
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -59,7 +61,9 @@ class Publisher(Worker):
         super().__init__()
         self._prefix = path.rstrip("/") + "/"
         self._interval = interval
-        self._server = Server()
+        self._server = Server(
+            hashlib.sha256(os.fsencode(f"{platform.node()} {self.folder.resolve()}")).hexdigest()[:16]
+        )
         self._held: dict[bytes, Send] = {}
         """For each client with a full queue, the next message. It is sent when there is space in the queue."""
         self._scan: Scan | None = None

@@ -35,7 +35,7 @@ from zyre.filemq.wire import (
 from zyre.support.folders.changes import State
 from zyre.support.folders.settling import Settling
 
-__all__ = ["DIGEST_HEADER", "DIGEST_OPTION", "MARKS_HEADER", "Job", "Read", "Send", "Server"]
+__all__ = ["DIGEST_HEADER", "DIGEST_OPTION", "MARKS_HEADER", "ORIGIN_HEADER", "Job", "Read", "Send", "Server"]
 
 #: Option that clients of this package add to a subscription: the server then sends the SHA-1 digest of each file after
 #: its last part.
@@ -45,6 +45,8 @@ DIGEST_OPTION: Final = "DIGEST"
 DIGEST_HEADER: Final = "SHA-1"
 #: Another header of that message: the marks of the folders in which the file lies, with their places, as JSON.
 MARKS_HEADER: Final = "MARKS"
+#: Identifies the published folder, in that message and in the deletion of a file that the server has never seen.
+ORIGIN_HEADER: Final = "ORIGIN"
 
 #: Largest number of clients at the same time: each needs memory for the names of the files that it waits for.
 _MOST_CLIENTS: Final = 1000
@@ -122,7 +124,8 @@ def _is_within(name: str, places: Collection[str]) -> bool:
 class Server:
     """The state machine that publishes one folder. The names of files begin with "/"."""
 
-    def __init__(self) -> None:
+    def __init__(self, origin: str = "") -> None:
+        self._origin = {ORIGIN_HEADER: origin} if origin else {}
         self.counters: Counter[str] = Counter()
         self.marks: Collection[tuple[str, str]] = ()
         """The marks of the last listing; see ``zyre.support.folders.marks``."""
@@ -321,7 +324,8 @@ class Server:
                 if action == _DELETE_AND_SEND:
                     client.pending[name] = _SEND
                 if action in (_DELETE, _DELETE_AND_SEND):
-                    return self._part(identity, client, name, deleted=True)
+                    headers = self._origin if client.wants_digests and name not in self._deleted else {}
+                    return self._part(identity, client, name, deleted=True, headers=headers)
                 client.transfer = self._begin(name, action)
             elif left := transfer.file[0] - transfer.offset:
                 size = min(left, CHUNK) if transfer.compare else min(left, CHUNK, client.credit)
@@ -373,7 +377,7 @@ class Server:
                 client.transfer = _Transfer(transfer.name, transfer.file, "")
             return None
         self.counters["files"] += 1
-        headers = {DIGEST_HEADER: digest} if client.wants_digests else {}
+        headers = {DIGEST_HEADER: digest, **self._origin} if client.wants_digests else {}
         if headers and (marks := [mark for mark in self.marks if transfer.name.startswith(mark[1])]):
             headers[MARKS_HEADER] = json.dumps(marks)
         return self._part(identity, client, transfer.name, offset=transfer.offset, eof=True, headers=headers)

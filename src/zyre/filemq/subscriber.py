@@ -170,7 +170,7 @@ class Subscriber(Worker):
                 self._inbox.discard()
                 if effect.why:
                     self._report(Change("damaged", effect.name, self.folder / effect.name, effect.why))
-            elif not self._keep_deleted and (path := self._inbox.delete(effect.name)):
+            elif not self._keep_deleted and (path := self._inbox.delete(*effect)):
                 self._report(Change("deleted", effect.name, path))
         except DecodeError as error:
             self._counters["refused names"] += 1
