@@ -325,3 +325,17 @@ def test_a_byte_order_mark_in_a_property_does_not_end_the_bridge(broker, stack):
     properties.UserProperty = ("\ufeffroom", "\ufeffhall")
     new_device(stack, broker, "unused").client.publish("zyre/group/SENSORS", "\ufeff21", 1, properties=properties)
     assert [event.content for event in shouts(screen, 1)] == [("\ufeff21".encode(),)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("answer", "remedy"), [(b"\x20\2\0\1", "needs a broker with MQTT 5"), (b"\x20\3\0\x87\0", "USER:PASSWORD")]
+)
+def test_a_refused_connection_comes_with_its_remedy(stack, answer, remedy):
+    server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+    server.settimeout(PATIENCE)
+    url = f"mqtt://127.0.0.1:{server.getsockname()[1]}"
+    with MqttBridge(new_node(stack, "gateway"), url, ["G"]) as bridge, server.accept()[0] as client:
+        client.recv(4096)
+        client.sendall(answer)
+        until(lambda: remedy in bridge.problem)

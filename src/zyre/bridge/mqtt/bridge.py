@@ -45,8 +45,11 @@ __all__ = ["MqttBridge"]
 
 _log = logging.getLogger("zyre")
 
-#: Codes with which a broker refuses a connection without the right user and password.
-_NO_LOGIN: Final = (134, 135)
+#: Remedies for the codes with which a broker refuses a connection: an unknown version, or a wrong user or password.
+_REMEDIES: Final = {
+    132: "; the bridge needs a broker with MQTT 5, such as Mosquitto, which can itself connect to an older one",
+    **dict.fromkeys((134, 135), "; give mqtt://USER:PASSWORD@HOST"),
+}
 #: Code for the end of a connection without a reason from the broker.
 _NO_REASON: Final = 128
 #: Number of the subscription for the bridge's own topics. Subscriptions for other topics have higher numbers.
@@ -247,8 +250,7 @@ class MqttBridge(BrokerBridge):
 
     def _on_connect(self, client: paho.Client, data: Any, flags: Any, reason: Any, properties: Any) -> None:
         if reason.is_failure:
-            remedy = "; give mqtt://USER:PASSWORD@HOST" if reason.value in _NO_LOGIN else ""
-            self.problem = f"the broker refuses the connection: {reason}{remedy}"
+            self.problem = f"the broker refuses the connection: {reason}{_REMEDIES.get(reason.value, '')}"
             return
         connection = self._outbox.connection
         self._has_session = flags.session_present or not connection
