@@ -206,7 +206,7 @@ def sockets(scene):
     ends = "--front", "pull", "--front-bind", second, "--back", "push", "--back-bind", third
     commands = [
         scene.run("sockets rep", "--bind", first),
-        scene.run("sockets req", "--connect", first, TEXT),
+        scene.run("sockets req", "--connect", first, json.dumps(TEXT) if scene.mode == "json" else TEXT),
         scene.run("sockets proxy", *ends, "--show"),
         scene.run("sockets pull", "--connect", third),
         scene.run("sockets sub", "--connect", fourth),
