@@ -129,6 +129,9 @@ def test_names_stay_in_the_folder(device, tmp_path):
     (tmp_path / "in" / "out").symlink_to(tmp_path)
     for name in ("../a", "/etc/a", "x/../../a", "x//a", "out/a", "..", "a/", "a\0"):
         assert offer(device, a={"fileName": name, "size": 1})[0] == 400, name
+    _, session = offer(device, a={"fileName": "out/a", "size": 1}, b={"fileName": "b", "size": 1})
+    assert list(session["files"]) == ["b"]
+    assert upload(device, session, "b", b"x") == 200
     _, session = offer(device, a={"fileName": ".ssh/.keys", "size": 1})
     assert upload(device, session, "a", b"x") == 200
     assert (tmp_path / "in" / "%2Essh" / "%2Ekeys").exists()

@@ -282,18 +282,20 @@ class Inbox(Begun[Incoming]):
         return transfer
 
     def _usable(self, offer: Offer) -> Offer:
-        """Return an offer without the files that cannot have their names here. Raises Refusal, DecodeError."""
-        reasons = {}
+        """Return an offer without the files that cannot have their names here. Raises Refusal."""
+        reasons, status = {}, 500
         for file in offer.files:
             try:
                 os.lstat(place(self.folder, _visible(file.name)))
             except FileNotFoundError:  # the name is valid and free
                 pass
+            except DecodeError as error:  # the name leads out of the folder
+                reasons[file.name], status = str(error), 400
             except (OSError, RuntimeError) as error:  # a folder's name is too long, or in a loop of symbolic links
                 reasons[file.name] = reason_of(error)
         files = tuple(file for file in offer.files if file.name not in reasons)
         if not files:
-            raise Refusal(500, f"the name {file.name[:40]!r}... cannot be used here: {reasons[file.name]}")
+            raise Refusal(status, f"the name {file.name[:40]!r}... cannot be used here: {reasons[file.name]}")
         LeftOut("not received").update(reasons)
         return replace(offer, files=files)
 
