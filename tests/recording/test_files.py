@@ -60,6 +60,14 @@ def test_a_file_cut_at_any_byte_loses_one_line(path):
         assert len(found) <= complete + 1  # a line that lacks only its end is complete, too
 
 
+def test_lines_that_are_recorded_during_the_reading_are_left_out(path):
+    record(path, 2)
+    records = iter(Reader(path))
+    next(records)
+    record(path, 2, resume=True)
+    assert [found["type"] for found in records] == ["enter", "shout", "shout"]
+
+
 def test_a_cut_file_is_continued(path):
     record(path, 3)
     path.write_bytes(path.read_bytes()[:-10])

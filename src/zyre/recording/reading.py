@@ -96,8 +96,9 @@ class Reader:
         if start.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # PowerShell's > writes UTF-16
             file = io.TextIOWrapper(file, encoding="utf-16", errors="replace", newline="\n")
         self.is_plain = file is raw
+        end = os.fstat(raw.fileno()).st_size  # later lines can be a recording of the messages that are played now
         try:
-            while line := file.readline(LONGEST_LINE):
+            while (not self.is_plain or raw.tell() < end) and (line := file.readline(LONGEST_LINE)):
                 yield line.encode("utf-8", "replace") if isinstance(line, str) else line
         except (EOFError, zlib.error, gzip.BadGzipFile):  # a compressed file that is cut or damaged
             self.is_cut = True
