@@ -1,6 +1,7 @@
 """``zyre on`` beside real nodes."""
 
 import json
+import sys
 import time
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 import zyre
 from tests.cli.command import Command, run
 from tests.support.nodes import expect, until
+from tests.support.patience import PATIENCE
 from tests.triggers.test_program import is_running, script
 
 
@@ -52,6 +54,20 @@ def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
         command.interrupt()
         assert command.end() == (130, "")
         until(lambda: not is_running(child), "the child has ended")
+
+
+@pytest.mark.slow
+def test_the_commands_of_the_program_do_not_start_it_again(place, tmp_path):
+    shout = f"'{sys.executable}' -m zyre shout DOORS echo --timeout {PATIENCE} {' '.join(place)}"
+    echo = script(tmp_path / "echo", f"cat >> {tmp_path}/lines\n{shout}\n")
+    with (
+        zyre.Node("bell", port=int(place[1]), interface="lo", groups=["DOORS"]) as node,
+        Command("on", "enter,exit", "--count", 2, *place, "--", echo) as command,
+    ):
+        expect(node, zyre.Exit)
+        with zyre.Node("visitor", port=int(place[1]), interface="lo"):
+            assert command.end()[0] == 0
+    assert [json.loads(line)["name"] for line in (tmp_path / "lines").read_text().splitlines()] == ["bell", "visitor"]
 
 
 @pytest.mark.slow

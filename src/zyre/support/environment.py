@@ -7,8 +7,10 @@ import os
 from collections.abc import Mapping
 from typing import Final
 
-__all__ = ["environment_with", "from_environment", "misspelt_variables", "warn_of_misspelt_variables"]
+__all__ = ["TRIGGER_HEADER", "environment_with", "from_environment", "misspelt_variables", "warn_of_misspelt_variables"]
 
+#: A short command that the program of a trigger starts has this header, with the value of ``ZYRE_TRIGGER``.
+TRIGGER_HEADER: Final = "X-TRIGGER"
 _PREFIX: Final = "ZYRE_"
 #: The settings that environment variables can have, without the prefix.
 _SETTINGS: Final = (

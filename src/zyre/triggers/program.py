@@ -7,6 +7,7 @@ as JSON on standard input.
 from __future__ import annotations
 
 import os
+import secrets
 import shutil
 import signal
 import subprocess
@@ -57,6 +58,8 @@ class Program:
 
     def __init__(self, command: Sequence[str], timeout: float, stdout: IO[Any] | None = None) -> None:
         self.name = os.path.basename(command[0]) if command else ""
+        self.mark = secrets.token_hex(8)
+        """Identifies the commands of zyre that this program starts."""
         self._command = runnable(command)
         self._timeout = timeout
         self._stdout = stdout
@@ -65,6 +68,7 @@ class Program:
     def run(self, batch: Batch) -> Run:
         """Run the program to its end."""
         began = time.monotonic()
+        variables = _variables(batch) | {"TRIGGER": self.mark}
         try:
             with _input_file() as lines:
                 lines.write(b"".join(item.line for item in batch.items))
@@ -73,7 +77,7 @@ class Program:
                     self._command,
                     stdin=lines,
                     stdout=self._stdout,
-                    env=environment_with(_variables(batch), nul=""),  # C programs end their messages with NUL
+                    env=environment_with(variables, nul=""),  # C programs end their messages with NUL
                     # A new process group, so that the program can be ended together with its children. A new session
                     # would delay the start on a busy computer: Linux schedules each session like one program, and a new
                     # session comes last.

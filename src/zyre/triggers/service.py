@@ -9,9 +9,11 @@ from collections.abc import Callable, Sequence
 from typing import IO, Any
 
 from zyre.errors import InvalidConfig
-from zyre.events import Event
+from zyre.events import Enter, Event, Exit
+from zyre.identity import PeerId
 from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
+from zyre.support.environment import TRIGGER_HEADER
 from zyre.support.event_json import event_record, json_line
 from zyre.triggers.machine import Batch, TriggerMachine
 from zyre.triggers.program import Program, Run
@@ -58,6 +60,7 @@ class Trigger(Closing):
         """Number of runs that had another exit code than 0, took too long, or could not start."""
         self._program = Program([command] if isinstance(command, str) else command, timeout, stdout)
         self._machine = TriggerMachine(rule)
+        self._own_peers: set[PeerId] = set()
         self._on_run = on_run
         self._changed = threading.Condition()
         self._is_closed = False
@@ -67,9 +70,18 @@ class Trigger(Closing):
     def take(self, event: Event) -> None:
         """Handle an event of the node. This never waits for the program."""
         with self._changed:
-            if self._machine.take(event, _encode, time.monotonic()):
+            if not self._is_own(event) and self._machine.take(event, _encode, time.monotonic()):
                 # The thread starts the program, because starting it here would take longer; see bench/triggers.py.
                 self._changed.notify()
+
+    def _is_own(self, event: Event) -> bool:
+        """Whether an event comes from a command that the program has started. It would start the program again."""
+        if isinstance(event, Enter) and event.headers.get(TRIGGER_HEADER) == self._program.mark:
+            self._own_peers.add(event.peer)
+        is_own = event.peer in self._own_peers
+        if isinstance(event, Exit):
+            self._own_peers.discard(event.peer)
+        return is_own
 
     def close(self) -> None:
         """End the program if it runs, with its children. Events that wait are dropped."""

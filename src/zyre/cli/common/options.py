@@ -19,6 +19,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
 from zyre.support.disk.textfiles import user_path
+from zyre.support.environment import TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
 
 __all__ = [
@@ -43,6 +44,8 @@ Decorator: TypeAlias = Callable[[Command], Command]
 
 #: Largest accepted time in seconds. It is a year, because not every platform accepts a longer timeout.
 _MOST_SECONDS = 86400.0 * 365
+#: Commands that the trigger which has started them ignores. It still watches those that keep running.
+_SHORT_COMMANDS = ("shout", "whisper", "send", "peers")
 #: A secret with fewer characters causes a warning. Each guess takes 0.1 s of processor time, so many computers together
 #: can try all 2e9 secrets of 6 lowercase letters and digits within days.
 _SHORTEST_SECRET = 8
@@ -139,6 +142,7 @@ class NodeSettings:
         secret: str | None = None,
     ) -> zyre.Node:
         """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
+        trigger = from_environment("ZYRE_TRIGGER") if command in _SHORT_COMMANDS else ""
         node = zyre.Node(
             self.name or f"{command}@{socket.gethostname()}",
             uuid=uuid,
@@ -146,7 +150,7 @@ class NodeSettings:
             cluster=self.cluster,
             scope=self.scope,
             interface=self.interface,
-            headers=self.headers,
+            headers={**self.headers, TRIGGER_HEADER: trigger} if trigger else self.headers,
             groups=groups,
             join=self.join or None,
             config=config,
