@@ -264,3 +264,13 @@ def test_a_server_deletes_only_the_copies_of_its_own_folder(tmp_path, copy, capl
     with copying(tmp_path / "a", copy):
         until(lambda: not (copy / "1").exists())
     assert (copy / "2").exists()
+
+
+def test_the_copy_from_another_server_is_kept_under_a_new_name(tmp_path, copy):
+    for count, camera in enumerate("ab", 1):
+        (tmp_path / camera).mkdir()
+        (tmp_path / camera / "1.jpg").write_text(camera)
+        with copying(tmp_path / camera, copy):
+            until(lambda count=count: len(list(copy.glob("*.jpg"))) == count)
+    assert {path.read_text() for path in copy.glob("*.jpg")} == {"a", "b"}
+    assert (copy / "1.jpg").read_text() == "b"

@@ -176,7 +176,7 @@ class Inbox:
             part.unlink()
         else:
             path.parent.mkdir(parents=True, exist_ok=True)
-            self._keep_own(name, path)
+            self._keep_own(name, path, origin)
             os.replace(part, path)
         about = path.stat()
         self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest, origin)
@@ -201,9 +201,13 @@ class Inbox:
             return os.path.lexists(path)
         return bool(received.digest) and _digest(path) != received.digest
 
-    def _keep_own(self, name: str, path: Path) -> None:
+    def _is_of_other_server(self, name: str, origin: str) -> bool:
+        return bool(origin) and name in self._received and self._received[name].origin not in ("", origin)
+
+    def _keep_own(self, name: str, path: Path, origin: str) -> None:
         """Before a file is replaced, rename it if it did not come from the server, or was changed here."""
-        if path.is_dir() or not self._is_changed(name, path):
+        is_foreign = self._is_of_other_server(name, origin) and path.exists()
+        if path.is_dir() or not (is_foreign or self._is_changed(name, path)):
             return
         kept = free_name(path)
         os.rename(path, kept)
@@ -224,7 +228,7 @@ class Inbox:
         path = self._place(name)
         if name not in self._received:
             return None
-        if origin and self._received[name].origin not in ("", origin):
+        if self._is_of_other_server(name, origin):
             _log.warning("%s stays, because it came from another server or folder", path)
             return None
         is_changed = self._is_changed(name, path)
