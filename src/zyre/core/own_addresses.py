@@ -8,22 +8,30 @@ HELLO message, with the address that this peer can reach. The protocol 36/ZRE al
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from typing import Literal, TypeAlias
 
 from zyre.endpoint import Endpoint
 
 __all__ = [
     "Interface",
+    "InterfaceKind",
     "Locality",
     "is_address",
     "is_reachable_address",
     "is_link_local",
     "is_loopback",
+    "ranked",
     "without_scope",
 ]
 
 _Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+
+#: Where an interface leads. "vpn" is any tunnel or point-to-point link, with or without broadcasts. "containers" is a
+#: virtual switch with only containers or virtual machines of this computer. "lan" is everything else, also loopback.
+InterfaceKind: TypeAlias = Literal["lan", "vpn", "containers"]
 
 
 @lru_cache(maxsize=1024)
@@ -70,6 +78,7 @@ class Interface:
     address: str
     prefix: int
     broadcast: str | None = None
+    kind: InterfaceKind = "lan"
 
     @cached_property
     def network(self) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
@@ -85,6 +94,23 @@ class Interface:
     def is_loopback(self) -> bool:
         """Whether only programs on this computer can use the interface."""
         return self.network.is_loopback
+
+
+def ranked(interfaces: Iterable[Interface], unplugged: Container[str] = ()) -> tuple[Interface, ...]:
+    """Sort addresses, so that the one that other computers most likely reach comes first. Equally good ones keep their
+    order. ``unplugged`` has the names of interfaces without a connection."""
+
+    def drawbacks(one: Interface) -> tuple[bool, ...]:
+        return (  # the worst first
+            one.is_loopback,
+            one.name in unplugged,
+            one.is_ipv6,
+            one.kind == "containers",
+            one.address.startswith("169.254."),  # a computer takes such an address if DHCP fails
+            one.kind == "vpn",
+        )
+
+    return tuple(sorted(interfaces, key=drawbacks))
 
 
 @dataclass(frozen=True)
@@ -209,11 +235,8 @@ class Locality:
 
     @property
     def main_address(self) -> str:
-        """The address for peers in unknown networks: that of the first connected interface that is not loopback."""
-        for interface in sorted(self.interfaces, key=lambda one: one.name in self.unplugged):
-            if not interface.is_loopback:
-                return interface.address
-        return self.interfaces[0].address if self.interfaces else "127.0.0.1"
+        """The address for peers in unknown networks."""
+        return ranked(self.interfaces, self.unplugged)[0].address if self.interfaces else "127.0.0.1"
 
     @property
     def endpoint(self) -> str:

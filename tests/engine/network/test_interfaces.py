@@ -178,7 +178,7 @@ def test_a_host_of_many_containers_listens_on_some_ipv6_links_only(monkeypatch):
     the limit."""
     links = [Interface(f"veth{number}", f"fe80::{number:x}%veth{number}", 64) for number in range(300)]
     monkeypatch.setattr("zyre.engine.network.interfaces.list_interfaces", lambda: (ETH, *links))
-    monkeypatch.setattr("zyre.engine.network.interfaces._flags", lambda name: 1)
+    monkeypatch.setattr("zyre.engine.network.interface_kinds._flags", lambda name: 1)
     assert choose_within("network", "*") == ((ETH, *links[:32]), False)
     assert choose_within("network", "veth*") == (tuple(links), True)
 
@@ -198,7 +198,7 @@ def test_without_netlink_an_error_names_the_remedy(monkeypatch):
 
 def test_networks_of_containers_are_recognised(tmp_path, monkeypatch):
     """``docker0`` connects a container, and ``br0`` also the network card ``eth1``."""
-    monkeypatch.setattr("zyre.engine.network.interfaces._SYSTEM", str(tmp_path))
+    monkeypatch.setattr("zyre.engine.network.interface_kinds._SYSTEM", str(tmp_path))
     for part in ("eth0/device", "docker0/brif/veth1", "veth1/brport", "br0/brif/veth2", "br0/brif/eth1", "eth1/device"):
         (tmp_path / part).mkdir(parents=True)
     (tmp_path / "veth1" / "brport" / "bridge").symlink_to("../../docker0")

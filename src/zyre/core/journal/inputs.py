@@ -196,7 +196,7 @@ def _unpack_frames(data: bytes, *, exact: bool = False) -> tuple[bytes, ...]:
 
 
 def _pack_locality(locality: Locality) -> object:
-    interfaces = [[face.name, face.address, face.prefix, face.broadcast] for face in locality.interfaces]
+    interfaces = [[face.name, face.address, face.prefix, face.broadcast, face.kind] for face in locality.interfaces]
     return [
         str(locality.bound),
         interfaces,

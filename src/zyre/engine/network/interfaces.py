@@ -10,20 +10,26 @@ from __future__ import annotations
 import errno
 import fnmatch
 import ipaddress
-import os
 import re
 import socket
-import struct
 import sys
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, TypeAlias
 
 import ifaddr
 
-from zyre.core.own_addresses import Interface, is_link_local
+from zyre.core.own_addresses import Interface, InterfaceKind, is_link_local, ranked
+from zyre.engine.network.interface_kinds import (
+    default_routes,
+    has_carrier,
+    is_empty_bridge,
+    is_internal,
+    is_up,
+    kind_of,
+)
+from zyre.engine.network.routes import own_address_toward
 from zyre.errors import InvalidConfig, NetworkError, NoInterface
 from zyre.support.environment import from_environment
 from zyre.valid_names import check_collection
@@ -52,8 +58,6 @@ __all__ = [
 INTERFACE_VARIABLE: Final = "ZYRE_INTERFACE"
 
 _ANY: Final = "*"
-#: Folder in which Linux describes each interface.
-_SYSTEM: Final = "/sys/class/net"
 #: Longest network prefix, in bits, with which an interface has a broadcast address. Networks of one or two addresses
 #: have none.
 _LONGEST_PREFIX: Final = 30
@@ -61,10 +65,8 @@ _LONGEST_PREFIX: Final = 30
 #: and a computer with many containers may have hundreds of them. The computer's own interfaces are rarely left out,
 #: because the system lists them first.
 _MOST_IPV6_INTERFACES: Final = 32
-#: The ``ioctl`` request that reads the flags of an interface (linux/sockios.h), and two of these flags (linux/if.h).
-_SIOCGIFFLAGS: Final = 0x8913
-_IFF_UP: Final = 1
-_IFF_RUNNING: Final = 0x40
+#: An address that only the default route leads to, because it is reserved for examples (RFC 5737). Nothing is sent.
+_FAR_AWAY: Final = "203.0.113.1"
 
 #: Names that operating systems and VPNs usually give to interfaces, such as eth0, enp3s0, wlan0, wg0 or en0.
 _USUAL_NAME: Final = re.compile(
@@ -108,8 +110,8 @@ class InterfaceChoice:
 
 
 def list_interfaces() -> tuple[Interface, ...]:
-    """Return the IPv4 addresses and the link-local IPv6 addresses of all interfaces. IPv4 comes before IPv6, and
-    loopback last.
+    """Return the IPv4 addresses and the link-local IPv6 addresses of all interfaces. The address that other
+    computers most likely reach comes first.
 
     Raises NetworkError if the system does not list its interfaces.
     """
@@ -117,13 +119,33 @@ def list_interfaces() -> tuple[Interface, ...]:
         adapters = ifaddr.get_adapters()
     except OSError as error:
         raise NetworkError(_why_unlisted(error)) from error
-    found = (
-        interface
-        for adapter in adapters
-        for ip in adapter.ips
-        if (interface := _interface(_name_of(adapter, ip), ip.ip, ip.network_prefix)) is not None
-    )
-    return tuple(sorted(found, key=lambda one: (one.is_loopback, one.is_ipv6, one.broadcast is None)))
+    found = [interface for adapter in adapters for interface in _interfaces_of(adapter)]
+    return ranked(_by_default_route(found))
+
+
+def _interfaces_of(adapter: ifaddr.Adapter) -> Iterator[Interface]:
+    kind = None
+    for ip in adapter.ips:
+        name = _name_of(adapter, ip)
+        kind = kind or kind_of(name, adapter.nice_name)
+        if (interface := _interface(name, ip.ip, ip.network_prefix, kind)) is not None:
+            yield interface
+
+
+def _by_default_route(found: list[Interface]) -> list[Interface]:
+    """Sort addresses: first those with a default route, in the order in which the system prefers these routes."""
+    if sum(not one.is_ipv6 and not one.is_loopback for one in found) < 2:
+        return found
+    routes = default_routes()
+    outward = "" if routes else own_address_toward(_FAR_AWAY)
+
+    def place(one: Interface) -> tuple[int, bool, bool]:
+        for number, route in enumerate(routes):
+            if route.interface == one.name.partition(":")[0]:
+                return number, ipaddress.ip_address(route.gateway) not in one.network, one.broadcast is None
+        return len(routes), one.address != outward, one.broadcast is None
+
+    return sorted(found, key=place)
 
 
 def _why_unlisted(error: OSError) -> str:
@@ -144,68 +166,23 @@ def _name_of(adapter: ifaddr.Adapter, ip: ifaddr.IP) -> str:
     return str(ip.nice_name if sys.platform == "win32" else adapter.name)
 
 
-def _interface(name: str, address: str | tuple[str, int, int], prefix: int) -> Interface | None:
+def _interface(
+    name: str, address: str | tuple[str, int, int], prefix: int, kind: InterfaceKind = "lan"
+) -> Interface | None:
     if not isinstance(address, str):
         # sockets of Windows do not accept addresses with an interface name
         usable = is_link_local(address[0]) and sys.platform != "win32"
-        return Interface(name, f"{address[0]}%{name}", prefix) if usable else None
+        return Interface(name, f"{address[0]}%{name}", prefix, None, kind) if usable else None
     broadcast = None
     if prefix <= _LONGEST_PREFIX:
         network = ipaddress.IPv4Network(f"{address}/{prefix}", strict=False)
         broadcast = str(network.broadcast_address)
-    return Interface(name, address, prefix, broadcast)
-
-
-def is_up(name: str) -> bool:
-    """Whether an interface is switched on. True if the system cannot tell."""
-    return bool(_flags(name) & _IFF_UP)
-
-
-def has_carrier(name: str) -> bool:
-    """Whether an interface is connected to a cable or a wireless network. True if the system cannot tell."""
-    return bool(_flags(name) & _IFF_RUNNING)
-
-
-def is_empty_bridge(name: str) -> bool:
-    """Whether an interface is a virtual switch to which nothing is connected, such as docker0 without containers. It
-    has no carrier, and leads nowhere. False if the system cannot tell.
-    """
-    try:
-        return not os.listdir(f"{_SYSTEM}/{name}/brif")
-    except OSError:
-        return False
-
-
-def is_internal(name: str) -> bool:
-    """Whether an interface leads only to containers and virtual machines of this computer: it is a virtual switch such
-    as docker0, or belongs to one. False if the system cannot tell.
-    """
-    with suppress(OSError):
-        name = os.path.basename(os.readlink(f"{_SYSTEM}/{name}/brport/bridge"))
-    try:
-        parts = [part for port in os.listdir(f"{_SYSTEM}/{name}/brif") for part in os.listdir(f"{_SYSTEM}/{port}")]
-        with open("/proc/net/route") as routes:
-            is_default_route = any(line.split()[:2] == [name, "00000000"] for line in routes)
-    except OSError:
-        return False
-    # a bridge port that leads to other computers has hardware, or is based on an interface with hardware, like a VLAN
-    return not is_default_route and not any(part == "device" or part.startswith("lower_") for part in parts)
+    return Interface(name, address, prefix, broadcast, kind)
 
 
 def without_carrier(interfaces: Iterable[Interface]) -> frozenset[str]:
     """The names of interfaces that are not connected to a cable or a wireless network."""
     return frozenset(name for name in {interface.name for interface in interfaces} if not has_carrier(name))
-
-
-def _flags(name: str) -> int:
-    try:
-        import fcntl
-
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
-            answer = fcntl.ioctl(any_socket, _SIOCGIFFLAGS, struct.pack("16s16x", name.encode()[:15]))
-        return int(struct.unpack_from("=16xH", answer)[0])
-    except (ImportError, OSError):
-        return _IFF_UP | _IFF_RUNNING
 
 
 def selection_words(wanted: Selection) -> tuple[str, ...]:
