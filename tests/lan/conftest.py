@@ -4,6 +4,7 @@ import pytest
 
 from . import lab
 from .lab import Lab
+from .networks.network import Network
 
 
 @pytest.fixture(scope="session")
@@ -18,3 +19,10 @@ def made(laboratory):
     """An empty lab."""
     with Lab() as made:
         yield made
+
+
+@pytest.fixture
+def network(made, tmp_path):
+    """An empty network for routers, NATs and VPNs."""
+    with Network(made, tmp_path) as network:
+        yield network

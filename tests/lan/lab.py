@@ -99,9 +99,9 @@ class Cable:
         shaping = ("tbf", "rate", f"{megabits}mbit", "burst", "64kb", "latency", "100ms")
         self.host.run("tc", "qdisc", "replace", "dev", self.interface, "root", *shaping)
 
-    def add_address(self, address):
+    def add_address(self, address, prefix=24):
         """Add an address to the host's interface."""
-        self.host.run("ip", "address", "add", f"{address}/24", "brd", "+", "dev", self.interface)
+        self.host.run("ip", "address", "add", f"{address}/{prefix}", "brd", "+", "dev", self.interface)
 
     def change_address(self, address):
         """Replace the address, as when a DHCP lease is not renewed."""
@@ -113,13 +113,13 @@ class Cable:
 class Host:
     """A host: a network namespace with loopback and a cable to each of its LANs."""
 
+    HOLDER = ("unshare", "--net", "sh", "-c", "echo; exec cat")
+
     def __init__(self, name):
         self.name = name
         self.cables = []
         # The process ends when its standard input is closed, and so with the test, however that ends.
-        self._holder = subprocess.Popen(
-            ("unshare", "--net", "sh", "-c", "echo; exec cat"), stdin=subprocess.PIPE, stdout=subprocess.PIPE
-        )
+        self._holder = subprocess.Popen(self.HOLDER, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         if not self._holder.stdout.readline():
             self.close()
             raise OSError(f"no namespace for the host {name}")
@@ -209,17 +209,19 @@ class Lab:
         """A new computer with an interface in each of these LANs: eth0, eth1, ..."""
         host = self.hosts[name] = Host(name)
         for number, lan in enumerate(lans):
-            self._connect(host, f"eth{number}", lan)
+            self.connect(host, f"eth{number}", lan)
         return host
 
-    def _connect(self, host, interface, lan):
+    def connect(self, host, interface, lan, address=None, prefix=24):
+        """Give a host an interface in a LAN, and return its cable."""
         switch, plug = self._switch(lan), f"zlab{next(self._numbers)}"
-        cable = Cable(host, interface, lan, plug, self.new_address(lan))
+        cable = Cable(host, interface, lan, plug, address or self.new_address(lan))
         _run("ip", "link", "add", plug, "type", "veth", "peer", "name", interface, "netns", str(host.pid))
         host.cables.append(cable)
         _run("ip", "link", "set", plug, MEMBER_OF, switch, "up")
-        cable.add_address(cable.address)
+        cable.add_address(cable.address, prefix)
         host.run("ip", "link", "set", interface, "up")
+        return cable
 
     def _switch(self, lan):
         if lan not in self._switches:

@@ -232,7 +232,7 @@ def bob_uses_only_loopback(pair):
 
 
 def bob_uses_another_interface(pair):
-    pair.lab._connect(pair.b, "eth1", "other")
+    pair.lab.connect(pair.b, "eth1", "other")
     pair.environment["bob"] = {"ZYRE_INTERFACE": "eth1"}
     return {"interface-unused", "no-node"}, {"bob"}
 

@@ -1,0 +1,1 @@
+"""Networks in which not every computer reaches every other one."""
