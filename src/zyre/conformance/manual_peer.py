@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import random
 import socket
 import time
 from collections.abc import Sequence
+from itertools import count, islice
 from typing import NamedTuple
 
 import zmq
@@ -26,6 +29,11 @@ _UNASKED = frozenset(
 _SIZE_OF_IDENTITY = 17
 _SIZE_OF_NUMBER = 5
 _HEADER = 6
+
+#: Actors take these ports in turn. The node may still reconnect to the port of an earlier actor, and that connection
+#: would replace the new one, because both have the node's identity.
+_PORTS = range(49152, 65536)
+_turns = count(random.randrange(len(_PORTS)))
 
 
 class Deviation(Exception):
@@ -85,10 +93,13 @@ class Actor:
         self._inbox.set(zmq.LINGER, 0)
         host = f"[{self._address}]" if ":" in self._address else self._address
         self._inbox.set(zmq.IPV6, ":" in self._address)
-        self.endpoint = f"tcp://{host}:{self._inbox.bind_to_random_port(f'tcp://{host}')}"
+        self.endpoint = f"tcp://{host}:{_bind(self._inbox, host)}"
 
     def connect(self, identity: bytes | None = None, endpoint: str | None = None) -> None:
-        """Open a new connection to the node. ``identity`` can replace the correct ZeroMQ identity."""
+        """Use a new connection to the node. ``identity`` can replace the correct ZeroMQ identity.
+
+        The first message opens it: an unused connection could finish its handshake late, and replace its successor.
+        """
         if hasattr(self, "_outbox"):
             self._outbox.close(0)
         self._outbox = self._context.socket(zmq.DEALER)
@@ -98,7 +109,7 @@ class Actor:
         identity = b"\x01" + self.uuid if identity is None else identity
         if identity:
             self._outbox.set(zmq.IDENTITY, identity)
-        self._outbox.connect(endpoint or self.target)
+        self._unopened = endpoint or self.target
         self.sequence = 0
 
     def close(self) -> None:
@@ -115,6 +126,9 @@ class Actor:
 
     def send(self, *frames: bytes) -> None:
         """Send frames without any header."""
+        if self._unopened:
+            self._outbox.connect(self._unopened)
+            self._unopened = ""
         self._outbox.send_multipart(frames)
 
     def hello(self) -> bytes:
@@ -206,6 +220,20 @@ class Actor:
         """Skip all messages that have already arrived."""
         while self.hear(0) is not None:
             pass
+
+
+def _bind(inbox: zmq.Socket[bytes], host: str) -> int:
+    """Listen on the next free port, and return it."""
+    for turn in islice(_turns, len(_PORTS)):
+        port = _PORTS[turn % len(_PORTS)]
+        try:
+            inbox.bind(f"tcp://{host}:{port}")
+        except zmq.ZMQError as error:
+            if error.errno not in (zmq.EADDRINUSE, errno.EACCES):  # Windows reserves some ports
+                raise
+        else:
+            return port
+    raise zmq.ZMQError(zmq.EADDRINUSE)
 
 
 def _was_overtaken(identity: bytes, frame: zmq.Frame) -> bool:
