@@ -32,6 +32,7 @@ __all__ = [
     "Timing",
     "chosen_cluster",
     "chosen_extensions",
+    "chosen_relay",
     "chosen_scope",
     "require_mode",
     "require_port",
@@ -48,6 +49,13 @@ FULL_POLICIES: Final = ("block", "drop_newest", "drop_oldest")
 
 #: How far away the peers of a node may be; see ``NodeConfig.scope``.
 SCOPES: Final = ("any", "link", "host")
+
+#: The values of ZYRE_RELAY; see ``NodeConfig.relay``.
+_RELAY_WORDS: Final = {
+    **dict.fromkeys(("", "auto")),
+    **dict.fromkeys(("on", "1", "true", "yes"), True),
+    **dict.fromkeys(("off", "0", "false", "no"), False),
+}
 
 #: What the shared clock of all nodes can follow; see ``NodeConfig.clock``.
 CLOCKS: Final = ("cluster", "system")
@@ -381,6 +389,10 @@ class Limits:
     """Largest number of peers that the node knows in a large cluster, including those that left in the last ten
     minutes. Further peers are refused and counted.
     """
+    relayed_pairs: int = 128
+    """Largest number of pairs of peers for which the node forwards connections. A pair takes up to six file
+    descriptors. Sixteen nodes that all need the same relay make 120 pairs.
+    """
 
     def __post_init__(self) -> None:
         for name in self.__slots__:
@@ -509,6 +521,18 @@ def chosen_scope(wanted: str | None, config: NodeConfig) -> NodeConfig:
     return config if scope is None else replace(config, scope=scope)
 
 
+def chosen_relay(wanted: bool | None, config: NodeConfig) -> NodeConfig:
+    """The settings ``config`` with the choice about relays: ``wanted``, or else that of ``config``, or else the value
+    of ZYRE_RELAY. Raises InvalidConfig.
+    """
+    if wanted is None and config.relay is None:
+        word = from_environment("ZYRE_RELAY")
+        if word.lower() not in _RELAY_WORDS:
+            raise InvalidConfig(f"ZYRE_RELAY is {word!r}; choose from: off, on, auto")
+        wanted = _RELAY_WORDS[word.lower()]
+    return config if wanted is None else replace(config, relay=wanted)
+
+
 def chosen_extensions(wanted: object = None) -> frozenset[str]:
     """The protocol extensions to use: ``wanted``, or else the value of ZYRE_EXTENSIONS, or else all.
 
@@ -592,6 +616,11 @@ class NodeConfig:
     variable ZYRE_FLIGHT_RECORDER=0 turns this off for all nodes of a program.
     """
 
+    relay: bool | None = None
+    """Whether the node forwards for peers that cannot reach each other, and uses such relays itself. With None it does,
+    but an open cluster is not extended into a VPN, nor a node beyond its ``interface``. True removes these two limits.
+    """
+
     def __post_init__(self) -> None:
         for name, kind in (("timing", Timing), ("limits", Limits)):
             if not isinstance(getattr(self, name), kind):
@@ -614,6 +643,8 @@ class NodeConfig:
             raise InvalidConfig(f"votes_to_all is {self.votes_to_all!r}; it must be True or False")
         if not isinstance(self.flight_recorder, bool):
             raise InvalidConfig(f"flight_recorder is {self.flight_recorder!r}; it must be True or False")
+        if not isinstance(self.relay, bool | None):
+            raise InvalidConfig(f"relay is {self.relay!r}; it must be True, False or None")
         if not isinstance(self.group_modes, Mapping):
             raise InvalidConfig(
                 f"group_modes is {self.group_modes!r}; it must be a dict, such as group_modes={{'ORDERS': 'reliable'}}"

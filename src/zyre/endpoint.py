@@ -17,6 +17,7 @@ from zyre.errors import InvalidEndpoint
 
 __all__ = ["Endpoint"]
 
+_CIRCUIT = re.compile(r"circuit://[0-9a-f]{32}")
 _LOCAL_TRANSPORTS = ("ipc", "inproc")
 _ANY_HOST = ("*", "0.0.0.0", "::", "")
 _PORT_DIGITS = 5
@@ -65,7 +66,7 @@ class Endpoint:
         transport, separator, rest = text.partition("://")
         if not separator:
             raise InvalidEndpoint(text, "has no transport")
-        if transport in _LOCAL_TRANSPORTS:
+        if transport in _LOCAL_TRANSPORTS or _CIRCUIT.fullmatch(text):
             if not rest or "\0" in rest:
                 raise InvalidEndpoint(text, "has no path" if transport == "ipc" else "has no name")
             return cls(transport, rest)
@@ -105,6 +106,11 @@ class Endpoint:
     def is_reachable(self) -> bool:
         """Whether peers can connect to this endpoint: it has a host and a port, not a wildcard."""
         return not self.is_tcp or (self.host not in _ANY_HOST and self.port != 0)
+
+    @property
+    def is_circuit(self) -> bool:
+        """Whether this is an endpoint that nodes use among themselves for a relayed link. ``host`` is its token."""
+        return self.transport == "circuit"
 
     @property
     def any_host(self) -> bool:

@@ -38,8 +38,11 @@ class Peer:
     """The extensions of the protocol 36/ZRE that the peer supports."""
     link: str = field(default="zeromq", compare=False)
     """How messages reach the peer: ``direct``, over one connection without ZeroMQ, if both nodes use this package, or
-    ``zeromq``. In a large cluster, most peers have ``on demand``: the first message opens a connection.
+    ``zeromq``. In a large cluster, most peers have ``on demand``: the first message opens a connection. It is
+    ``relayed`` if another node forwards the connections.
     """
+    relay: PeerId | None = field(default=None, compare=False)
+    """If the link is relayed, the peer that forwards it; of several in a row, the nearest one."""
 
     @property
     def private(self) -> bool:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, Protocol, TypeAlias, TypeVar
 
 from zyre.core.beacon import Source
+from zyre.core.circuits.effects import CircuitEffect
 from zyre.core.effects import (
     AcceptDirect,
     AskRoom,
@@ -89,14 +90,14 @@ class Driver:
 
     ``deliver`` is called with the list of new events after each input. With ``bursts``, messages that a peer has sent
     together in one frame are one ReceivedBundle in this list. ``on_settled`` is called after the outcomes of messages
-    were reported to their senders.
+    were reported to their senders. ``circuits`` performs the effects of ``core.circuits.effects``.
     """
 
     __slots__ = (
         "_alarm", "_alarm_at", "_bundles", "_clock", "_deliver", "_direct_links", "_directory", "_dispatch",
         "_durable", "_effects", "_group_users", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
         "_outgoing", "_reliable", "_roster", "_sinks", "_store", "_take_events", "_tap", "_tickets", "_traffic",
-        "_transport", "_warn", "machine", "now", "subscriptions",
+        "_transport", "_warn", "_circuits", "machine", "now", "subscriptions",
     )  # fmt: skip
 
     def __init__(
@@ -114,6 +115,7 @@ class Driver:
         on_settled: Callable[[], None] | None = None,
         direct_links: DirectLinks | None = None,
         warn: Callable[[str], object] = lambda text: None,
+        circuits: Callable[[CircuitEffect], object] = lambda effect: None,
     ) -> None:
         self.machine = machine
         # Components of the state machine that are used for every message. Storing them here saves one attribute lookup
@@ -140,6 +142,7 @@ class Driver:
         self._deliver = deliver
         self._tap = tap
         self._warn = warn
+        self._circuits = circuits
         self._is_observed = not bursts or store is not None
         """Whether every event must go through ``deliver``. Then ``on_whisper`` handles no messages."""
         self._on_settled = on_settled
@@ -703,6 +706,8 @@ class Driver:
             self._deliver_events()
         elif isinstance(effect, (OfferDirect, CloseDirect, ReclaimDirect)):
             self._ask_direct_links(effect)
+        elif isinstance(effect, CircuitEffect):
+            self._circuits(effect)
         elif self._direct_links is not None:
             self._tell_direct_links(self._direct_links, effect)
 

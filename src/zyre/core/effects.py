@@ -67,6 +67,7 @@ __all__ = [
     "Taken",
 ]
 
+from zyre.core.circuits.effects import CircuitEffect, CircuitReport
 from zyre.core.own_addresses import Locality
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
@@ -253,6 +254,7 @@ Effect: TypeAlias = (
     | ReadDirect
     | CloseDirect
     | ReclaimDirect
+    | CircuitEffect
 )
 
 
@@ -514,4 +516,5 @@ Report: TypeAlias = (
     | DirectLost
     | DirectClosed
     | DirectReturned
+    | CircuitReport
 )

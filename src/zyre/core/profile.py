@@ -13,6 +13,7 @@ from zyre.config import (
     NodeConfig,
     chosen_cluster,
     chosen_extensions,
+    chosen_relay,
     chosen_scope,
     require_room,
 )
@@ -57,6 +58,7 @@ class NodeProfile(NamedTuple):
         port: int = DISCOVERY_PORT,
         cluster: str | None = None,
         scope: str | None = None,
+        relay: bool | None = None,
         headers: Mapping[str, str] | None = None,
         groups: Iterable[str] = (),
         extensions: Iterable[str] | None = None,
@@ -75,7 +77,7 @@ class NodeProfile(NamedTuple):
         config = NodeConfig() if config is None else config
         if not isinstance(config, NodeConfig):
             raise InvalidConfig(f"config is a zyre.NodeConfig, not {type(config).__name__}")
-        config = chosen_scope(scope, config)
+        config = chosen_relay(relay, chosen_scope(scope, config))
         checked_headers = check_headers(headers or {}, config.limits.header_value)
         checked_groups = tuple(dict.fromkeys(check_group(group) for group in check_collection("groups", groups)))
         require_room(checked_groups, checked_headers, config.limits)

@@ -49,6 +49,8 @@ class Node(BaseNode, Bulk, Caller):
             the value of ZYRE_CLUSTER, or else the unnamed cluster, to which programs without this package belong.
         scope: how far away peers may be: ``"any"``, ``"link"`` for the networks that this computer is connected to, or
             ``"host"`` for this computer. By default the value of ZYRE_SCOPE, or else ``"any"``.
+        relay: with False, the node forwards nothing for peers that cannot reach each other, and uses no such relay
+            itself. With True, it also forwards an open cluster into a VPN. By default the value of ZYRE_RELAY.
         interface: network interfaces to use: names, addresses, networks or patterns, such as ``"eth*"`` or
             ``"192.168.1.0/24"``. A leading ``!`` excludes: ``["!docker*", "!veth*"]``. By default all interfaces that
             can broadcast.

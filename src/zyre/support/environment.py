@@ -23,6 +23,7 @@ _SETTINGS: Final = (
     "INTERFACE",
     "JOIN",
     "MEMBERSHIP",
+    "RELAY",
     "REMEMBER",
     "SCOPE",
     "SECRET",

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import IntEnum
 from typing import Any, Final
 
+from zyre.core.circuits.effects import AddressRulesSet, CircuitReport, DoorOpened, PathWorks, Replied
 from zyre.core.effects import (
     DirectAccepted,
     DirectFailed,
@@ -240,7 +241,7 @@ def _pack_report(report: Report) -> bytes:
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
     if isinstance(report, DirectAccepted):  # without its secret
         return _json(["DirectAccepted", [report.link, report.attempt]])
-    if isinstance(report, (Persisted, NotPersisted, RouteFound, Taken, DirectLost, DirectWritten)):
+    if isinstance(report, (Persisted, NotPersisted, RouteFound, Taken, DirectLost, DirectWritten, CircuitReport)):
         return _json([type(report).__name__, list(report)])
     return _json([type(report).__name__, report.link])
 
@@ -306,6 +307,10 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
     "DirectWritten": lambda value: DirectWritten(*value),
     "DirectLost": lambda value: DirectLost(*value),
+    "DoorOpened": lambda value: DoorOpened(*value),
+    "PathWorks": lambda value: PathWorks(*value),
+    "Replied": lambda value: Replied(*value),
+    "AddressRulesSet": lambda value: AddressRulesSet(),
     "DirectReady": DirectReady,
     "DirectFailed": DirectFailed,
     "LinkWritable": LinkWritable,
