@@ -188,6 +188,22 @@ class Lan:
     def _nodes_among(self, *things: Any) -> list[Node]:
         return [thing for thing in things if isinstance(thing, Node) and thing in self._sims]
 
+    # -- range -----------------------------------------------------------------------------------------------------
+
+    def out_of_range(self, nodes: Node | Iterable[Node], others: Node | Iterable[Node]) -> None:
+        """Let no packet pass between any of the ``nodes`` and any of the ``others``, as between distant radios or the
+        clients of a guest Wi-Fi. Only ``in_range`` ends this, not ``heal``.
+        """
+        these, those = self.sims(nodes), self.sims(others)
+        self.world.note(f"out of range: {_names(these)} | {_names(those)}")
+        self.world.out_of_range([node.box for node in these], [node.box for node in those])
+
+    def in_range(self, nodes: Node | Iterable[Node], others: Node | Iterable[Node]) -> None:
+        """Undo ``out_of_range``."""
+        these, those = self.sims(nodes), self.sims(others)
+        self.world.note(f"in range: {_names(these)} | {_names(those)}")
+        self.world.in_range([node.box for node in these], [node.box for node in those])
+
     # -- faults ----------------------------------------------------------------------------------------------------
 
     def partition(self, *sides: Node | Iterable[Node]) -> None:

@@ -37,7 +37,8 @@ def test_a_port_is_not_used_again():
 def test_only_the_connection_with_a_message_is_opened():
     """Regression test: an unused connection replaced the one with the HELLO at the node's ROUTER."""
     with socket.create_server(("127.0.0.1", 0)) as node:
-        with closing(Actor(f"tcp://127.0.0.1:{node.getsockname()[1]}", "127.0.0.1", patience=1.0)) as actor:
+        endpoint = f"tcp://127.0.0.1:{node.getsockname()[1]}"
+        with closing(Actor(endpoint, "127.0.0.1", patience=1.0)) as actor:
             assert not select.select([node], [], [], 0.05)[0]
             actor.send(b"x")
             assert select.select([node], [], [], PATIENCE)[0]

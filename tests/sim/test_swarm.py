@@ -14,12 +14,13 @@ import pytest
 
 from tests.support.patience import PATIENCE
 from tests.support.seeds import seeds
-from zyre.sim import Checker, all_checkers, swarm
+from zyre.sim import Checker, all_checkers
 from zyre.sim.actions import Whisper
 from zyre.sim.faults import VERBS, Kill, Partition, Restart
 from zyre.sim.scenarios.history import Member, Step
 from zyre.sim.scenarios.parallel_runs import main
 from zyre.sim.scenarios.random_history import random_history
+from zyre.sim.scenarios.relayed_history import relayed_history
 from zyre.sim.scenarios.scenario import load
 from zyre.sim.scenarios.shrink import shrink
 from zyre.sim.swarm import examine, run
@@ -64,7 +65,8 @@ def test_random_histories_cover_all_settings():
     histories = [random_history(seed) for seed in range(300)]
     assert histories == [random_history(seed) for seed in range(300)]
     assert {len(history.members) for history in histories} == {2, 3, 4, 5, 6, 7}
-    assert {type(step.fault) for history in histories for step in history.steps} == set(VERBS.values())
+    of_all_networks = (*histories, *map(relayed_history, range(30)))
+    assert {type(step.fault) for history in of_all_networks for step in history.steps} == set(VERBS.values())
     assert len({history.timing for history in histories}) == 3
     assert len({history.queue for history in histories}) == 2
     readers = {(member.store, member.reads > 0) for history in histories for member in history.members}
@@ -117,7 +119,7 @@ def test_a_reintroduced_bug_is_found_and_shrunk(monkeypatch, tmp_path):
     noise = tuple(Step(float(at), Whisper(f"n{at % 7 + 1}", "*", 2)) for at in range(1, 5))
     plain = tuple(replace(member, plain=True) for member in storm.members)
     hasty = replace(storm, members=plain, steps=noise, settle=5.0, timing=replace(storm.timing, handshake=1.0))
-    monkeypatch.setattr(swarm, "random_history", lambda seed: replace(hasty, seed=seed))
+    monkeypatch.setattr("zyre.sim.scenarios.parallel_runs.random_history", lambda seed: replace(hasty, seed=seed))
     monkeypatch.setattr(PeerRecord, "replaced_often", lambda self, now: False)
     out = io.StringIO()
     assert main(["--seeds", str(storm.seed), "--keep", str(tmp_path)], out) == 1

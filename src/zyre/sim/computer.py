@@ -10,6 +10,7 @@ from zyre.core.own_addresses import Interface
 from zyre.sim.clock import BoxClock
 
 if TYPE_CHECKING:
+    from zyre.sim.circuits import SimCircuits
     from zyre.sim.transport import SimTransport
 
 __all__ = ["Box", "Port", "Power"]
@@ -29,7 +30,7 @@ class Power(Enum):
 class Port:
     """A network interface of a simulated computer: an address in one segment of the network."""
 
-    __slots__ = ("address", "box", "name", "prefix", "segment", "up")
+    __slots__ = ("address", "box", "broadcasts", "name", "prefix", "segment", "up")
 
     def __init__(self, box: Box, name: str, address: str, prefix: int, segment: str) -> None:
         self.box = box
@@ -37,6 +38,7 @@ class Port:
         self.address = address
         self.prefix = prefix
         self.segment = segment
+        self.broadcasts = True
         self.up = True
         """Whether packets pass. Change it with ``switch``."""
 
@@ -47,6 +49,8 @@ class Port:
 
     def describe(self) -> Interface:
         """The interface as a node on this computer sees it."""
+        if not self.broadcasts:
+            return Interface(self.name, self.address, self.prefix, kind="vpn")
         network = ipaddress.IPv4Network(f"{self.address}/{self.prefix}", strict=False)
         return Interface(self.name, self.address, self.prefix, str(network.broadcast_address))
 
@@ -55,7 +59,7 @@ class Box:
     """A simulated computer.
 
     ``beacon_readers`` has the nodes that receive broadcasts, by UDP port. ``inboxes`` has the nodes that accept
-    connections, by TCP port.
+    connections, by TCP port, and ``doors`` those that accept the connections of circuits.
     """
 
     __slots__ = (
@@ -63,6 +67,7 @@ class Box:
         "asleep_since",
         "clock",
         "beacon_readers",
+        "doors",
         "hidden",
         "inboxes",
         "is_sound",
@@ -86,6 +91,7 @@ class Box:
         self.ports: dict[str, Port] = {}
         self.beacon_readers: dict[int, list[SimTransport]] = {}
         self.inboxes: dict[int, SimTransport] = {}
+        self.doors: dict[int, SimCircuits] = {}
         self._next_port = _FIRST_PORT
 
     def turn(self, power: Power) -> None:
@@ -121,13 +127,6 @@ class Box:
         there = [port.up for port in self.ports.values() if port.segment == segment]
         return any(there or [port.up for port in self.ports.values()])
 
-    def address_in(self, segment: str) -> str:
-        """The source address of packets that this computer sends to a segment of the network."""
-        for port in self.ports.values():
-            if port.segment == segment:
-                return port.address
-        return next(iter(self.ports.values())).address
-
     def bind(self, transport: SimTransport, tcp_port: int | None) -> int:
         """Let a node listen on a TCP port. For None, choose a free port. Returns the port."""
         if tcp_port is None:
@@ -136,7 +135,3 @@ class Box:
             tcp_port = self._next_port
         self.inboxes[tcp_port] = transport
         return tcp_port
-
-    def has_address(self, address: str) -> bool:
-        """Whether an interface with this address is on."""
-        return any(port.up and port.address == address for port in self.ports.values())

@@ -80,20 +80,20 @@ class DirectEnd:
         network = self.host.network
         if not self._departed and self.unarrived:
             self._departed = True
-            network.arrive_at(network.agenda.time + seconds + network.delay(), self._arrive)
+            network.arrive_at(network.agenda.time + seconds + self.way.delay(), self._arrive)
 
     def _arrive(self) -> None:
         self._departed = False
         if self.is_broken or not self.is_open or not self.other.is_open:
             if self.is_leaving:
                 self.lose()
-            elif self.is_open and not self.is_broken and self.way.end(connected=True) is not None:
+            elif self.is_open and not self.is_broken and self.way.is_passable():
                 self.host.network.after_delay(self.tell_of_loss)  # TCP answers data for a closed end with a reset
             return  # ``reclaim`` returns the messages to the node
         if not self.other.is_read:
             return  # ``read`` sends the messages again
         target = self.other.host
-        if self.way.end(connected=True) is None:
+        if not self.way.is_passable():
             if self.is_leaving:
                 self.lose()
             self._patience = min(2 * self._patience or RETRANSMIT, RETRANSMIT_MOST)
@@ -136,7 +136,7 @@ class DirectEnd:
             self.is_open = self.sends = False
             if self.other.is_leaving:
                 self.other.lose()
-            if self.way.end(connected=True) is not None:
+            if self.way.is_passable():
                 self.host.network.after_delay(self.other.tell_of_loss)
 
     def tell_of_loss(self) -> None:
@@ -197,8 +197,7 @@ class SimDirectLinks:
         way = self._host.link_at(link)
         if way is None or self._host.closed:
             return
-        end = way.end(connected=False)
-        there = None if end is None else end.box.inboxes.get(way.endpoint.port)
+        _, there = way.listener(connected=False)
         offered, number = map(int, offer.split())
         back = None if there is None else there.link_at(offered)
         if there is None or back is None or not there.host.ready or there.direct_links.withdraw(offered) != number:

@@ -32,10 +32,12 @@ __all__ = [
     "DiskFull",
     "Fault",
     "Hide",
+    "InRange",
     "Kill",
     "LinkDown",
     "NewAddress",
     "OneWay",
+    "OutOfRange",
     "Partition",
     "PowerOff",
     "Reset",
@@ -80,6 +82,28 @@ class OneWay:
         cut = world.network.block(boxes_named(world, self.source), boxes_named(world, self.target))
         if self.seconds is not None:
             world.after(self.seconds, partial(world.network.unblock, cut))
+
+
+@dataclass(frozen=True, slots=True)
+class OutOfRange:
+    """Let no packet pass between the computers of ``node`` and those of ``other``. Healing does not undo this."""
+
+    node: str
+    other: str
+
+    def apply(self, world: World) -> None:
+        world.out_of_range(boxes_named(world, self.node), boxes_named(world, self.other))
+
+
+@dataclass(frozen=True, slots=True)
+class InRange:
+    """Bring computers that were out of range together."""
+
+    node: str
+    other: str
+
+    def apply(self, world: World) -> None:
+        world.in_range(boxes_named(world, self.node), boxes_named(world, self.other))
 
 
 @dataclass(frozen=True, slots=True)
@@ -351,6 +375,8 @@ class Restore:
 Fault: TypeAlias = (
     Partition
     | OneWay
+    | OutOfRange
+    | InRange
     | Hide
     | Reset
     | BreakDirect
@@ -375,6 +401,8 @@ Fault: TypeAlias = (
 VERBS: Final[dict[str, type[Fault]]] = {
     "partition": Partition,
     "one_way": OneWay,
+    "out_of_range": OutOfRange,
+    "in_range": InRange,
     "hide": Hide,
     "reset": Reset,
     "break_direct": BreakDirect,

@@ -106,6 +106,7 @@ class SimHost(Host):
             store=store,
             on_settled=lambda: self.sending.wake_waiting(),
             direct_links=self.transport.direct_links,
+            circuits=self.transport.circuits.perform,
         )
         self.sending = SimSending(self.driver, scheduler, config.timing.send_patience, self._require_running)
 

@@ -52,19 +52,40 @@ class Route:
         ``connected`` is False for a new connection. A new connection also fails if the receiver is behind a NAT or a
         firewall.
         """
-        network, box = self.sender.network, self.sender.box
-        there = network.at.get(self.endpoint.host)
+        topology, box = self.sender.network.topology, self.sender.box
+        if topology.is_flat:
+            there = topology.at.get(self.endpoint.host)
+            return there if there is not None and self._passes(box, there, connected) else None
+        way = topology.way(box, self.endpoint.host)
+        if not way or not self._passes(box, way[-1].target, connected):
+            return None
+        return way[-1].target if all(self._passes(source.box, target, True) for source, target in way) else None
+
+    def _passes(self, box: Box, there: Port, connected: bool) -> bool:
+        target, blocked = there.box, self.sender.network.blocked
         # a computer reaches itself even if its interfaces are off
-        if there is None or (target := there.box) is box:
-            return there
-        if target.is_sound and box.is_sound and not network.blocked:
-            return there
+        if target is box or (target.is_sound and box.is_sound and not blocked):
+            return True
         if not there.up or target.power is not _ON or box.power is not _ON or (target.hidden and not connected):
-            return None
-        blocked = network.blocked
-        if blocked and ((box, target) in blocked or (target, box) in blocked):
-            return None
-        return there if box.leads_to(there.segment) else None
+            return False
+        return (box, target) not in blocked and (target, box) not in blocked and box.leads_to(there.segment)
+
+    def is_passable(self) -> bool:
+        """Whether the packets of an existing connection get there and back."""
+        return self.end(connected=True) is not None
+
+    def listener(self, connected: bool) -> tuple[bool, SimTransport | None]:
+        """Whether a computer answers, and the node that listens at the address."""
+        end = self.end(connected)
+        return (False, None) if end is None else (True, end.box.inboxes.get(self.endpoint.port))
+
+    def delay(self) -> float:
+        """The latency of one transmission, in seconds."""
+        return self.sender.network.delay()
+
+    def source(self) -> str:
+        """The address from which the receiver sees the connection come."""
+        return self.sender.network.topology.way(self.sender.box, self.endpoint.host)[-1].source.address
 
 
 class SimLink(Route):
@@ -124,7 +145,7 @@ class SimLink(Route):
         sent earlier.
         """
         network = self.sender.network
-        delay = network.delay()
+        delay = self.delay()
         if self._reached is None:  # a new connection needs a round trip before the first bytes
             delay *= 3
         arrival = network.agenda.time + delay
@@ -148,10 +169,9 @@ class SimLink(Route):
         if not self._queue and not self._refused:
             self._end_if_closed()
             return
-        end = self.end(reached is not None)
-        target = None if end is None else end.box.inboxes.get(self.endpoint.port)
-        if end is None or target is None:
-            self._retry(answered=end is not None)
+        answered, target = self.listener(reached is not None)
+        if target is None:
+            self._retry(answered)
             return
         if not self.open and target.has_other_link(self.sender.identity, self):
             self._lose(len(self._queue))
@@ -162,12 +182,12 @@ class SimLink(Route):
         if not room:
             self._retry(answered=True)
         elif self._queue:
-            self._hand_over(target, end, room)
+            self._hand_over(target, room)
         else:  # A reset of the connection has emptied the full queue, and the receiver can be reached again.
             self._reached, self._patience = target, 0.0
             self._tell_of_room()
 
-    def _hand_over(self, target: SimTransport, end: Port, room: int) -> None:
+    def _hand_over(self, target: SimTransport, room: int) -> None:
         """Deliver as many queued messages as the receiver has room for."""
         self._reached, self._departed, self._patience = target, 0, 0.0
         sender, arrived = self.sender, self._queue
@@ -180,7 +200,7 @@ class SimLink(Route):
             sender.network.subscriber(sender, target, arrived)
         for frames in arrived:
             if frames[0][2:3] == _HELLO:
-                target.host.on_hello_from(HelloFrom(sender.identity, sender.box.address_in(end.segment)))
+                target.host.on_hello_from(HelloFrom(sender.identity, self.source()))
         target.take(sender.identity, arrived, self)
         if self._refused:
             self._tell_of_room()
@@ -223,8 +243,11 @@ class SimLink(Route):
         Messages that are on their way are lost. The remaining messages go to the next process that listens at this
         address.
         """
-        if self._reached is not target or self.end(connected=True) is None:
+        if self._reached is not target or not self.is_passable():
             return
+        self._disconnect()
+
+    def _disconnect(self) -> None:
         self._reached = None
         if self._waiting:
             self._flight += 1
@@ -238,11 +261,11 @@ class SimLink(Route):
     def _tell_of_end(self) -> None:
         """Inform the node at the other end that the connection has ended, if packets still get there."""
         reached, self._reached = self._reached, None
-        if reached is None or self.end(connected=True) is None:
+        if reached is None or not self.is_passable():
             return
 
         def arrive() -> None:
-            if self.end(connected=True) is not None:
+            if self.is_passable():
                 reached.on_end(self.sender.identity, self)
 
         self.sender.network.after_delay(arrive)
@@ -277,6 +300,11 @@ class SimLink(Route):
             self._refused = False
             self.sender.tell(LinkWritable(self._number))
 
+    def ends_at(self, transport: SimTransport) -> bool:
+        """Whether this connection goes to that node."""
+        return self.endpoint.port == transport.tcp_port and self.leads_to(transport.box)
+
     def leads_to(self, box: Box) -> bool:
         """Whether this connection goes to the computer ``box``."""
-        return box.has_address(self.endpoint.host)
+        way = self.sender.network.topology.way(self.sender.box, self.endpoint.host)
+        return bool(way) and way[-1].target.up and way[-1].target.box is box

@@ -17,9 +17,11 @@ from operator import and_, itemgetter
 from typing import TypeAlias
 
 from zyre.core.beacon import Source
+from zyre.sim.circuits import Station
 from zyre.sim.clock import Agenda
 from zyre.sim.computer import Box, Port, Power
 from zyre.sim.conditions import Conditions
+from zyre.sim.topology import Topology
 from zyre.sim.transport import SimTransport
 
 __all__ = ["Cut", "Network"]
@@ -47,16 +49,16 @@ class Network:
         "_cuts",
         "_entropy",
         "_most_waves",
-        "_segments",
         "agenda",
-        "at",
         "blocked",
         "datagram_octets",
         "datagrams",
         "delay",
         "on_lost",
         "queued",
+        "standing_by",
         "subscriber",
+        "topology",
     )
 
     def __init__(self, agenda: Agenda, entropy: random.Random, conditions: Conditions) -> None:
@@ -77,9 +79,9 @@ class Network:
         """Datagrams that arrive at the present virtual time, by UDP port and segment; see ``_arrive``."""
         self._arriving: dict[float, list[Callable[[], object]]] = {}
         """The actions for packets that will arrive at a multiple of the grain, by virtual time."""
-        self._segments: dict[str, list[Port]] = defaultdict(list)
-        self.at: dict[str, Port] = {}
-        """Interfaces by address."""
+        self.topology = Topology()
+        self.standing_by: dict[str, Station] = {}
+        """The stations that keep a connection waiting at a neighbour's door, by the token of their circuit."""
         self._cuts: list[Cut] = []
         self.blocked: Cut = set()
         """All pairs of computers between which packets are dropped. ``_cuts`` has the pairs of each ``block`` call."""
@@ -96,18 +98,9 @@ class Network:
         # If the grain is so long that nearly all delays are equal, a second group is only needed for duplicates.
         self._most_waves = _WAVES if conditions.grain <= conditions.latency.spread else 1 + (conditions.duplication > 0)
 
-    # -- interfaces and addresses --------------------------------------------------------------------------------
-
     def plug_in(self, port: Port) -> None:
         """Connect an interface to its network segment."""
-        self._segments[port.segment].append(port)
-        self.at[port.address] = port
-
-    def readdress(self, port: Port, address: str) -> None:
-        """Change the address of an interface, as DHCP does."""
-        del self.at[port.address]
-        port.address = address
-        self.at[address] = port
+        self.topology.plug_in(port)
 
     # -- faults --------------------------------------------------------------------------------------------------
 
@@ -164,13 +157,13 @@ class Network:
         """Send a datagram to all interfaces in the sender's segment, including the sender's own."""
         if not self._conditions.broadcasts:
             return
-        ports = self._segments[sender.segment]
+        ports, apart = self.topology.subnets[sender.segment].ports, self.topology.apart
         datagram = payload, (sender.address, source_port)
         draws = self._entropy.randbytes(len(ports))
         for is_in_wave in self._waves(min(self._most_waves, len(ports))):
             wave = draws.translate(is_in_wave)
-            if self.blocked:
-                passes = bytes((sender.box, port.box) not in self.blocked for port in ports)
+            for cut in filter(None, (self.blocked, apart)):
+                passes = bytes((sender.box, port.box) not in cut for port in ports)
                 wave = bytes(map(and_, wave, passes))
             if 1 in wave:
                 arrive = partial(self._arrive, (target_port, sender.segment), wave, datagram)
@@ -201,7 +194,7 @@ class Network:
         """Deliver all datagrams that arrive at the present virtual time, with one call for each node."""
         arrived, self._arrived = self._arrived, defaultdict(list)
         for (target_port, segment), waves in arrived.items():
-            for port, datagrams in _sort_by_receiver(self._segments[segment], waves):
+            for port, datagrams in _sort_by_receiver(self.topology.subnets[segment].ports, waves):
                 if port.up and port.box.power is _ON:
                     for transport in port.box.beacon_readers.get(target_port, ()):
                         self.datagrams += len(datagrams)

@@ -215,8 +215,9 @@ class SimNode:
 
     def address_for(self, other: SimNode) -> str:
         """The address at which ``other`` can reach this node: the one in a shared network segment, if there is one."""
-        ports = (port.address for port in self.box.ports.values() if other.box.leads_to(port.segment))
-        return next(ports, self.address)
+        way = self.world.network.topology.way
+        addresses = (port.address for port in self.box.ports.values() if other.box.leads_to(port.segment))
+        return next((address for address in addresses if way(other.box, address)), self.address)
 
     @property
     def box(self) -> Box:

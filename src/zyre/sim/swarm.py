@@ -31,11 +31,11 @@ from zyre.sim.checks.checkers import (
 from zyre.sim.checks.delivery_checkers import check_durable_messages, check_receipts
 from zyre.sim.checks.loss_checker import check_losses
 from zyre.sim.checks.message_accounts import MessageAccounts
+from zyre.sim.checks.relay_checker import check_paths
 from zyre.sim.conditions import LAN
 from zyre.sim.scenarios.history import History, begin
 from zyre.sim.scenarios.random_history import random_history
 from zyre.sim.scenarios.shrink import shrink
-from zyre.sim.scenarios.sparse_history import sparse_history
 from zyre.sim.world import World
 
 __all__ = ["Outcome", "examine", "fails_like", "run_phases", "run", "shrink_seed", "check_stays_quiet"]
@@ -67,9 +67,9 @@ class Outcome:
         return bool(self.rule)
 
 
-def run(seed: int, *, sparse: bool = False) -> Outcome:
-    """Simulate the random scenario that belongs to a seed; with ``sparse``, that of a large cluster."""
-    return examine(sparse_history(seed) if sparse else random_history(seed))
+def run(seed: int, generate: Callable[[int], History] = random_history) -> Outcome:
+    """Simulate the random scenario that ``generate`` makes of a seed."""
+    return examine(generate(seed))
 
 
 def examine(history: History, checkers: Iterable[Checker] | None = None) -> Outcome:
@@ -118,6 +118,7 @@ def run_phases(
         accounts = next((one for one in world.checkers if isinstance(one, MessageAccounts)), None)
         unheard = accounts.unheard if forgiving and accounts is not None else {}
         check_agreement(world, unheard)
+        check_paths(world)
         check_leaders(world, unheard)
         check_fates(world)
         check_losses(world)
@@ -146,9 +147,9 @@ def fails_like(rule: str) -> Callable[[History], bool]:
     return lambda history: examine(history).rule == rule
 
 
-def shrink_seed(seed: int, *, sparse: bool = False) -> tuple[History, Outcome]:
+def shrink_seed(seed: int, generate: Callable[[int], History] = random_history) -> tuple[History, Outcome]:
     """Reduce the failing scenario of a seed to what is necessary. Returns the smaller scenario and its outcome."""
-    history = sparse_history(seed) if sparse else random_history(seed)
+    history = generate(seed)
     small = shrink(history, fails_like(examine(history).rule))
     return small, examine(small)
 

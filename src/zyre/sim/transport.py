@@ -15,6 +15,7 @@ from zyre.core.own_addresses import Locality
 from zyre.core.peers.outqueue import share_of_link
 from zyre.endpoint import Endpoint
 from zyre.errors import AddressInUse, InvalidEndpoint, NoInterface
+from zyre.sim.circuits import CircuitLink, SimCircuits
 from zyre.sim.direct_links import SimDirectLinks
 from zyre.sim.links import Route, SimLink
 from zyre.wire import bundle, zre
@@ -76,6 +77,7 @@ class SimTransport:
         "advertise",
         "beacons_sent",
         "box",
+        "circuits",
         "closed",
         "data_taken",
         "direct_links",
@@ -131,6 +133,7 @@ class SimTransport:
         self._inbox: list[list[bytes]] = []
         self._links: dict[int, SimLink] = {}
         self.direct_links = SimDirectLinks(self)
+        self.circuits = SimCircuits(self)
 
     # -- called by the node ---------------------------------------------------------------------------------------
 
@@ -161,7 +164,7 @@ class SimTransport:
         target = _target_of(endpoint)
         if target is None:
             return False
-        self._links[link] = SimLink(self, link, target)
+        self._links[link] = (CircuitLink if target.is_circuit else SimLink)(self, link, target)
         return True
 
     def send(self, link: int, frames: Sequence[bytes]) -> bool:
@@ -207,10 +210,9 @@ class SimTransport:
     def _on_answer(self, link: int, endpoint: Endpoint) -> None:
         if link not in self._links or self.closed:
             return
-        end = Route(self, endpoint).end(connected=False)
-        if end is None:
+        answered, target = Route(self, endpoint).listener(connected=False)
+        if not answered:
             return
-        target = end.box.inboxes.get(endpoint.port)
         if target is None:
             self.tell(LinkRefused(link))
         elif target.host.ready:
@@ -221,7 +223,7 @@ class SimTransport:
         number will do, except the port for broadcasts that all nodes share.
         """
         for port in self.ports:
-            if port.up:
+            if port.up and port.broadcasts:
                 self.beacons_sent += 1
                 self.octets_sent += len(payload)
                 self.network.broadcast(port, self.tcp_port, self._beacon_port, payload)
@@ -239,6 +241,7 @@ class SimTransport:
         for link in self._links.values():
             link.close(flush=False)
         self._links.clear()
+        self.circuits.close()
         for link in self._sources.values():
             self.network.after_delay(partial(link.on_gone, self))
 
@@ -301,7 +304,7 @@ class SimTransport:
 
     def is_end_of(self, link: SimLink) -> bool:
         """Whether a connection of another node leads to this node."""
-        return link.endpoint.port == self.tcp_port and link.leads_to(self.box)
+        return link.ends_at(self)
 
     def count_links_to(self, box: Box) -> int:
         """Number of connections from this node to the computer ``box``."""
@@ -314,6 +317,10 @@ class SimTransport:
         for link in self._links.values():
             if concerns(link):
                 link.reset(told=told)
+
+    def link_from(self, identity: bytes) -> SimLink | None:
+        """The connection on which a sender's last messages came."""
+        return self._sources.get(identity)
 
     def link_at(self, number: int) -> SimLink | None:
         """The link with a number, if it is open."""

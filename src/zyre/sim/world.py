@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zyre.config import DISCOVERY_PORT, NodeConfig
 from zyre.core.driver import Tap
 from zyre.core.profile import NodeProfile
+from zyre.errors import UsageError
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.sim.clock import Agenda, BoxClock
@@ -95,7 +96,6 @@ class World:
         self.numbers = count(1)
         """The numbers that messages of simulated programs contain; see ``zyre.sim.actions``."""
         self._by_host: dict[SimHost, SimNode] = {}
-        self._addresses = 0
 
     # -- computers and nodes -------------------------------------------------------------------------------------
 
@@ -113,15 +113,40 @@ class World:
         name = name or f"box{len(self.boxes) + 1}"
         offset = self.entropy.uniform(0, 100_000) if clock_offset is None else clock_offset
         box = self.boxes[name] = Box(name, BoxClock(self.agenda, offset, clock_rate))
-        for number, segment in enumerate(segments):
-            self.network.plug_in(box.add_port(f"eth{number}", self.new_address(segment), 16, segment))
+        for segment in segments:
+            self.plug_in(box, segment)
         return box
+
+    def plug_in(self, box: Box, segment: str) -> None:
+        """Give a computer a further interface. Only nodes that start later use it."""
+        self.network.plug_in(box.add_port(f"eth{len(box.ports)}", self.new_address(segment), 16, segment))
+
+    def segment(self, name: str, *, routed: bool = True, broadcasts: bool = True, nat: Box | None = None) -> None:
+        """Describe a network segment, before a computer is added to it. Raises UsageError.
+
+        Args:
+            routed: whether a router connects it with all other routed segments.
+            broadcasts: False for a VPN, whose interfaces have no broadcast address.
+            nat: the computer behind which the segment is hidden. It gets an interface there, with the address
+                172.17.0.1. Connections leave the segment through this computer, and none come in.
+        """
+        if nat is not None and any(self._on(nat)):
+            raise UsageError(f"{nat.name!r} runs a node already: describe the segment {name!r} before the node starts")
+        self.network.topology.add_segment(name, routed=routed, broadcasts=broadcasts, nat=nat)
+        if nat is not None:
+            self.plug_in(nat, name)
+
+    def out_of_range(self, boxes: Iterable[Box], others: Iterable[Box]) -> None:
+        """Let no packet pass between any of the ``boxes`` and any of the ``others``, until ``in_range``."""
+        self.network.topology.set_range(boxes, others, apart=True)
+
+    def in_range(self, boxes: Iterable[Box], others: Iterable[Box]) -> None:
+        """Undo ``out_of_range``."""
+        self.network.topology.set_range(boxes, others, apart=False)
 
     def new_address(self, segment: str) -> str:
         """An unused address. Each segment has its own subnet."""
-        self._addresses += 1
-        third, fourth = divmod(self._addresses, 250)
-        return f"10.{zlib.crc32(segment.encode()) % 250}.{third}.{fourth + 1}"
+        return self.network.topology.new_address(segment)
 
     def node(
         self,
@@ -362,7 +387,7 @@ class World:
         """
         interface = box.ports[port]
         address = address or self.new_address(interface.segment)
-        self.network.readdress(interface, address)
+        self.network.topology.readdress(interface, address)
         for node in self._on(box):
             node.transport.reset_links(lambda link: True)
             node.host.on_locality()

@@ -34,6 +34,7 @@ from zyre.events import (
 )
 from zyre.identity import PeerId
 from zyre.sim.checks.numbered_messages import number_of
+from zyre.sim.checks.reach import within_reach
 from zyre.sim.computer import Power
 
 if TYPE_CHECKING:
@@ -275,7 +276,7 @@ class ResourceLimits(Checker):
 
     def _check_memory(self, world: World, node: SimNode) -> None:
         machine, limits, lives = node.machine, node.limits, len(world.nodes)
-        places = lives + len(world.network.at)
+        places = lives + world.network.topology.interfaces
         durable = machine.durable
         unread = [durable_inbox.waiting for durable_inbox in durable._receiver._durable_inboxes.values()]
         for what, size, most in (
@@ -321,8 +322,9 @@ def all_checkers() -> tuple[Checker, ...]:
     from zyre.sim.checks.loss_checker import ReportedLosses
     from zyre.sim.checks.message_accounts import GreetingLimit, MessageAccounts, Recipients
     from zyre.sim.checks.protocol_checker import DeadPeers, OwnViolations
+    from zyre.sim.checks.relay_checker import RelayedLinks
 
-    telling = Lifecycle(), Restarts(), SenderOrder(), CrashReports(), EventState(), LeaderTerms()
+    telling = Lifecycle(), Restarts(), SenderOrder(), CrashReports(), EventState(), LeaderTerms(), RelayedLinks()
     reckoning = MessageAccounts(), Recipients(), ReliableDelivery(), TrueReceipts(), LargeMessages(), DurableDelivery()
     return (*telling, ResourceLimits(), GreetingLimit(), OwnViolations(), DeadPeers(), *reckoning, ReportedLosses())
 
@@ -339,10 +341,10 @@ def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _N
     """
     alive = {node.uuid: node for node in world.alive}
     for node in alive.values():
-        expected = {}
+        expected, reached = {}, within_reach(node, list(alive.values()))
         seen = {peer.uuid: (peer.groups, dict(peer.headers)) for peer in node.peers}
         for uuid, other in alive.items():
-            if uuid != node.uuid and (uuid in seen or _are_in_one_network(node, other)):
+            if uuid != node.uuid and (uuid in seen or other in reached):
                 kin = tell_news(node, other)
                 headers = dict(other.machine.headers) if kin or uuid not in seen else seen[uuid][1]
                 expected[uuid] = (other.machine.own_groups, headers)
@@ -357,13 +359,6 @@ def check_agreement(world: World, unheard: Mapping[PeerId, Collection[str]] = _N
         differ = [alive[uuid].name for uuid in expected.keys() & seen.keys() if expected[uuid] != seen[uuid]]
         what = f"{node.name} misses {missing}, sees ghosts {ghosts}, has wrong groups or headers of {differ}"
         raise CheckFailed("rosters agree once the network is quiet", what, world.seed, world.now())
-
-
-def _are_in_one_network(one: SimNode, other: SimNode) -> bool:
-    """Whether two nodes can find each other: their clusters have one name and, if both send beacons, one port."""
-    clusters = one.host.profile.cluster, other.host.profile.cluster
-    names, ports = {cluster.name for cluster in clusters}, {cluster.port for cluster in clusters}
-    return len(names) == 1 and len(ports - {0}) <= 1
 
 
 def check_fates(world: World) -> None:
@@ -408,7 +403,7 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     Call this when the network has been quiet for a while. Raises CheckFailed. Members that are not candidates are not
     checked: if such a node joins after an election, it learns the leader only in the next one. If any running node
     lacks the extension ``news``, the groups in ``unheard`` are not checked, because the network has lost messages about
-    them.
+    them. Neither are groups whose candidates are not all within each other's reach.
     """
     plain = any(not _has("news", node) for node in world.alive)
     unsure = {group for groups in unheard.values() for group in groups} if plain else set()
@@ -419,7 +414,7 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
             if election is not None and election.candidate:
                 candidates[group].append(node)
     for group, standing in sorted(candidates.items()):
-        if group in unsure:
+        if group in unsure or not all(within_reach(node, world.alive).issuperset(standing) for node in standing):
             continue
         named = {node.name: node.machine.leases.leader(group) for node in standing}
         if len(set(named.values())) != 1 or named[standing[0].name] not in {node.uuid for node in standing}:

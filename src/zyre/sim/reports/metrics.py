@@ -17,7 +17,7 @@ from zyre.events import Enter, Evasive, Event, Exit, Silent
 from zyre.fates import Fates
 from zyre.identity import PeerId
 from zyre.sim.checks.checkers import Checker
-from zyre.sim.faults import Hide, LinkDown, OneWay, Partition, Restart, Stall, Suspend, Weather, verb_of
+from zyre.sim.faults import Hide, LinkDown, OneWay, OutOfRange, Partition, Restart, Stall, Suspend, Weather, verb_of
 from zyre.sim.node_names import expand
 from zyre.sim.scenarios.history import History, Step
 
@@ -32,7 +32,7 @@ _SAMPLES = 300
 _EARLY_SAMPLES = 100
 
 #: Faults that can separate running nodes.
-_PARTING: Final = (Partition, OneWay, Hide, LinkDown, Weather, Stall, Suspend)
+_PARTING: Final = (Partition, OneWay, OutOfRange, Hide, LinkDown, Weather, Stall, Suspend)
 
 
 @dataclass(slots=True)

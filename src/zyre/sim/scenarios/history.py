@@ -6,6 +6,7 @@ given seed runs in the same way on every machine.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -19,10 +20,10 @@ from zyre.sim.node_names import expand
 from zyre.sim.reports.chart import Chart
 from zyre.sim.world import World
 
-__all__ = ["History", "Member", "Step", "begin", "settling_time"]
+__all__ = ["DEFAULT_SEGMENT", "History", "Member", "Segment", "Step", "begin", "settling_time"]
 
 #: Default network segment of a computer.
-_LAN: Final = "lan"
+DEFAULT_SEGMENT: Final = "lan"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,26 @@ class Member:
     """
     headers: tuple[tuple[str, str], ...] = ()
     """Names and values of the headers with which the node starts."""
+    out_of_range: str = ""
+    """The nodes with whose computers this one exchanges no packets."""
+    relay: bool | None = None
+    """The argument ``relay`` of ``zyre.Node``."""
+
+    @property
+    def computer(self) -> str:
+        """The name of the node's computer."""
+        return self.box or f"box of {self.name}"
+
+
+@dataclass(frozen=True, slots=True)
+class Segment:
+    """Settings of a network segment; see ``World.segment``."""
+
+    name: str
+    routed: bool = True
+    broadcasts: bool = True
+    nat: str = ""
+    """The ``box`` behind which the segment is hidden. If no node runs there, it is a router in the default segment."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +122,8 @@ class History:
     """Names and values of the limits that differ from the defaults of ``zyre.config.Limits``. They apply to all nodes.
     """
     settle: float | None = None
+    segments: tuple[Segment, ...] = ()
+    """The segments that differ from the default."""
 
     @property
     def happening(self) -> tuple[Step, ...]:
@@ -113,7 +136,7 @@ class History:
     def text(self) -> str:
         """A description for people: one line for the settings, one for each node, and one for each step."""
         lines = [f"seed {self.seed}, {self.seconds:g} s, {self.weather}, queue {self.queue}, {self.timing}"]
-        lines += [str(member) for member in self.members]
+        lines += [str(member) for member in (*self.segments, *self.members)]
         lines += [f"{step.at:8.3f} s  {step.fault}" for step in self.steps]
         return "\n".join(lines)
 
@@ -126,6 +149,36 @@ def settling_time(timing: Timing) -> float:
     """
     meeting = 2 * timing.expired + 2 * timing.handshake + 4 * timing.beacon + timing.redial
     return 1.1 * (meeting + 2 * timing.alone) + 1
+
+
+class _Computers:
+    """Creates the segments of a history, and each computer when it is first needed."""
+
+    def __init__(self, history: History, world: World) -> None:
+        self._world = world
+        self._members = {member.name: member for member in history.members}
+        self._sharing: dict[str, list[Member]] = defaultdict(list)
+        for member in history.members:
+            self._sharing[member.computer].append(member)
+        self._nats = {segment.name: segment.nat for segment in history.segments}
+        for segment in sorted(history.segments, key=lambda segment: bool(segment.nat)):
+            nat = self._named(segment.nat) if segment.nat else None
+            world.segment(segment.name, routed=segment.routed, broadcasts=segment.broadcasts, nat=nat)
+        for member in history.members:
+            if member.out_of_range:
+                names = [name for name in expand(member.out_of_range, list(self._members)) if name in self._members]
+                world.out_of_range([self.of(member)], [self.of(self._members[name]) for name in names])
+
+    def of(self, member: Member) -> Box:
+        return self._named(member.computer)
+
+    def _named(self, name: str) -> Box:
+        if name in self._world.boxes:
+            return self._world.boxes[name]
+        sharing = self._sharing[name]  # each node on a shared computer may name some of the computer's segments
+        named = (segment for one in sharing for segment in one.segments if self._nats.get(segment) != name)
+        rate = next((one.clock_rate for one in sharing if one.clock_rate != 1.0), 1.0)
+        return self._world.box(name, segments=dict.fromkeys(named) or (DEFAULT_SEGMENT,), clock_rate=rate)
 
 
 def begin(
@@ -141,23 +194,15 @@ def begin(
     world = World(seed, history.weather.conditions(), checkers=checkers, chart=chart, trace=trace)
     limits: dict[str, Any] = {"link_messages": history.queue, "inbox_messages": history.queue, **dict(history.limits)}
     config = NodeConfig(timing=history.timing, limits=Limits(**limits))
-    boxes: dict[str, Box] = {}
+    computers = _Computers(history, world)
     for member in history.members:
-        name = member.box or f"box of {member.name}"
-        box = boxes.get(name)
-        if box is None:
-            # each node on a shared computer may name some of the computer's segments
-            sharing = [one for one in history.members if one.box == member.box] if member.box else [member]
-            segments = dict.fromkeys(segment for one in sharing for segment in one.segments) or (_LAN,)
-            rate = next((one.clock_rate for one in sharing if one.clock_rate != 1.0), 1.0)
-            box = boxes[name] = world.box(name, segments=segments, clock_rate=rate)
         node = world.node(
             member.name,
-            box=box,
+            box=computers.of(member),
             headers=dict(member.headers),
             groups=member.groups,
             extensions=() if member.plain else None,
-            config=config,
+            config=replace(config, relay=member.relay),
             store=member.store,
             start=False,
         )

@@ -20,7 +20,7 @@ from zyre.errors import InvalidConfig, InvalidName, UsageError
 from zyre.sim.actions import SetHeader
 from zyre.sim.faults import NODE_FIELDS, PRESETS, VERBS, ClockRate, Fault, Weather, verb_of
 from zyre.sim.node_names import expand
-from zyre.sim.scenarios.history import History, Member, Step
+from zyre.sim.scenarios.history import DEFAULT_SEGMENT, History, Member, Segment, Step
 from zyre.sim.scenarios.toml_reader import ScenarioError, Table, read_table, toml_value
 from zyre.support.disk.textfiles import not_utf8, read_text
 from zyre.valid_names import check_group, check_headers
@@ -94,6 +94,7 @@ def read(text: str, name: str = "scenario") -> Scenario:
             queue=table.whole("queue", 10_000, least=1),
             limits=_read_limits(table),
             settle=settle,
+            segments=tuple(_read_segments(table, members)),
         ),
         ask=_read_questions(table),
         expect=_read_fields(table.table("expect"), Expectations),
@@ -113,7 +114,7 @@ def _read_members(table: Table) -> Iterable[Member]:
     if is_count:
         value = table.whole("nodes", 1, least=1, most=_MOST_NODES)
     members: dict[str, Member] = {}
-    connecting: list[Table] = []
+    naming: list[tuple[Table, str]] = []
     for part in [Table({"count": value}, table.lines)] if is_count else table.tables("nodes"):
         count = part.whole("count", 1, least=1, most=_MOST_NODES)
         name = part.text("name", "" if count == 1 and not is_count else "node")
@@ -124,10 +125,10 @@ def _read_members(table: Table) -> Iterable[Member]:
             if member.name in members:
                 part.fail("name", f"{member.name!r} is already the name of another node")
             members[member.name] = member
-        connecting += [part] if part.value("connect") is not None else []
+        naming += [(part, key) for key in ("connect", "out_of_range") if key in part.data]
         part.finish()
-    for part in connecting:
-        _check_named(part, "connect", part.text("connect", ""), list(members))
+    for part, key in naming:
+        _check_named(part, key, part.text(key, ""), list(members))
     return members.values()
 
 
@@ -148,7 +149,35 @@ def _read_member(part: Table, name: str) -> Member:
         reads=part.number("reads", 0.0, least=0.0),
         connect=part.text("connect", ""),
         headers=_read_headers(part),
+        out_of_range=part.text("out_of_range", ""),
+        relay=part.truth("relay", None),
     )
+
+
+def _read_segments(table: Table, members: tuple[Member, ...]) -> Iterable[Segment]:
+    used = dict.fromkeys((DEFAULT_SEGMENT, *(name for member in members for name in member.segments)))
+    segments: dict[str, Segment] = {}
+    uplinks: set[str] = set()  # the segments into which the NATs so far lead
+    for part in table.tables("segments"):
+        segment: Segment = _read_fields(part, Segment)
+        if segment.name not in used:
+            part.fail_choice("name", segment.name, used, "segment")
+        if segment.name in segments:
+            part.fail("name", f"{segment.name!r} is already the name of another segment")
+        if segment.nat:
+            uplinks |= _uplinks(part, segment, members)
+            if segment.name in uplinks:
+                part.fail("nat", f"hides {segment.name!r}, into which a NAT leads; list the outer segment first")
+        segments[segment.name] = segment
+    return segments.values()
+
+
+def _uplinks(part: Table, segment: Segment, members: tuple[Member, ...]) -> set[str]:
+    """The other segments of the computer behind which a segment is hidden."""
+    hosted = [member for member in members if member.box == segment.nat]
+    if not hosted and any(member.name == segment.nat for member in members):
+        part.fail("nat", f"names a node, but must name a computer; give that node box = {toml_value(segment.nat)}")
+    return {name for member in hosted for name in member.segments} - {segment.name} or {DEFAULT_SEGMENT}
 
 
 def _read_headers(part: Table) -> tuple[tuple[str, str], ...]:
@@ -298,6 +327,7 @@ def _settings(scenario: Scenario) -> Iterable[tuple[str, object]]:
     yield "run_for", history.seconds
     yield "settle", history.settle
     yield "network", _differing(history.weather)
+    yield "segments", [_differing(segment) for segment in history.segments] or None
     yield "timing", _timing(history.timing)
     yield "queue", None if history.queue == 10_000 else history.queue
     yield "limits", dict(history.limits)

@@ -12,7 +12,7 @@ from typing import Any
 
 from zyre.config import Timing
 from zyre.sim.faults import NODE_FIELDS, Weather
-from zyre.sim.scenarios.history import History, Step, settling_time
+from zyre.sim.scenarios.history import DEFAULT_SEGMENT, History, Step, settling_time
 
 __all__ = ["shrink"]
 
@@ -23,6 +23,8 @@ def shrink(history: History, fails: Callable[[History], bool], *, tries: int = 4
     while improved and tries > 0:
         improved = False
         for smaller in _smaller(history):
+            if not _keeps_segments(history, smaller):
+                continue
             tries -= 1
             if fails(smaller):
                 history, improved = smaller, True
@@ -30,6 +32,13 @@ def shrink(history: History, fails: Callable[[History], bool], *, tries: int = 4
             if tries <= 0:
                 break
     return history
+
+
+def _keeps_segments(history: History, smaller: History) -> bool:
+    """Whether each described segment still has a node, and each NAT its own, as a scenario file requires."""
+    used = {DEFAULT_SEGMENT, *(name for member in smaller.members for name in member.segments)}
+    gone = {member.box for member in history.members if member.box} - {member.box for member in smaller.members}
+    return all(segment.name in used and segment.nat not in gone for segment in smaller.segments)
 
 
 def _smaller(history: History) -> Iterator[History]:
@@ -59,7 +68,8 @@ def _fewer_members(history: History) -> Iterator[History]:
         # would fail for that reason alone.
         if gone.name in needed:
             continue
-        members = tuple(member for member in history.members if member is not gone)
+        others = (member for member in history.members if member is not gone)
+        members = tuple(replace(one, out_of_range=_strike(one.out_of_range, gone.name)) for one in others)
         steps = tuple(_without(step, gone.name) for step in history.steps)
         yield replace(history, members=members, steps=tuple(step for step in steps if step is not None))
 
@@ -89,6 +99,8 @@ def _plainer(history: History) -> Iterator[History]:
             yield replace(history, weather=weather)
     if history.timing != Timing():
         yield replace(history, timing=Timing(), settle=round(settling_time(Timing()), 1))
+    for segment in history.segments:
+        yield replace(history, segments=tuple(other for other in history.segments if other is not segment))
     if history.queue != 10_000:
         yield replace(history, queue=10_000)
     for index in range(len(history.limits)):
@@ -108,6 +120,8 @@ def _plainer_members(history: History) -> Iterator[History]:
             replace(member, reads=0.0),
             replace(member, box=""),
             replace(member, segments=()),
+            replace(member, out_of_range=""),
+            replace(member, relay=None),
             replace(member, late=False),
             replace(member, clock_rate=1.0),
             replace(member, connect=member.connect if history.weather.broadcasts is False else ""),

@@ -68,7 +68,9 @@ class Lines:
         """The lines of each item in an array of tables."""
         head = re.compile(rf"\s*\[\[\s*[\"']?{re.escape(key)}[\"']?\s*\]\]")
         heads = [number for number, line in enumerate(self._lines) if head.match(line)]
-        begins = heads or self._braces(self.of(key) - 1) or [self._begin]
+        # an inner table on an earlier line may have the same key
+        starts = (number for number, line in enumerate(self._lines) if line.partition("=")[0].strip() == key)
+        begins = heads or self._braces(next(starts, self.of(key) - 1)) or [self._begin]
         ends = [*begins[1:], self._end]
         return [
             Lines(self.name, self._text, begin, max(begin + 1, end)) for begin, end in zip(begins, ends, strict=True)
@@ -196,6 +198,7 @@ class Table:
 _EXAMPLES = {
     "nodes": "nodes = [{name = 'alice'}, {count = 3, name = 'bob'}]",
     "steps": "steps = [{at = 10, do = 'kill', node = 'node3'}]",
+    "segments": "segments = [{name = 'lab', routed = false}]",
     "network": "network = {latency = 0.1, loss = 0.3}",
     "timing": "timing = {within = 10}",
     "limits": "limits = {mailbox_messages = 1000}",

@@ -1,0 +1,49 @@
+"""Which nodes must find each other. This follows from the network and the settings, not from the state of the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from zyre.sim.world import SimNode
+
+__all__ = ["MOST_RELAYS", "are_neighbours", "within_reach"]
+
+#: Largest number of relays in a row, as the manual promises it.
+MOST_RELAYS: Final = 3
+
+
+def within_reach(node: SimNode, alive: Sequence[SimNode]) -> set[SimNode]:
+    """The nodes that ``node`` must know when all faults are over, and the node itself."""
+    cluster = [other for other in alive if _are_in_one_cluster(node, other)]
+    if node.world.network.topology.is_flat:
+        return set(cluster)
+    found = {node, *(other for other in cluster if are_neighbours(node, other))}
+    willing = set(filter(_takes_part, cluster)) if _takes_part(node) else set()
+    for _ in range(MOST_RELAYS):
+        relays = found & willing
+        found |= {far for far in willing - found if any(are_neighbours(relay, far) for relay in relays)}
+    return found | {other for other in cluster if node.uuid in other.peers}
+
+
+def are_neighbours(one: SimNode, other: SimNode) -> bool:
+    """Whether two nodes are in one segment with broadcasts, and in each other's range."""
+    segments = {port.segment for port in one.transport.ports if port.broadcasts}
+    is_apart = (one.box, other.box) in one.world.network.topology.apart
+    return not is_apart and any(port.segment in segments for port in other.transport.ports)
+
+
+def _are_in_one_cluster(one: SimNode, other: SimNode) -> bool:
+    """Whether the clusters of two nodes have one name and, if both send beacons, one port."""
+    clusters = one.host.profile.cluster, other.host.profile.cluster
+    names, ports = {cluster.name for cluster in clusters}, {cluster.port for cluster in clusters}
+    return len(names) == 1 and len(ports - {0}) <= 1
+
+
+def _takes_part(node: SimNode) -> bool:
+    """Whether a node forwards for all its neighbours, and accepts all far peers."""
+    profile = node.host.profile
+    is_willing = node.transport.interface is None if profile.config.relay is None else profile.config.relay
+    is_able = "circuits" in profile.extensions and not node.machine.overlay.is_running
+    return is_willing and is_able and profile.config.scope == "any"

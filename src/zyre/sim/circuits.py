@@ -1,0 +1,241 @@
+"""The circuits of a simulated node: performs the effects of ``core.circuits.effects``.
+
+A connection through a circuit is a row of TCP connections. Its messages wait while one of these is interrupted, or a
+relay is paused. When a node ends its part, each end learns of it only if packets still get there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from functools import partial
+from hashlib import sha256
+from itertools import count
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from zyre.core.circuits.effects import (
+    CircuitEffect,
+    CloseDoor,
+    DoorOpened,
+    DropCircuit,
+    Hop,
+    OpenDoor,
+    PathWorks,
+    ReadReply,
+    Replied,
+    Reply,
+    SetCircuit,
+    TryPath,
+)
+from zyre.endpoint import Endpoint
+from zyre.sim.links import Route, SimLink
+
+if TYPE_CHECKING:
+    from zyre.sim.computer import Box
+    from zyre.sim.transport import SimTransport
+
+__all__ = ["CircuitLink", "SimCircuits", "Station"]
+
+_FIRST_DOOR: Final = 40_000
+
+
+@dataclass(eq=False, slots=True)
+class Station:
+    """The part of one node in a circuit."""
+
+    transport: SimTransport
+    setting: SetCircuit
+    has_ended: bool = False
+    links: dict[CircuitLink, None] = field(default_factory=dict)
+    """The links that have connected through this station."""
+
+    @property
+    def is_relay(self) -> bool:
+        return self.setting.back is not None and self.setting.forth is not None
+
+    def end(self) -> None:
+        self.has_ended = True
+        for link in self.links:
+            self.transport.network.after_delay(link.on_cut)
+
+
+class _Leg(NamedTuple):
+    """The TCP connection between two stations."""
+
+    route: Route
+    source: str
+
+    def is_passable(self) -> bool:
+        return self.route.is_passable() and self.route.source() == self.source
+
+
+class _Flow(Enum):
+    PASSES = auto()
+    WAITS = auto()
+    CUT = auto()
+
+
+def _flow(stations: Iterator[Station], legs: Iterable[_Leg]) -> _Flow:
+    """The state of a connection, as the first of its stations can know it."""
+    if next(stations).has_ended:
+        return _Flow.CUT
+    for leg, station in zip(legs, stations, strict=True):
+        if not leg.is_passable():
+            return _Flow.WAITS
+        if station.has_ended:
+            return _Flow.CUT
+        if station.is_relay and not station.transport.host.ready:
+            return _Flow.WAITS
+    return _Flow.PASSES
+
+
+class CircuitLink(SimLink):
+    """A link to the other end of a circuit."""
+
+    __slots__ = ("_legs", "stations")
+
+    def __init__(self, sender: SimTransport, number: int, endpoint: Endpoint) -> None:
+        super().__init__(sender, number, endpoint)
+        self.stations: list[Station] = []
+        """The way of the latest connection, with both ends."""
+        self._legs: list[_Leg] = []
+
+    def listener(self, connected: bool) -> tuple[bool, SimTransport | None]:
+        if connected:
+            return (True, self.stations[-1].transport) if self.is_passable() else (False, None)
+        # the node's own door accepts the connection, and closes it if it leads nowhere
+        return True, self.stations[-1].transport if self._connect() else None
+
+    def _connect(self) -> bool:
+        station = self.sender.circuits.stations.get(self.endpoint.host)
+        if station is None:
+            return False
+        stations, legs, is_forth = [station], [], station.setting.back is None
+        while (hop := station.setting.forth if is_forth else station.setting.back) is not None:
+            found = station.transport.circuits.follow(hop)
+            station = None if found is None else found[0].stations.get(self.endpoint.host)
+            if found is None or station is None:
+                return False
+            assert station not in stations, f"the circuit of {self.sender.host.name} is a loop"
+            stations.append(station)
+            legs.append(_Leg(found[1], found[1].source()))
+        self.stations, self._legs = stations, legs
+        for station in stations:
+            station.links[self] = None
+        return True
+
+    def is_passable(self) -> bool:
+        return bool(self.stations) and _flow(iter(self.stations), self._legs) is _Flow.PASSES
+
+    def delay(self) -> float:
+        return sum(self.sender.network.delay() for _ in range(len(self._legs) or 1))
+
+    def source(self) -> str:
+        return "127.0.0.1"
+
+    def leads_to(self, box: Box) -> bool:
+        return bool(self.stations) and self.stations[-1].transport.box is box
+
+    def ends_at(self, transport: SimTransport) -> bool:
+        return bool(self.stations) and self.stations[-1].transport is transport
+
+    def on_cut(self) -> None:
+        """Inform both ends that a station has ended."""
+        if _flow(reversed(self.stations), reversed(self._legs)) is _Flow.CUT:
+            self.stations[-1].transport.on_end(self.sender.identity, self)
+        if _flow(iter(self.stations), self._legs) is _Flow.CUT:
+            if self._reached is not None:
+                self._disconnect()
+            if (direct := self.sender.direct_links.ends.get(self._number)) is not None:
+                direct.tell_of_loss()
+
+
+class SimCircuits:
+    """The door of one node, and its part in each circuit."""
+
+    __slots__ = ("_replies", "_transport", "door", "stations")
+
+    def __init__(self, transport: SimTransport) -> None:
+        self._transport = transport
+        self.door = 0
+        """The TCP port of the door; 0 while it is closed."""
+        self.stations: dict[str, Station] = {}
+        """By token."""
+        self._replies: dict[SimLink, list[bytes]] = {}
+
+    def perform(self, effect: CircuitEffect) -> None:
+        network = self._transport.network
+        agenda = network.agenda
+        match effect:
+            case OpenDoor():
+                agenda.at(agenda.now(), partial(self._transport.tell, self._open_door()))
+            case CloseDoor():
+                self._close_door(self.stations.values())
+            case SetCircuit():
+                self._set(effect)
+            case DropCircuit(token, linger) if token in self.stations:
+                agenda.at(agenda.now() + linger, partial(self._drop, self.stations[token]))
+            case TryPath():
+                network.after_delay(partial(self._try_path, effect), ways=2)
+            case Reply(identity, message) if (link := self._transport.link_from(identity)) is not None:
+                network.after_delay(partial(self._deliver_reply, link, message))
+            case ReadReply(number):
+                agenda.at(agenda.now(), partial(self._read_replies, number))
+
+    def close(self) -> None:
+        """Called at the end of the process. Its own links end by themselves, after their last messages."""
+        self._close_door(station for station in self.stations.values() if station.is_relay)
+
+    def follow(self, hop: Hop) -> tuple[SimCircuits, Route] | None:
+        """The neighbour that takes a new connection by this hop, and the route that it takes; None if there is none."""
+        if not hop.standby:
+            route = Route(self._transport, Endpoint("tcp", hop.host, hop.port))
+            end = route.end(connected=False)
+            door = None if end is None else end.box.doors.get(hop.port)
+            return (door, route) if door is not None and door._transport.host.ready else None
+        waiting = self._transport.network.standing_by.get(hop.standby)
+        if waiting is None or waiting.setting.back is None or not waiting.transport.host.ready:
+            return None
+        found = waiting.transport.circuits.follow(waiting.setting.back)
+        is_here = found is not None and found[0] is self and hop.standby in self.stations
+        return (waiting.transport.circuits, found[1]) if found is not None and is_here else None
+
+    def _open_door(self) -> DoorOpened:
+        transport = self._transport
+        self.door = self.door or next(port for port in count(_FIRST_DOOR) if port not in transport.box.doors)
+        transport.box.doors[self.door] = self
+        return DoorOpened(self.door, sha256(transport.identity + b"%r" % transport.network.agenda.now()).hexdigest())
+
+    def _close_door(self, ending: Iterable[Station]) -> None:
+        self._transport.box.doors.pop(self.door, None)
+        self.door = 0
+        for station in list(ending):
+            self._drop(station)
+
+    def _set(self, setting: SetCircuit) -> None:
+        station = self.stations.setdefault(setting.token, Station(self._transport, setting))
+        station.setting = setting
+        if setting.stands_by:
+            self._transport.network.standing_by[setting.token] = station
+
+    def _drop(self, station: Station) -> None:
+        for table in (self.stations, self._transport.network.standing_by):
+            if table.get(station.setting.token) is station:
+                del table[station.setting.token]
+        station.end()
+
+    def _try_path(self, path: TryPath) -> None:
+        found = self.follow(Hop(path.host, path.door))
+        station = None if found is None or found[0] is self else found[0].stations.get(path.token)
+        if station is not None and not station.is_relay and path.port in (0, *station.transport.box.inboxes):
+            self._transport.tell(PathWorks(path.token, path.host, path.port))
+
+    def _deliver_reply(self, link: SimLink, message: bytes) -> None:
+        if link.open and link.is_passable():
+            link.sender.circuits._replies.setdefault(link, []).append(message)
+
+    def _read_replies(self, number: int) -> None:
+        if (link := self._transport.link_at(number)) is not None:
+            for message in self._replies.pop(link, ()):
+                self._transport.tell(Replied(number, link.endpoint.host, message.hex()))
