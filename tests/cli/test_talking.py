@@ -43,6 +43,8 @@ def test_peers_as_json_by_group(make_node, place):
         "address": ada.endpoint,
         "headers": {"role": "printer"},
         "groups": ["CHAT"],
+        "relay": None,
+        "relay_name": None,
     }
 
 

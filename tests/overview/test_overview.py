@@ -107,7 +107,7 @@ def test_an_opened_node_shows_its_peers_and_stays_when_it_is_gone():
 )
 def test_a_clock_differs_only_beyond_the_error_of_its_measurement(offset, column, sentence):
     found = overview([entry(1, "cam", vitals=Vitals(clock_offset=offset, clock_error=0.5))])
-    assert f" {column} zeromq" in text(found, 200)
+    assert f" {column}  zeromq" in text(found, 200)
     assert f"clock      {sentence}" in text(press(found, "enter"))
 
 
@@ -237,3 +237,16 @@ def test_escape_is_a_key_when_nothing_follows():
     assert parser.is_waiting
     assert parser.flush() == ["escape"]
     assert parser.feed(b"\x1bq") == ["escape", "q"]
+
+
+@pytest.mark.parametrize("width", [50, 80, 200])
+def test_a_relay_is_named_at_every_width(width):
+    cam1, cam2, hall = NODES
+    links = (PeerLink(cam2.uuid, None, "relayed", 1, 2, 0, hall.uuid),)
+    far = Entry(replace(cam1.peer, link="relayed", relay=hall.uuid), Vitals(links=links), relay="hall")
+    assert "RELAYED" not in text(overview(), width)
+    found = overview([far, cam2, hall])
+    assert re.search(r"RELAYED BY *\n cam1 .* hall *\n cam2 .* - *\n", text(found, width))
+    page = text(press(found, "enter"), width)
+    assert "link relayed by hall" in " ".join(page.split())
+    assert re.search(r"RELAYED BY *\n cam2 .* hall", page)

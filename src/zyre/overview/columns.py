@@ -9,7 +9,7 @@ from zyre.overview.entries import UNKNOWN, Entry, duration, short
 from zyre.overview.lines import Column
 from zyre.vitals import Vitals
 
-__all__ = ["GROUP_COLUMNS", "NODE_COLUMNS", "SORTS", "GroupEntry", "groups_of"]
+__all__ = ["GROUP_COLUMNS", "SORTS", "GroupEntry", "groups_of", "node_columns"]
 
 
 class GroupEntry(NamedTuple):
@@ -62,7 +62,7 @@ def _link(entry: Entry) -> str:
     return "guest" if entry.peer.via else entry.peer.link.removeprefix("on ")  # "on demand" is too wide
 
 
-NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
+_NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column(
         "NAME", 14, lambda entry: entry.name, is_text=True, style=lambda entry: "red" if entry.is_silent else "bold"
     ),
@@ -81,9 +81,16 @@ NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column("CPU", 4, _counter(lambda vitals: vitals.cpu, _percent), 4),
     Column("MEMORY", 6, _counter(lambda vitals: vitals.memory, short), 6),
     Column("CLOCK", 8, _clock, 7),
-    Column("LINK", 6, _link, 8),
+    Column("LINK", 7, _link, 8),
     Column("ADDRESS", 25, lambda entry: entry.peer.address, 9, is_text=True),
 )
+_RELAY: Final[Column[Entry]] = Column("RELAYED BY", 10, lambda entry: entry.relay or UNKNOWN, is_text=True)
+
+
+def node_columns(entries: Collection[Entry]) -> tuple[Column[Entry], ...]:
+    """The columns for these nodes. That of the relays appears only if there are any, but then at every width."""
+    return (*_NODE_COLUMNS, _RELAY) if any(entry.relay for entry in entries) else _NODE_COLUMNS
+
 
 GROUP_COLUMNS: Final[tuple[Column[GroupEntry], ...]] = (
     Column("GROUP", 16, lambda group: group.name, is_text=True, style=lambda _: "bold"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from rich.cells import cell_len
@@ -26,7 +26,7 @@ def details(entry: Entry, names: Mapping[PeerId, str], width: int) -> list[Line]
     found.append(())
     if entry.vitals is None:
         return [*found, sentence(_reason(entry), width, "dim")]
-    columns = layout(_link_columns(names), width)
+    columns = layout(_link_columns(names, entry.vitals.links), width)
     found.append(heading(columns))
     links = sorted(entry.vitals.links, key=lambda link: (names.get(link.peer, ""), link.peer))
     return [*found, *(row(columns, link) for link in links)]
@@ -56,7 +56,8 @@ def _reason(entry: Entry) -> str:
 def _facts(entry: Entry, names: Mapping[PeerId, str]) -> Iterator[tuple[str, str]]:
     peer, vitals = entry.peer, entry.vitals
     yield "uuid", str(peer.uuid)
-    way = f"found by {peer.found_by}, {peer.link} link"
+    link = f"link relayed by {entry.relay}" if entry.relay else f"{peer.link} link"
+    way = f"found by {peer.found_by}, {link}"
     if peer.via is not None:
         way = f"guest of {names.get(peer.via, peer.via.short)}"
     yield "address", f"{peer.address}, {way}"
@@ -92,12 +93,18 @@ def _clock(vitals: Vitals) -> str:
     return f"{duration(abs(vitals.clock_offset))} {sign} that of this computer, within {duration(vitals.clock_error)}"
 
 
-def _link_columns(names: Mapping[PeerId, str]) -> list[Column[PeerLink]]:
-    return [
-        Column("PEER", 14, lambda link: names.get(link.peer, link.peer.short), is_text=True, style=lambda _: "bold"),
+def _link_columns(names: Mapping[PeerId, str], links: Sequence[PeerLink]) -> list[Column[PeerLink]]:
+    def name(peer: PeerId | None) -> str:
+        return UNKNOWN if peer is None else names.get(peer, peer.short)
+
+    columns: list[Column[PeerLink]] = [
+        Column("PEER", 14, lambda link: name(link.peer), is_text=True, style=lambda _: "bold"),
         Column("TRIP", 7, lambda link: duration(link.round_trip)),
-        Column("LINK", 6, lambda link: link.link if link.link in ("direct", "zeromq") else UNKNOWN, 1),
+        Column("LINK", 7, lambda link: link.link if link.link in ("direct", "zeromq", "relayed") else UNKNOWN, 1),
         Column("RECEIVED", 8, lambda link: short(link.received)),
         Column("SENT", 6, lambda link: short(link.sent)),
         Column("LOST", 5, lambda link: short(link.lost), style=lambda link: "yellow" if link.lost else ""),
     ]
+    if any(link.relay is not None for link in links):
+        columns.append(Column("RELAYED BY", 10, lambda link: name(link.relay), -1, is_text=True))
+    return columns

@@ -27,6 +27,8 @@ class Entry:
     """Whether the node does not answer at the moment."""
     is_losing: bool = False
     """Whether messages were lost in the last seconds."""
+    relay: str = ""
+    """The name of the node that relays the observer's link to this one; empty without a relay."""
 
     @property
     def uuid(self) -> PeerId:

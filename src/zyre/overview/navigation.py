@@ -13,7 +13,7 @@ from enum import Enum, auto
 from typing import Final, TypeVar
 
 from zyre.identity import PeerId
-from zyre.overview.columns import GROUP_COLUMNS, NODE_COLUMNS, SORTS, GroupEntry, groups_of
+from zyre.overview.columns import GROUP_COLUMNS, SORTS, GroupEntry, groups_of, node_columns
 from zyre.overview.details import details
 from zyre.overview.entries import Entry, short, size
 from zyre.overview.lines import Column, Line, Piece, fit, heading, layout, paragraph, row, sentence
@@ -215,7 +215,7 @@ class Overview:
         elif self.view is View.GROUPS:
             body = self._table(GROUP_COLUMNS, self._groups, width, room)
         else:
-            body = self._table(NODE_COLUMNS, self.entries, width, room)
+            body = self._table(node_columns(self.entries), self.entries, width, room)
             if not self.entries:
                 body += paragraph(self._emptiness(), width, "dim")
         body = body[:room]

@@ -10,6 +10,7 @@ from zyre.events import Enter, Event, Exit, Refused, Returned, Silent
 from zyre.identity import PeerId
 from zyre.node import Node
 from zyre.overview.entries import Entry
+from zyre.support.event_json import relay_name
 from zyre.vitals import Watch
 
 __all__ = ["Observer"]
@@ -44,14 +45,16 @@ class Observer:
             now = time.monotonic()
         found = []
         losses = {}
-        for peer in self._node.peers:
+        roster = self._node.peers
+        for peer in roster:
             vitals = self._watch.vitals(peer.uuid)
             is_losing = False
             if vitals is not None:  # the first report contains the losses since the node's start
                 before, at = self._losses.get(peer.uuid, (vitals.lost, -_RECENT))
                 losses[peer.uuid] = vitals.lost, now if vitals.lost > before else at
                 is_losing = now < losses[peer.uuid][1] + _RECENT
-            found.append(Entry(peer, vitals, is_silent=peer.uuid in self._silent, is_losing=is_losing))
+            is_silent, relay = peer.uuid in self._silent, relay_name(peer, roster)
+            found.append(Entry(peer, vitals, is_silent=is_silent, is_losing=is_losing, relay=relay))
         self._losses = losses
         return found
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from zyre.errors import DecodeError
 from zyre.events import Collision, Event, Leader, Leaderless, NetworkChanged, Refused, Shout, Whisper
-from zyre.roster import Peer
+from zyre.roster import Peer, Roster
 from zyre.support.plain_text import safe_json
 
 __all__ = [
@@ -27,6 +27,7 @@ __all__ = [
     "json_line",
     "json_object",
     "peer_record",
+    "relay_name",
     "read_json",
     "timestamp",
 ]
@@ -64,7 +65,16 @@ def event_record(event: Event) -> Record:
     return record
 
 
-def peer_record(peer: Peer) -> Record:
+def relay_name(peer: Peer, roster: Roster) -> str:
+    """The name of the node that relays the link to a peer, or its short uuid if it has left; empty without a relay."""
+    if peer.relay is None:
+        return ""
+    relay = roster.get(peer.relay)
+    return relay.name if relay is not None and relay.name else peer.relay.short
+
+
+def peer_record(peer: Peer, relay: str) -> Record:
+    """A peer as a JSON object. ``relay`` is its ``relay_name``."""
     return {
         "name": peer.name,
         "uuid": str(peer.uuid),
@@ -73,6 +83,8 @@ def peer_record(peer: Peer) -> Record:
         "groups": sorted(peer.groups),
         "found_by": peer.found_by,
         "link": peer.link,
+        "relay": None if peer.relay is None else str(peer.relay),
+        "relay_name": relay or None,
     }
 
 

@@ -79,7 +79,8 @@ def _count_peers(machine: NodeMachine, with_details: bool) -> dict[PeerId, PeerC
         fates = machine.transfers.fates(record.peer) or Fates()
         lost = fates.lost + fates.expired + fates.refused
         can_answer = "services" in record.extensions
-        peers[record.peer] = PeerCounts(record.to_public().link, received, fates.offered, lost, can_answer)
+        public = record.to_public()
+        peers[record.peer] = PeerCounts(public.link, received, fates.offered, lost, can_answer, public.relay)
     return peers
 
 

@@ -41,6 +41,7 @@ class PeerCounts(NamedTuple):
     lost: int = 0
     can_answer: bool = False
     """Whether the peer can answer questions of this service, so that the round trip can be measured."""
+    relay: PeerId | None = None
 
 
 class Sample(NamedTuple):
@@ -177,7 +178,7 @@ class Reporter(ServiceMachine):
         if wants_details:
             self._probe(sample.peers, now)
             values["links"] = [
-                [peer, self._trip(peer), counts.link, counts.received, counts.sent, counts.lost]
+                [peer, self._trip(peer), counts.link, counts.received, counts.sent, counts.lost, counts.relay]
                 for peer, counts in sample.peers.items()
             ]
         self._values = values

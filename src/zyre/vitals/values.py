@@ -35,13 +35,15 @@ class PeerLink:
     """Seconds from a question to its answer, including the time until both programs get to run. None if it was not
     measured: peers of other implementations do not answer."""
     link: str
-    """``direct`` or ``zeromq``; see ``zyre.Peer.link``."""
+    """``direct``, ``zeromq`` or ``relayed``; see ``zyre.Peer.link``."""
     received: int
     """Messages from the peer since it entered."""
     sent: int
     """Messages to the peer since it entered."""
     lost: int
     """Messages to the peer that were lost, expired or refused since it entered."""
+    relay: PeerId | None = None
+    """The neighbour of the watched node that forwards a relayed link."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,15 +131,20 @@ def _losses(value: Any) -> dict[str, int]:
     return {_text(reason): _count(count) for reason, count in value.items()}
 
 
+def _peer(value: Any) -> PeerId:
+    try:
+        return PeerId.parse(_text(value))
+    except InvalidPeer as error:
+        raise DecodeError(str(error)) from None
+
+
 def _link(value: Any) -> PeerLink:
     if len(_list(value)) < 6:
         raise DecodeError("a connection with missing values")
     peer, round_trip, link, received, sent, lost = value[:6]
-    try:
-        identity = PeerId.parse(_text(peer))
-    except InvalidPeer as error:
-        raise DecodeError(str(error)) from None
-    return PeerLink(identity, _optional(_number)(round_trip), _text(link), *map(_count, (received, sent, lost)))
+    relay = _optional(_peer)(value[6]) if len(value) > 6 else None  # earlier versions send six values
+    trip = _optional(_number)(round_trip)
+    return PeerLink(_peer(peer), trip, _text(link), _count(received), _count(sent), _count(lost), relay)
 
 
 #: Key in messages, attribute of Vitals, and the function that checks a received value.

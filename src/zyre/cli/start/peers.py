@@ -14,7 +14,7 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers
-from zyre.support.event_json import peer_record
+from zyre.support.event_json import peer_record, relay_name
 from zyre.support.plain_text import safe, safe_join
 
 __all__ = ["peers"]
@@ -40,14 +40,15 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, a
     with settings.node("peers") as node:
         refused = [event for event in events_until(node, deadline_after(wait)) if isinstance(event, zyre.Refused)]
         wait_for_all_peers(node, partial(skip_events, node))
-        total = len(node.peers)
-        members = sorted(node.peers if group is None else node.peers_in(group), key=lambda peer: peer.name)
+        roster = node.peers
+        members = sorted(roster if group is None else node.peers_in(group), key=lambda peer: peer.name)
+    total = len(roster)
     here = [peer for peer in members if _matches(peer, wanted.strip().lower())]
     if as_json:
         for peer in here:
-            JsonOutput().result("peer", "", **peer_record(peer))
+            JsonOutput().result("peer", "", **peer_record(peer, relay_name(peer, roster)))
     elif here:
-        _print_table(here)
+        _print_table(here, roster)
         if total > _MOST_WRAPPED:
             warn(f"{total:,} nodes" if len(here) == total else f"{len(here):,} of {total:,} nodes")
     if members and not here:
@@ -64,7 +65,7 @@ def _matches(peer: zyre.Peer, text: str) -> bool:
     return any(text in known.lower() for known in (peer.name, peer.address, *peer.groups, *header_texts(peer.headers)))
 
 
-def _print_table(here: list[zyre.Peer]) -> None:
+def _print_table(here: list[zyre.Peer], roster: zyre.Roster) -> None:
     from zyre.cli.common.tables import print_rows
 
     rows = [
@@ -75,14 +76,16 @@ def _print_table(here: list[zyre.Peer]) -> None:
             "groups": ", ".join(sorted(peer.groups)),
             "headers": ", ".join(header_texts(peer.headers)),
             "found by": peer.found_by,
-            "link": peer.link,
+            "link": peer.link if peer.relay is None else f"relayed by {relay_name(peer, roster)}",
         }
         for peer in here
     ]
     if len(rows) > _MOST_WRAPPED:
         _print_lines(rows)
     else:
-        print_rows(rows, whole=("uuid", "address"), least_needed=_LEAST_NEEDED)
+        has_relays = any(peer.relay is not None for peer in here)
+        least_needed = [title for title in _LEAST_NEEDED if title != "link" or not has_relays]
+        print_rows(rows, whole=("uuid", "address"), least_needed=least_needed)
 
 
 def _print_lines(rows: list[dict[str, str]]) -> None:

@@ -20,11 +20,11 @@ from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.waiting import deadline_after, events_until
 from zyre.cli.watch_and_test.dir_files import NodeFiles
 from zyre.cli.watch_and_test.dir_server import NodeServer
-from zyre.support.event_json import peer_record, timestamp
+from zyre.support.event_json import peer_record, relay_name, timestamp
 
 __all__ = ["keep_directory"]
 
-#: Seconds until a file that could not be written is tried again.
+#: Seconds until a file that could not be written is tried again, and between two looks at the relays.
 _RETRY = 2.0
 
 
@@ -85,6 +85,8 @@ class Keeper:
         self._files = files
         self._output = output
         self._since: dict[zyre.PeerId, str] = {}
+        self._roster: zyre.Roster | None = None
+        self._relays: dict[zyre.PeerId, zyre.PeerId] = {}
         self._in_trouble = False
 
     def run(self, deadline: float | None) -> None:
@@ -92,14 +94,13 @@ class Keeper:
             event = next(events_until(self._node, self._turn_end(deadline)), None)
             if event is not None:
                 self._note(event)
+            self._note_relays()
             self._settle()
 
-    def _turn_end(self, deadline: float | None) -> float | None:
-        """The time at which to stop waiting for events: the deadline or, after an error of the disk, the next attempt
-        to write."""
-        retry = deadline_after(_RETRY) if self._in_trouble else None
-        moments = [moment for moment in (deadline, retry) if moment is not None]
-        return min(moments, default=None)
+    def _turn_end(self, deadline: float | None) -> float:
+        """The time at which to stop waiting for events: the deadline, or the next look at relays and the disk."""
+        look = time.monotonic() + _RETRY
+        return look if deadline is None else min(look, deadline)
 
     def _note(self, event: zyre.Event) -> None:
         peer = self._node.peers.get(event.peer)
@@ -107,10 +108,24 @@ class Keeper:
             if self._since.pop(event.peer, None) is not None:
                 self._files.discard(event.peer)
         else:
-            since = self._since.setdefault(peer.uuid, timestamp(datetime.now(UTC)))
-            self._files.put(peer.uuid, {**peer_record(peer), "since": since})
+            self._put(peer)
         if isinstance(event, (zyre.Enter, zyre.Exit)):
             self._output.event(event)
+
+    def _put(self, peer: zyre.Peer) -> None:
+        since = self._since.setdefault(peer.uuid, timestamp(datetime.now(UTC)))
+        self._files.put(peer.uuid, {**peer_record(peer, relay_name(peer, self._node.peers)), "since": since})
+
+    def _note_relays(self) -> None:
+        """Update the files of peers with another relay than before. No event reports such a change."""
+        roster = self._node.peers
+        if roster is self._roster:
+            return
+        relays = {peer.uuid: peer.relay for peer in roster if peer.relay is not None}
+        for uuid, _ in relays.items() ^ self._relays.items():
+            if uuid in self._since and uuid in roster:
+                self._put(roster[uuid])
+        self._roster, self._relays = roster, relays
 
     def _settle(self) -> None:
         """Write all changes to the disk. Report the first error, and later that the disk works again."""

@@ -24,7 +24,7 @@ from zyre.cli.common.tables import make_console
 from zyre.cli.common.terminal import say, warn
 from zyre.cli.common.waiting import wait_for_all_peers
 from zyre.overview import Entry, Overview
-from zyre.overview.columns import NODE_COLUMNS, SORTS
+from zyre.overview.columns import SORTS, node_columns
 from zyre.overview.drawing import Screen
 from zyre.overview.lines import heading, layout, natural, row
 from zyre.overview.observer import Observer
@@ -196,7 +196,8 @@ def _wait_for_rates(node: zyre.Node, overview: Overview, observer: Observer, wat
 
 def _print_lines(entries: Sequence[Entry], with_heading: bool, with_time: bool) -> None:
     console = make_console()
-    columns = layout(NODE_COLUMNS, console.width) if console.is_terminal else natural(NODE_COLUMNS, entries)
+    wanted = node_columns(entries)
+    columns = layout(wanted, console.width) if console.is_terminal else natural(wanted, entries)
     moment = f"{datetime.now():%H:%M:%S}"
     lines = [(" " * len(moment), heading(columns))] if with_heading else []
     lines += [(moment, row(columns, entry)) for entry in entries]
@@ -212,4 +213,4 @@ def _record(entry: Entry) -> dict[str, Any]:
     del counters["links"]
     if entry.vitals is None:
         counters = dict.fromkeys(counters)
-    return {"type": "node", "time": timestamp(), **peer_record(entry.peer), **counters}
+    return {"type": "node", "time": timestamp(), **peer_record(entry.peer, entry.relay), **counters}

@@ -37,7 +37,9 @@ def start(page: Page, groups: tuple[str, ...] = ()) -> None:
         ]
         if len(peers) > MOST_NODES:
             return summarize(nodes, traffic().counts(), str(search))
-        return {"peers": nodes, "traffic": traffic().counts()}
+        drawn = {one["id"] for one in nodes}
+        relayed = [(node.uuid, one.relay, one.uuid) for one in peers if one.relay in drawn]
+        return {"peers": nodes, "traffic": traffic().counts(), "relayed": relayed}
 
     if page.surroundings.is_direct:
         traffic()
