@@ -69,6 +69,7 @@ PEER_PORTS: Final = 64
 #: ``bulletin``     members of a cluster with an authority exchange the latest list of revoked keys
 #: ``bundle``       several small messages are sent as one
 #: ``chunk``        large messages are sent in pieces, with other messages between them
+#: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/topics/relays.md
 #: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
 #: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
 #: ``empty``        a message without frames arrives without frames (others get one empty frame, which libzyre needs)
@@ -88,7 +89,7 @@ PEER_PORTS: Final = 64
 SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
-        *("gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
+        *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

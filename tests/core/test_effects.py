@@ -3,12 +3,14 @@ import typing
 import pytest
 
 from zyre.core import effects
+from zyre.core.circuits.effects import CircuitEffect, CircuitReport
 from zyre.core.effects import Effect, Report
 
-KINDS = typing.get_args(Effect) + typing.get_args(Report)
+OF_CIRCUITS = typing.get_args(CircuitEffect | CircuitReport)
+KINDS = tuple(kind for kind in typing.get_args(Effect | Report) if kind not in OF_CIRCUITS)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", KINDS + OF_CIRCUITS)
 def test_an_effect_is_a_small_immutable_tuple(kind):
     made = kind(*range(len(kind._fields)))
     assert made == tuple(range(len(kind._fields)))

@@ -14,6 +14,7 @@ from typing import Final
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.own_hello import OwnHello
 from zyre.core.beacon import OwnEcho, Source
+from zyre.core.circuits.circuits import Circuits
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.discovery.gossip import GossipDiscovery
 from zyre.core.discovery.introductions import Introductions
@@ -86,7 +87,7 @@ class NodeMachine:
         "_running", "_timer_handlers", "_timers", "_timing", "asides", "bundles", "cluster", "counters", "deadlines",
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
-        "gaps", "transfers",
+        "gaps", "transfers", "circuits", "_exits",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -127,7 +128,8 @@ class NodeMachine:
         self._membership = Membership(shared, access_control=self._access_control)
         self._handlers: dict[int, Handler] = {}
         self._parts = self._make_parts(shared)
-        self._membership.set_parts(self._parts, large=self.overlay)
+        self._membership.set_parts(self._parts, large=self.overlay, detours=self.circuits)
+        self._exits = self.circuits.exits
         self._report_handlers: dict[type, ReportHandler] = {}
         self._timer_handlers: dict[type, ReportHandler] = {}
         for part in self._parts:
@@ -163,9 +165,11 @@ class NodeMachine:
             key_rotation=key_rotation,
             revocations=revocations,
         )
+        self.circuits = Circuits(shared, membership, key_rotation, self._is_large)
         self.introductions = Introductions(shared, membership)
         self._gossip = GossipDiscovery(shared, membership)
         return (
+            self.circuits,
             self.dispatch,
             self._announcer,
             NetworkChange(shared, membership, self._announcer.announce_now),
@@ -188,6 +192,14 @@ class NodeMachine:
             self.overlay,
             self.gaps,
         )
+
+    def _is_large(self) -> bool:
+        return self.overlay.is_running
+
+    def _follow_changes(self, now: float) -> None:
+        """Handle the changes of peers and groups that an input has caused."""
+        self.circuits.follow_exits(now)
+        self._elections.follow(now)
 
     def _make_messaging(self, shared: Shared, reach: Reach) -> None:
         """Create the components that receive messages of the application, or store them until they are confirmed."""
@@ -237,7 +249,7 @@ class NodeMachine:
         self._own_hello.move(locality)
         for part in self._parts:
             part.start(locality, now)
-            self._elections.follow(now)
+            self._follow_changes(now)
         self.handle_timeout(now)
 
     def stop(self, now: float) -> None:
@@ -328,7 +340,7 @@ class NodeMachine:
         dial = self._membership.dialling.add(endpoint, peer)
         if dial is not None and self._running:
             self._membership.dial(dial, now)
-            self._elections.follow(now)
+            self._follow_changes(now)
 
     def stop_connecting(self, endpoint: Endpoint) -> None:
         """Make no further attempts to connect to ``endpoint``. A peer that is connected stays."""
@@ -339,12 +351,12 @@ class NodeMachine:
     def connect_earlier_peers(self, places: Sequence[Sequence[str]], now: float) -> None:
         """Connect to peers that were stored in an earlier run, as pairs of UUID and endpoint."""
         self.introductions.connect_earlier_peers(places, now)
-        self._elections.follow(now)
+        self._follow_changes(now)
 
     def on_gossip(self, key: str, contact: str, now: float) -> None:
         """Handle a key-value pair from a gossip service, which may contain the endpoint of a peer."""
         self._gossip.on_tuple(key, contact, now)
-        self._elections.follow(now)
+        self._follow_changes(now)
 
     # -- state of the node ---------------------------------------------------------------------------------------
 
@@ -479,7 +491,7 @@ class NodeMachine:
         if isinstance(verdict, OwnEcho):
             return False
         self.handshake.on_beacon(data, verdict, source[0], now)
-        self._elections.follow(now)
+        self._follow_changes(now)
         return True
 
     def receive_frames(self, frames: Sequence[bytes], now: float) -> None:
@@ -495,8 +507,7 @@ class NodeMachine:
                 return
             record = self.directory.by_frame.get(frames[0])
             if record is None or record.state is not READY:
-                message_id, _ = zre.unpack_header(frames[1])
-                self.handshake.on_stranger(message_id, frames[0], record, now)
+                self._receive_early(frames, now)
                 return
             if sequence == record.received + 1:
                 record.received = sequence
@@ -514,8 +525,8 @@ class NodeMachine:
         except (DecodeError, struct.error):
             self.counters.violations[Violation.FRAME_MALFORMED] += 1
         finally:
-            if self._group_changes:
-                self._elections.follow(now)
+            if self._group_changes or self._exits:
+                self._follow_changes(now)
 
     def receive_whisper(self, frames: Sequence[bytes], now: float) -> Whisper | None:
         """Fast path for a whisper with one frame, in half the time of ``receive_frames``: handle it, and return its
@@ -535,6 +546,15 @@ class NodeMachine:
         (record.books or record.account).heard += 1
         return new_whisper(record.peer, record.name, (content,))
 
+    def _receive_early(self, frames: Sequence[bytes], now: float) -> None:
+        """Handle a message of a node that is not a present peer."""
+        record = self.directory.by_frame.get(frames[0])
+        if record is None or record.held is None:
+            self.handshake.on_stranger(zre.unpack_header(frames[1])[0], frames[0], record, now)
+            return
+        for message in self.handshake.translated.release(record, frames, now):
+            self.receive_frames(message, now)
+
     def _receive_unnumbered(self, kind: int, frames: Sequence[bytes], now: float) -> None:
         """Handle a message that is exempt from the check of sequence numbers: LINK, HELLO, or an unknown message."""
         if kind == _LINK:
@@ -553,8 +573,8 @@ class NodeMachine:
         elif type(report) is PeerRefused and report.code == "no descriptors":
             self.overlay.on_shortage(now)
         self._report_handlers[type(report)](report, now)
-        if self._group_changes:
-            self._elections.follow(now)
+        if self._group_changes or self._exits:
+            self._follow_changes(now)
 
     def handle_timeout(self, now: float) -> None:
         """Handle all timers that are due. A handler may start a new timer, but only for a time after ``now``."""
@@ -563,5 +583,5 @@ class NodeMachine:
         self.overlay.connections.now = now
         for timer in self._timers.due(now):
             self._timer_handlers[type(timer)](timer, now)
-            if self._group_changes:
-                self._elections.follow(now)
+            if self._group_changes or self._exits:
+                self._follow_changes(now)

@@ -223,9 +223,10 @@ class Locality:
                     return str(Endpoint("tcp", interface.address.partition("%")[0], self.bound.port))
         if not self.bound.any_host:
             return self.bound.text
-        return str(Endpoint("tcp", self._address_toward(remote, route), self.bound.port))
+        return str(Endpoint("tcp", self.address_toward(remote, route), self.bound.port))
 
-    def _address_toward(self, remote: Endpoint, route: str) -> str:
+    def address_toward(self, remote: Endpoint, route: str) -> str:
+        """This computer's address for a peer; see ``toward``."""
         address = _parse_address(remote.host) if remote.is_tcp else None
         if address is not None:
             for interface in self.interfaces:

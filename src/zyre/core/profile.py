@@ -27,6 +27,8 @@ __all__ = ["NodeProfile"]
 _FOR_ROSTER: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "news", "tally"})
 #: The extensions on which ``gaps`` builds.
 _FOR_GAPS: Final = frozenset({"incarnation", "tally"})
+#: The extensions on which ``circuits`` builds.
+_FOR_CIRCUITS: Final = frozenset({"goodbye", "incarnation", "renewal"})
 
 
 class NodeProfile(NamedTuple):
@@ -86,6 +88,8 @@ class NodeProfile(NamedTuple):
             offered -= {"roster"}
         if not offered >= _FOR_GAPS:
             offered -= {"gaps"}
+        if not offered >= _FOR_CIRCUITS or config.relay is False:
+            offered -= {"circuits"}
         if offered:  # a plain 36/ZRE node has no notices
             offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}
         return cls(

@@ -19,6 +19,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from zyre.config import peer_ports
+from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
 from zyre.core.host import Host, Interceptor, Life, Place, stop_times, why_not
@@ -28,6 +30,7 @@ from zyre.core.subscriptions import Subscriber
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
+from zyre.engine.circuits.node_circuits import NodeCircuits
 from zyre.engine.context import is_served
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.handshakes import Parties
@@ -129,6 +132,12 @@ class NodeHost(Host):
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes)
+        self.circuits = NodeCircuits(
+            self.transport,
+            peer_ports(profile.cluster.port),
+            report=self._report_soon,
+            nudge=lambda: self._engine.call_soon(self._nudge),
+        )
         self._direct = self._new_direct_links(profile)
         self._kept_identity = kept_identity
         self.scope = config.scope
@@ -140,6 +149,7 @@ class NodeHost(Host):
         self._alarm = EngineAlarm(partial(self._guarded, self._on_alarm))
         self._driver = new_driver(
             *(self.machine, self.transport, self._alarm, self._store_link, self._recorder, self._full_links.on_settled),
+            circuits=self.circuits.perform,
             direct_links=self._direct,
             has_identity_file=kept_identity is not None,
         )
@@ -216,10 +226,12 @@ class NodeHost(Host):
             other_end=other_end,
             is_near=transport.is_own_address,
             hosts=transport.listening_hosts,
+            door=lambda: self.circuits.door,
             on_room=self._full_links.release,
             is_paused=lambda: self._backpressure.paused,
         )
         transport.dealers.on_close = direct.forget
+        self.circuits.on_direct = direct.on_arrival
         return direct
 
     # -- life ----------------------------------------------------------------------------------------------------
@@ -266,6 +278,8 @@ class NodeHost(Host):
                 self._store_link.open(self._driver.on_report)
                 if self._direct is not None:
                     self._direct.prepare(self._engine)
+                if self.protection is not None and self.protection.has_address_rules:
+                    self._driver.on_report(AddressRulesSet())
                 self._driver.start()
             # clean up after Ctrl-C, too, because an open socket would delay the end of the program
             except BaseException:
@@ -349,6 +363,7 @@ class NodeHost(Host):
             finally:  # stop the node even if Ctrl-C has interrupted the wait
                 self._engine.call(self._close, deadline - time.monotonic())
                 self._store_link.wait_closed(deadline - time.monotonic())
+                self.circuits.wait_closed(deadline - time.monotonic())
         elif was is Life.NEW:
             self._end_records()
         self._full_links.wake()
@@ -399,6 +414,7 @@ class NodeHost(Host):
             self.transport.close()
             if self._direct is not None:
                 self._direct.close_all()
+            self.circuits.close()
             self.event_reader.release()
             self._end_records()
         self._engine.release(*self._alarms)
@@ -441,6 +457,7 @@ class NodeHost(Host):
         if self._direct is not None:
             self._direct.abandon()
         self._prober.abandon()
+        self.circuits.abandon()
         self.event_queue.abandon()
         if self._recorder is not None:
             self._recorder.abandon()
@@ -511,6 +528,8 @@ class NodeHost(Host):
         """Pass a report to the protocol code, unless the node has stopped."""
         with self._lock:
             if not self.life.over:
+                if isinstance(report, PathWorks):
+                    self._learn_route(report.host)
                 self._driver.on_report(report)
 
     def _learn_route(self, host: str) -> None:
@@ -569,6 +588,13 @@ class NodeHost(Host):
         self.gossip.announce(self.endpoint)
         if self._known_peers is not None:
             self._known_peers.try_again(change.locality.addresses)
+        with self._lock:
+            if self.life is Life.RUNNING:
+                self.circuits.follow_addresses()
+        self._nudge()
+
+    def _nudge(self) -> None:
+        """Let the thread that reads the inbox do what only it may do with that socket."""
         if self._direct is not None:
             self._direct.inbox_is_ready = True
         self.event_reader.nudge()
@@ -747,6 +773,7 @@ class NodeHost(Host):
     def _on_link_closed(self, link: int) -> None:
         self._full_links.on_closed(link)
         self._prober.forget(link)
+        self.circuits.on_link_closed(link)
 
     def _on_alarm(self) -> bool:
         self._beacon_reception.catch_up()

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from zyre.core.circuits.effects import CircuitEffect
 from zyre.core.driver import Driver
 from zyre.core.effects import Report, Restored
 from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links
@@ -74,6 +75,7 @@ def new_driver(
     store_link: StoreLink | NoStore,
     recorder: Recorder | None,
     on_settled: Callable[[], None],
+    circuits: Callable[[CircuitEffect], object],
     direct_links: DirectLinks | None = None,
     has_identity_file: bool = False,
 ) -> Driver:
@@ -109,6 +111,7 @@ def new_driver(
         on_settled=on_settled,
         direct_links=direct_links,
         warn=_warn,
+        circuits=circuits,
     )
 
 

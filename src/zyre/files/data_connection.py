@@ -10,7 +10,7 @@ Their frames are encoded as on direct links, and in a secured cluster also encry
 already has the receiver's secret.
 
 Until a data connection is open, and if it breaks, requests are sent as ordinary messages. Only nodes with a direct link
-use data connections, because it shows that the network permits such connections.
+use data connections, because it shows that the network permits such connections. So does a relayed link.
 """
 
 from __future__ import annotations
@@ -23,6 +23,9 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from functools import partial
+from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Final
 
 from zyre.endpoint import Endpoint
@@ -74,6 +77,9 @@ _MOST_SERVED: Final = 128
 #: Linux's priority for data that may wait (TC_PRIO_BULK). On a busy network card with the default queue, packets of
 #: other connections are sent first, such as the program's messages.
 _BULK: Final = 2
+
+#: Returns the next connection within a timeout. Raises OSError.
+_Arrival = Callable[[float], socket.socket]
 
 _log = logging.getLogger("zyre")
 
@@ -196,13 +202,14 @@ class DataServer:
             return ()
         if own_node.records_secrets or not self._take_place():
             return ()
+        listening = ExitStack()
         try:
-            listeners, name = self._listen(peer)
+            port, name, arrival = self._listen(peer, listening)
         except OSError:
             self._give_place()
             return ()
-        offer = handshake.offer(0 if name else listeners[0].getsockname()[1], name)
-        own_node.spawn(lambda: self._run(listeners, handshake, peer))
+        offer = handshake.offer(port, name)
+        own_node.spawn(lambda: self._run(listening, arrival, handshake, peer))
         return (offer,)
 
     def _take_place(self) -> bool:
@@ -217,19 +224,22 @@ class DataServer:
             self._count -= 1
             budget.give(1)
 
-    def _listen(self, peer: PeerId) -> tuple[list[socket.socket], str]:
+    def _listen(self, peer: PeerId, listening: ExitStack) -> tuple[int, str, _Arrival]:
+        """Return the port and the name for an offer. In a circuit, a channel takes the place of the port."""
+        if (circuit := self._own_node.circuit_to(peer)) is not None:
+            door, token = circuit
+            channel, arrivals = listening.enter_context(door.lend(token))
+            return channel, "", partial(_next_in, arrivals)
         if IS_LINUX and self._own_node.is_near(peer):
             listener, name = listen_unix()
-            return [listener], name
-        return self._own_node.listen(), ""
+            return 0, name, partial(_next_at, [listening.enter_context(listener)])
+        listeners = [listening.enter_context(listener) for listener in self._own_node.listen()]
+        return listeners[0].getsockname()[1], "", partial(_next_at, listeners)
 
-    def _run(self, listeners: Sequence[socket.socket], handshake: Offering, peer: PeerId) -> None:
+    def _run(self, listening: ExitStack, arrival: _Arrival, handshake: Offering, peer: PeerId) -> None:
         try:
-            try:
-                channel = _accept(listeners, handshake)
-            finally:
-                for listener in listeners:
-                    listener.close()
+            with listening:
+                channel = _accept(arrival, handshake)
             try:
                 self._serve(channel, peer)
             finally:
@@ -258,16 +268,30 @@ class DataServer:
                 channel.interrupt()
 
 
-def _accept(listeners: Sequence[socket.socket], handshake: Offering) -> _Channel:
+def _next_at(listeners: Sequence[socket.socket], timeout: float) -> socket.socket:
+    ready = wait_for(listeners, selectors.EVENT_READ, timeout)
+    if not ready:
+        raise TimeoutError("the peer has not connected")
+    ready[0].setblocking(False)
+    return ready[0].accept()[0]
+
+
+def _next_in(arrivals: SimpleQueue[socket.socket | None], timeout: float) -> socket.socket:
+    try:
+        connection = arrivals.get(timeout=max(0.0, timeout))
+    except Empty:
+        connection = None
+    if connection is None:
+        raise ConnectionRefusedError("no connection has come through the circuit")
+    return connection
+
+
+def _accept(arrival: _Arrival, handshake: Offering) -> _Channel:
     """Wait for the connection of the peer that got the offer. The peer must prove this, because other programs
     can connect, too."""
     deadline = time.monotonic() + _OPENING
     while True:
-        ready = wait_for(listeners, selectors.EVENT_READ, deadline - time.monotonic())
-        if not ready:
-            raise TimeoutError("the peer has not connected")
-        ready[0].setblocking(False)
-        channel = _Channel(ready[0].accept()[0])
+        channel = _Channel(arrival(deadline - time.monotonic()))
         try:
             greeting = channel.read(handshake.greeting_size, deadline)
             if handshake.is_meant_by(greeting) and (
@@ -372,13 +396,8 @@ class DataConnections:
         own_node, host = self._own_node, Endpoint.parse(known.address).host
         handshake = SecuredAccepting(own_node.parties(peer)) if own_node.is_secured else Accepting()
         reply = own_node.request(peer, Message("open", self._transfer, content=handshake.acceptance.hex()), _OPENING)
-        way = next(iter(ways_to(host, *handshake.take(b"".join(reply)))), None)
-        if way is None:
-            raise OSError(f"there is no way to {host}")
-        connection, address = way
+        connection = self._connect(peer, host, *handshake.take(b"".join(reply)))
         try:
-            connection.settimeout(_OPENING)
-            connection.connect(address)
             channel, deadline = _Channel(connection), time.monotonic() + _OPENING
             channel.write((handshake.greeting(is_own_user=channel.is_own_user),), deadline)
             if not handshake.check(channel.read(handshake.answer_size, deadline)):
@@ -388,6 +407,23 @@ class DataConnections:
             connection.close()
             raise
         return channel
+
+    def _connect(self, peer: PeerId, host: str, port: int, name: str) -> socket.socket:
+        if (circuit := self._own_node.circuit_to(peer)) is not None:
+            (door, token), arrivals = circuit, SimpleQueue[socket.socket | None]()
+            door.dial(token, port, arrivals.put)
+            return _next_in(arrivals, _OPENING)
+        way = next(iter(ways_to(host, port, name)), None)
+        if way is None:
+            raise OSError(f"there is no way to {host}")
+        connection, address = way
+        try:
+            connection.settimeout(_OPENING)
+            connection.connect(address)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
 
     def _give_back(self, peer: PeerId, channel: _Channel, *, is_usable: bool) -> None:
         with self._guard:

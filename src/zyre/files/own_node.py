@@ -25,6 +25,7 @@ from zyre.wire.services import FILES, MARK
 
 if TYPE_CHECKING:
     from zyre.calls.values import Request
+    from zyre.engine.circuits.door import Door
     from zyre.identity import PeerId
     from zyre.node.base import BaseNode
     from zyre.roster import Peer, Roster
@@ -111,12 +112,23 @@ class OwnNode:
     def is_near(self, peer: PeerId) -> bool:
         """Whether a peer runs on this computer."""
         known = self.peers.get(peer)
-        return known is not None and known.address.rpartition(":")[0] == self._node.endpoint.rpartition(":")[0]
+        if known is None or self.circuit_to(peer) is not None:  # in another network, the same address means nothing
+            return False
+        return known.address.rpartition(":")[0] == self._node.endpoint.rpartition(":")[0]
 
     def has_direct_link(self, peer: PeerId) -> bool:
-        """Whether messages to a peer use a direct link, so that both nodes can also open data connections."""
+        """Whether messages to a peer use a direct or relayed link, so that both nodes can open data connections."""
         known = self.peers.get(peer)
-        return known is not None and known.link == "direct"
+        return known is not None and known.link in ("direct", "relayed")
+
+    def circuit_to(self, peer: PeerId) -> tuple[Door, str] | None:
+        """This node's door and the token, if connections to a peer lead through a circuit."""
+        host = self._node._host
+        if not isinstance(host, NodeHost) or (door := host.circuits.door) is None:
+            return None
+        record = host.machine.directory.by_id.get(peer)  # single reads need no lock
+        circuit = None if record is None else record.circuit
+        return None if circuit is None else (door, circuit.token)
 
     def listen(self) -> list[socket.socket]:
         """Listen for a data connection. Uses one of the TCP ports that users open in their firewall for zyre, if one is

@@ -10,6 +10,7 @@ from zyre.core.effects import HelloFrom, OpenLink
 from zyre.core.own_addresses import Locality
 from zyre.core.states import PeerState
 from zyre.endpoint import Endpoint
+from zyre.wire import zre
 from zyre.wire.zre import identity_frame
 
 THERE = "tcp://10.0.0.8:49152"  # endpoint of the rig's peer number 7
@@ -106,6 +107,7 @@ def test_a_peer_is_where_its_hello_comes_from(made, source, endpoint):
     tell(made, peer.id, ELSEWHERE)
     made.machine.receive_report(HelloFrom(identity_frame(peer.id.octets), source), made.now)
     peer.hello()
+    peer.send(zre.PING_OK)
     assert made.state(peer.id) is PeerState.READY
     assert str(peer.record.endpoint) == endpoint
 

@@ -66,9 +66,8 @@ def test_an_introduced_peer_gets_one_hello(made):
     assert made.machine.pending == 1
 
 
-def test_elections_learn_of_a_replaced_leader_although_the_message_is_malformed(made):
-    """Regression test: an introduced node replaced the leader at its endpoint, and the second introduction was invalid.
-    The remaining candidate never became the leader."""
+def test_an_introduction_replaces_no_present_peer(made):
+    """The introduced node may have the same private address in another network."""
     helper, leader = dialled(made), Foreign(made, 3)
     made.machine.contest("G", made.now)
     leader.hello(groups=("G",))
@@ -78,7 +77,8 @@ def test_elections_learn_of_a_replaced_leader_although_the_message_is_malformed(
     introduce_to(helper, Introduced(peer_id(7).octets, leader.endpoint), Introduced(peer_id(8).octets, "nowhere"))
     assert made.count("frame_malformed") == 1
     made.run_for(4.0)
-    assert made.machine.leases.leader("G") == OWN
+    assert made.machine.leases.leader("G") == leader.id
+    assert made.state(peer_id(7)) is PeerState.ABSENT
 
 
 def test_unrequested_introductions_are_rejected(made):

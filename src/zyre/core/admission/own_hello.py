@@ -82,6 +82,11 @@ class OwnHello:
             self._routes.clear()
         self._routes[host] = address
 
+    def withhold(self, extension: str) -> None:
+        """Do not offer an extension from now on."""
+        self._extensions -= {extension}
+        self._hellos.clear()
+
     def set_header(self, name: str, value: str) -> None:
         self.headers = {**self.headers, name: value}  # a new dict, because other threads read it without a lock
         self.changed()
@@ -104,10 +109,24 @@ class OwnHello:
 
     def endpoint_for(self, endpoint: Endpoint) -> str:
         """This node's endpoint, with the address that a peer at ``endpoint`` can reach."""
+        if endpoint.is_circuit:
+            return endpoint.text
         if self._common_endpoint is not None:
             return self._common_endpoint
         assert self.locality is not None, "a HELLO is sent only after the start"
         return self.locality.toward(endpoint, self._routes.get(endpoint.host, ""))
+
+    def address_toward(self, host: str) -> str:
+        """The address that this computer has in connections to a host."""
+        assert self.locality is not None, "a node has peers only after its start"
+        return self.locality.address_toward(Endpoint("tcp", host), self._routes.get(host, ""))
+
+    def is_own(self, endpoint: Endpoint) -> bool:
+        """Whether a connection to an endpoint would lead to this node."""
+        locality = self.locality
+        return (
+            locality is not None and endpoint.port == locality.beacon_port and endpoint.host in locality.own_addresses
+        )
 
     def hello_to(self, endpoint: Endpoint, *, answer: str | None = None) -> bytes:
         """Encode a HELLO for a peer at ``endpoint``. For ``answer``, see ``hello``."""

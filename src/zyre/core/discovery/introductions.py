@@ -9,12 +9,13 @@ peers on the same computer.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from enum import Enum
 from typing import Final
 
 from zyre.core.beacon import FoundPeer
 from zyre.core.membership.membership import Membership
-from zyre.core.own_addresses import Locality, is_link_local, is_loopback
+from zyre.core.own_addresses import Locality, is_link_local, is_loopback, without_scope
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.endpoint import Endpoint
@@ -79,10 +80,13 @@ class Introductions(Part):
         """
         if record.overlay is not None:
             return  # in a large cluster, the roster has all peers
+        if record.circuit is not None and record.circuit.relay is not None:
+            return  # its addresses are those of another network
         dials = record.found_by == "hello" and self._membership.dialling.may_lead_to(record.endpoint)
         if not dials and not self._unicast_hosts and record.found_by in _BY_BROADCAST:
             return
-        sought = dials or (record.found_by == "hello" and record.endpoint.host in self._unicast_hosts)
+        is_hidden = record.circuit is not None and record.circuit.position > 0
+        sought = dials or is_hidden or record.endpoint.host in self._unicast_hosts
         if EXTENSION in record.extensions and (sought or record.found_by not in _BY_BROADCAST):
             self._introducers[record.peer] = None
             self._ask(record)
@@ -128,22 +132,47 @@ class Introductions(Part):
                 endpoint = Endpoint.parse(one.endpoint)
             except InvalidEndpoint:
                 raise DecodeError("an introduction to no endpoint") from None
+            if is_link_local(endpoint.host):
+                endpoint = self._with_own_interface(endpoint, record)
             if endpoint.is_tcp and endpoint.is_reachable:
                 found_new = True
                 self._membership.on_found(FoundPeer(peer, endpoint), "introduced", now)
         if found_new:
             self._schedule(now + _SHORT_DELAY)
 
+    def _interface_of(self, record: PeerRecord) -> str | None:
+        """The name of the interface with IPv6 at which a peer is, or empty. None for a peer on this computer."""
+        host, locality = record.endpoint.host, self._own_hello.locality
+        if locality is None or is_loopback(host) or without_scope(host) in locality.own_addresses:
+            return None
+        return host.partition("%")[2] or locality.ipv6_interface_toward(host)
+
+    def _with_own_interface(self, endpoint: Endpoint, introducer: PeerRecord) -> Endpoint:
+        """Replace the interface name in a link-local endpoint, which is valid only on the introducer's computer. The
+        host becomes empty if this computer has no interface in the introducer's network."""
+        name = self._interface_of(introducer)
+        return endpoint if name is None else replace(endpoint, host=name and f"{without_scope(endpoint.host)}%{name}")
+
     # -- answering other nodes -----------------------------------------------------------------------------------
 
     def _on_ask(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        known = [other for other in self._directory.ready() if other is not record and _can_reach(other, record)]
+        others = (other for other in self._directory.ready() if other is not record and other.endpoint.is_tcp)
+        known = [Introduced(one.peer.octets, contact) for one in others if (contact := self._contact_of(one, record))]
         if len(known) > MOST:
             start = self._next_answer % len(known)
             self._next_answer = start + MOST
             known = (known[start:] + known[:start])[:MOST]
-        answer = [Introduced(other.peer.octets, other.endpoint.contact) for other in known]
-        self._delivery.send(record, INTRODUCE, encode_extension(Introduce(answer)))
+        self._delivery.send(record, INTRODUCE, encode_extension(Introduce(known)))
+
+    def _contact_of(self, other: PeerRecord, asker: PeerRecord) -> str:
+        """The endpoint of ``other`` for ``asker``; empty if it has none that can work. Loopback addresses work only on
+        this computer, and link-local ones only in their network. A long host name with a key does not fit."""
+        endpoint = other.endpoint if is_loopback(asker.endpoint.host) else self._directory.portable_endpoint(other)
+        if is_loopback(endpoint.host) and not is_loopback(asker.endpoint.host):
+            return ""
+        if is_link_local(endpoint.host) and self._interface_of(asker) not in (None, endpoint.host.partition("%")[2]):
+            return ""
+        return endpoint.contact if len(endpoint.contact.encode()) <= LONGEST_ENDPOINT else ""
 
     def handlers(self) -> Mapping[int, Handler]:
         return {ASK: self._on_ask, INTRODUCE: self._on_introduce}
@@ -165,11 +194,3 @@ class Introductions(Part):
         key."""
         known = ((record.peer, record.endpoint) for record in self._directory.ready())
         return [(peer, at.contact) for peer, at in known if at.is_tcp and not is_link_local(at.host)]
-
-
-def _can_reach(other: PeerRecord, asker: PeerRecord) -> bool:
-    """Whether this node may tell ``asker`` the endpoint of ``other``. The endpoint must fit into the answer, which
-    excludes long host names with a key. Loopback addresses work only on the same computer."""
-    if not other.endpoint.is_tcp or len(other.endpoint.contact.encode()) > LONGEST_ENDPOINT:
-        return False
-    return not is_loopback(other.endpoint.host) or is_loopback(asker.endpoint.host)

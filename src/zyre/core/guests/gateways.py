@@ -203,7 +203,7 @@ class Gateways(Component):
                 self._claimed_twice[guest] = former, None
             if known.peer.via != record.peer or known.headers.get(ROUTE_HEADER) != state.headers.get(ROUTE_HEADER):
                 self.rerouted.append((known, known.peer.via))
-        self._table.put(state, record.peer, record.endpoint.text)
+        self._table.put(state, record.peer, record.address)
         return True
 
     def _prefer_rival(self, guest: PeerId, now: float) -> None:

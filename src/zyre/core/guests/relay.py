@@ -216,7 +216,7 @@ class GuestRelay(Part):
         taken, self._gateways.taken_over[:] = self._gateways.taken_over[:], []
         for guest in taken:
             known = self.table.by_id[guest]
-            there, name = record.endpoint.text, known.name
+            there, name = record.address, known.name
             self.messages.give(guest, Collision(known.peer, name, there, name, self._own_endpoint(), lost=True))
             self._announcements.gone(guest, now, MOVED)
 

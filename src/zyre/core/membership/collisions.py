@@ -150,5 +150,5 @@ class Collisions(Part):
     def _on_collision(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         rival = decode_extension(incarnations.Rival, frames[1])
         if self._is_new(record.peer, rival.incarnation):
-            address = str(record.endpoint)
+            address = record.address
             self._events.append(Collision(record.peer, record.name, address, rival.name, rival.endpoint))

@@ -196,7 +196,8 @@ class DirectLinks(Part):
     def want(self, record: PeerRecord) -> None:
         """Offer a direct connection to a peer, because the application sends to it. Do nothing if that was already
         tried for the present ZeroMQ link."""
-        if EXTENSION not in record.extensions or record.state is not READY or not record.endpoint.is_tcp:
+        is_tcp = record.endpoint.is_tcp or record.circuit is not None
+        if EXTENSION not in record.extensions or record.state is not READY or not is_tcp:
             return
         if record.direct is None:
             record.direct = DirectLink()

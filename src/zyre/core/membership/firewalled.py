@@ -38,7 +38,7 @@ class FirewalledPeers(Component):
         """Whether the sender of a HELLO must still prove that it hears this node. Its own challenge is a proof, too."""
         said = greeting.hello_fields
         is_proof = said.answered or said.dialled == _CHALLENGE or greeting.peer in self._directory.listed
-        if is_proof or self._incarnations.get(greeting.peer) != said.incarnation:
+        if is_proof or said.endpoint.is_circuit or self._incarnations.get(greeting.peer) != said.incarnation:
             self._incarnations.pop(greeting.peer, None)
         return greeting.peer in self._incarnations
 

@@ -17,6 +17,7 @@ from zyre.core.beacon import FoundPeer, GoodbyeBeacon, Verdict
 from zyre.core.effects import HelloFrom, PeerJudged
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.membership import Membership
+from zyre.core.membership.translated import TranslatedHellos
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
@@ -47,6 +48,7 @@ class Handshake(Part):
         "_reach",
         "_revocations",
         "senders",
+        "translated",
     )
 
     def __init__(
@@ -71,6 +73,7 @@ class Handshake(Part):
         self._collisions = collisions
         self._key_rotation = key_rotation
         self._revocations = revocations
+        self.translated = TranslatedHellos(shared, membership)
         self.senders: dict[bytes, HelloFrom] = {}
         """Reports of the I/O layer about the senders of the HELLO messages that have arrived together. The key is the
         first frame of a message, with the sender's identity. The driver clears the reports after all these messages,
@@ -149,13 +152,19 @@ class Handshake(Part):
             )
         elif hello_fields.cluster != self._cluster:
             self._turn_away(greeting, source, now)
-        elif not (hello_fields.endpoint.is_tcp or self._membership.dialling.permits(hello_fields.endpoint, locality)):
+        elif not (hello_fields.endpoint.is_tcp or self._may_connect(greeting)):
             self._counters.violations[Violation.HELLO_REFUSED] += 1
         elif greeting.peer == self._own:
             if (vetted := self._access_control.check_own_identity(greeting, frames[0], source)) is not None:
                 self._collisions.on_hello(vetted, now)
         else:
             self._on_hello(greeting, frames[0], known, now)
+
+    def _may_connect(self, greeting: ReceivedHello) -> bool:
+        endpoint = greeting.hello_fields.endpoint
+        if endpoint.is_circuit:
+            return self._directory.has_circuit(greeting.peer, endpoint)
+        return self._membership.dialling.permits(endpoint, self._own_hello.locality)
 
     def _with_reachable_endpoint(self, greeting: ReceivedHello, source: str) -> ReceivedHello | Violation:
         said, membership = greeting.hello_fields, self._membership
@@ -206,8 +215,9 @@ class Handshake(Part):
         self._counters.received += 1
         if rekeyed:
             self._key_rotation.adopt(greeting, now)
-        membership.on_hello(greeting, previous, source, now)
-        membership.expect(greeting, self._own_hello.locality)
+        if not self.translated.holds(greeting, previous, source, now):
+            membership.on_hello(greeting, previous, source, now)
+            membership.expect(greeting, self._own_hello.locality)
 
     def _is_superseded(self, greeting: ReceivedHello, known: PeerRecord) -> bool:
         """Whether a HELLO comes from an earlier process of a peer, while a later one is connected from another

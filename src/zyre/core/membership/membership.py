@@ -6,6 +6,7 @@ For each event, this module looks up the actions in the tables of ``core.states`
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -13,6 +14,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.admission.hello import HelloFields, ReceivedHello
 from zyre.core.beacon import FoundPeer, beacon_of
 from zyre.core.effects import NameResolved, Probe
+from zyre.core.membership.detours import Detours
 from zyre.core.membership.dialling import Dial, Dialling
 from zyre.core.membership.firewalled import FirewalledPeers
 from zyre.core.membership.received_groups_and_headers import PeerUpdates
@@ -56,6 +58,8 @@ _REPETITION_PAUSE: Final = 0.001
 _GOODBYE_PERIODS: Final = 5
 #: If the first period ends late by this fraction, the process was busy, and messages may be unread.
 _LATE_FRACTION: Final = 0.1
+#: A peer that was found in one of these ways replaces no other one, because its address may be from another network.
+_HEARSAY: Final = ("introduced", "remembered")
 
 
 class Leaving(NamedTuple):
@@ -116,7 +120,7 @@ class Membership(Part):
     __slots__ = (
         "_entry_listeners", "_envelope", "_exit_listeners", "_extensions", "_limits", "_parts", "_repeats_at",
         "_timing", "_uses_incarnations", "access_control", "dialling", "failure_detector", "large", "peer_updates",
-        "_firewalled", "_leaving", "_unlisting_listeners", "watch",
+        "_firewalled", "_leaving", "_unlisting_listeners", "watch", "detours", "_indirect_probe",
     )  # fmt: skip
 
     def __init__(self, shared: Shared, *, access_control: AccessControl) -> None:
@@ -126,6 +130,7 @@ class Membership(Part):
         self.dialling = Dialling()
         self._firewalled = FirewalledPeers(shared)
         self.large = LargeCluster()
+        self.detours = Detours()
         self._parts: tuple[Part, ...] = ()
         self._entry_listeners: tuple[Callable[[PeerRecord, float], None], ...] = ()
         self._exit_listeners: tuple[Callable[[PeerRecord], None], ...] = ()
@@ -139,19 +144,19 @@ class Membership(Part):
         self._extensions = profile.extensions
         self._envelope = envelope_of(profile.cluster.name)
         self._uses_incarnations = "incarnation" in profile.extensions
-        indirect_probe = IndirectProbe(shared)
-        self.failure_detector = FailureDetector(shared, ask_others=indirect_probe.ask, depart=self.depart)
+        self._indirect_probe = indirect_probe = IndirectProbe(shared)
+        self.failure_detector = FailureDetector(shared, ask_others=self._on_quiet, depart=self.depart)
         verification = Verification(shared, failure_detector=self.failure_detector, depart=self._on_process_ended)
         self.watch: tuple[Part, ...] = (self.failure_detector, verification, indirect_probe)
         """The components that find out whether peers are alive."""
 
-    def set_parts(self, parts: Iterable[Part], large: LargeCluster) -> None:
+    def set_parts(self, parts: Iterable[Part], large: LargeCluster, detours: Detours) -> None:
         """Set the node's components. They are notified when a peer leaves, and those that have called ``await_entries``
         also when a peer connects. ``large`` is the one among them that is asked before such a change.
 
         They cannot be arguments of the constructor, because they also cause such changes through this object.
         """
-        self.large = large
+        self.large, self.detours = large, detours
         self._parts = tuple(parts)
         self._exit_listeners = tuple(part.left for part in self._parts if type(part).left is not Part.left)
         self._unlisting_listeners = tuple(
@@ -216,6 +221,12 @@ class Membership(Part):
         """Handle a peer that was found by its beacon, or to which the application wants to connect."""
         peer, endpoint = found.peer, found.endpoint
         if self._directory.state_of(peer) is not READY and _must_greet_first(found, found_by):
+            return
+        if (known := self._directory.by_id.get(peer)) is not None and known.circuit is not None:
+            if found_by == "beacon":
+                self.detours.on_beacon(known, endpoint, now)
+            return
+        if found_by in _HEARSAY and (self.holder_of(endpoint) not in (None, known) or self._own_hello.is_own(endpoint)):
             return
         for action in ON_FOUND[self._directory.state_of(peer)]:
             if action is GREET:
@@ -306,21 +317,52 @@ class Membership(Part):
             elif action is ADMIT:
                 if previous is not None and self._was_refused(previous, now):
                     self.reopen(previous, previous.endpoint, hello_fields.dialled if life else None)
-                self._admit(greeting, previous, now)
+                self.admit(greeting, previous, now)
             elif action is Action.REPLACE:
                 self._depart(greeting.peer, action)
             elif action is Action.RESUME and previous is not None:
                 self.large.hold(previous)
                 self._resume(previous, hello_fields, now)
                 self.large.on_resumed(previous, now)
+                if previous.only_greets and not hello_fields.is_answer:
+                    self.detours.on_hidden(greeting, source, now)
+                self.detours.on_hello(previous, hello_fields.endpoint, now)
+
+    def holder_of(self, endpoint: Endpoint) -> PeerRecord | None:
+        """The present peer to which a connection to an endpoint leads."""
+        record = self._directory.at_endpoint(endpoint, self.failure_detector.presence.is_recent)
+        return record if record is not None and record.state is READY else None
+
+    def answer_first(self, greeting: ReceivedHello, source: str, now: float) -> PeerRecord | None:
+        """Answer the HELLO of a new peer without admitting it. None if this node has too many peers."""
+        said, previous = greeting.hello_fields, self._directory.by_id.get(greeting.peer)
+        if previous is not None and previous.has_moved_to(said.endpoint):
+            self.remove(previous, "replaced")
+        if greeting.peer not in self._directory.by_id:
+            answer = said.dialled if said.incarnation and self._uses_incarnations else None
+            self._greet(greeting.peer, said.endpoint, "hello", now, answer, source)
+        return self._directory.by_id.get(greeting.peer)
+
+    def greet_at(self, peer: PeerId, endpoint: Endpoint, found_by: str, now: float) -> None:
+        """Greet a peer through a circuit, instead of any earlier way."""
+        record = self._directory.by_id.get(peer)
+        if record is not None and record.state is READY:
+            self.reopen(record, replace(endpoint, key=record.endpoint.key))
+            return
+        if record is not None:
+            self.remove(record, "replaced")
+        self._greet(peer, endpoint, found_by, now)
+
+    def _on_quiet(self, record: PeerRecord, now: float) -> None:
+        self._indirect_probe.ask(record, now)
+        self.detours.on_quiet(record, now)
 
     def _challenge(self, greeting: ReceivedHello, previous: PeerRecord | None, source: str, now: float) -> None:
         said = greeting.hello_fields
-        if previous is None:
-            self._greet(greeting.peer, said.endpoint, "hello", now, said.dialled, source)
-        elif previous.is_challenged and not said.is_answer:
+        self.detours.on_hidden(greeting, source, now)
+        if previous is not None and previous.is_challenged and not said.is_answer:
             self._firewalled.warn(previous, said.name)
-        if (record := self._directory.by_id.get(greeting.peer)) is not None:
+        if (record := self.answer_first(greeting, source, now)) is not None:
             self.failure_detector.heard(record, now)
             self._firewalled.challenge(record, now)
 
@@ -328,7 +370,8 @@ class Membership(Part):
         """Whether a peer has probably refused this node's first connection, although it accepts this node now. Then a
         new connection is needed, because libzmq would repeat the attempt only after the handshake timeout."""
         asked_at = record.greet_again_at - self._timing.handshake
-        return self.access_control.secured and record.state is PENDING and now > asked_at + _ANSWER_TIME
+        is_late = record.state is PENDING and now > asked_at + _ANSWER_TIME
+        return self.access_control.secured and is_late and record.circuit is None
 
     def on_goodbye_beacon(self, peer: PeerId, now: float) -> None:
         """Handle the beacon with which a peer announces its end."""
@@ -431,6 +474,8 @@ class Membership(Part):
         record = PeerRecord(peer, endpoint, self._delivery.new_link(), found_by)
         record.greet_again_at = now + self._timing.handshake
         self.say_hello(record, answer)
+        if answer is None:
+            self.detours.on_greeting(now)
         return record
 
     def say_hello(self, record: PeerRecord, answer: str | None) -> None:
@@ -448,7 +493,8 @@ class Membership(Part):
         """Connect to a peer and send HELLO. If another peer had this endpoint, the other peer is removed, because the
         port belongs to the new peer now."""
         directory, dialling = self._directory, self.dialling
-        if not directory.is_vacant(endpoint):
+        is_mapped = dialled not in ("", endpoint.text) and source != endpoint.host
+        if not is_mapped and not directory.is_vacant(endpoint):
             self._remove_at(endpoint, self.failure_detector.presence.is_recent)
         if dialling.by_endpoint and (named := dialling.named(endpoint)) is not None:
             self._remove_at(named)
@@ -466,7 +512,7 @@ class Membership(Part):
         directory.add(record)
         self.failure_detector.begin(record, now)
 
-    def _admit(self, greeting: ReceivedHello, previous: PeerRecord | None, now: float) -> None:
+    def admit(self, greeting: ReceivedHello, previous: PeerRecord | None, now: float) -> None:
         """Mark a peer as connected, and store the name, headers and groups in its HELLO."""
         record = self._directory.by_id.get(greeting.peer)
         if record is None:  # the node already has the maximum number of peers
@@ -493,10 +539,11 @@ class Membership(Part):
         self._groups.set_groups(record, hello_fields.groups)
         self.failure_detector.presence.heard(record, now)
         self._directory.changed = True
-        self._events.append(new_enter(record.peer, record.name, record.endpoint.text, record.headers, record.groups))
+        self._events.append(new_enter(record.peer, record.name, record.address, record.headers, record.groups))
         self._events += [new_join(record.peer, record.name, group) for group in hello_fields.groups]
         for tell in self._entry_listeners:
             tell(record, now)
+        self.detours.on_hello(record, record.endpoint, now)
 
     def _resume(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> None:
         """Reconnect a peer that had removed this node, although both processes kept running.
@@ -508,7 +555,7 @@ class Membership(Part):
         """
         if not hello_fields.is_answer:
             self.reopen(record, hello_fields.endpoint, hello_fields.dialled)
-            if record.only_greets:
+            if record.only_greets and record.circuit is None:
                 self._firewalled.warn(record, record.name)
                 self._delivery.effects.append(Probe(record.link, record.endpoint.text))
         dialled = self.dialling.claim_answer(record.peer, hello_fields.answered) if hello_fields.answered else None
@@ -604,6 +651,7 @@ class Membership(Part):
             self._counters.exits[reason] += 1
             for tell in self._exit_listeners:
                 tell(record)
+            self.detours.on_exit(record, reason)
 
 
 def _must_greet_first(found: FoundPeer, found_by: str) -> bool:

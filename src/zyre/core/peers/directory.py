@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Protocol
 
+from zyre.core.own_addresses import is_reachable_address
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ABSENT, ALIVE, READY, WITHOUT_A_WORD, PeerState
 from zyre.endpoint import Endpoint
@@ -15,6 +16,7 @@ from zyre.roster import Peer, Roster
 from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
+    from zyre.core.circuits.circuit import Circuit
     from zyre.core.overlay.entry import Entry
 
 __all__ = ["Directory"]
@@ -61,6 +63,7 @@ class Directory:
         "by_frame",
         "by_id",
         "changed",
+        "circuits",
         "listed",
         "_listed_in",
     )
@@ -83,6 +86,8 @@ class Directory:
         """For each peer with beacons from an address other than its endpoint: that address, and the time of the last
         such beacon. Computers with several interfaces send such beacons."""
         self._by_other_address: dict[str, PeerId] = {}
+        self.circuits: dict[str, Circuit] = {}
+        """The circuits that begin, end or pass here, by their tokens."""
         self.listed: dict[PeerId, Entry] = {}
         """The peers of a large cluster that are present without a connection. Call ``on_listed`` after a change."""
         self._listed_in: dict[str, tuple[PeerId, ...]] = {}
@@ -112,6 +117,24 @@ class Directory:
         self.by_frame[self.frame_of(record)] = record
         self._by_link[record.link] = record
         self._by_endpoint[record.endpoint.text] = record
+        if record.endpoint.is_circuit:
+            record.circuit = self.circuits.get(record.endpoint.host, record.circuit)
+            record.was_relayed |= record.circuit is not None and record.circuit.relay is not None
+        elif record.circuit is not None:
+            record.circuit = None
+
+    def has_circuit(self, peer: PeerId, endpoint: Endpoint) -> bool:
+        """Whether an endpoint names an open circuit to this peer."""
+        circuit = self.circuits.get(endpoint.host)
+        return circuit is not None and circuit.is_open and circuit.peer == peer
+
+    def portable_endpoint(self, record: PeerRecord) -> Endpoint:
+        """The endpoint of a peer for other nodes. If this node uses a loopback or link-local address, it is another
+        one from which the peer sends beacons, if possible."""
+        best = Endpoint.parse(record.address)
+        if record.portable is not None and not is_reachable_address(best.host):
+            best = record.portable
+        return Endpoint(best.transport, best.host, best.port, record.endpoint.key)
 
     def remember(self, beacon: bytes, record: PeerRecord) -> None:
         """Recognise this beacon of the peer from now on, instead of the previous one."""
@@ -143,7 +166,10 @@ class Directory:
         """Remember the address of a peer that has disappeared without a goodbye, because it may still run."""
         if reason not in WITHOUT_A_WORD:
             return
-        self._vanished[record.peer] = record.endpoint, record.found_by
+        if record.circuit is None:
+            self._vanished[record.peer] = record.endpoint, record.found_by
+        else:  # its address may lead to another node from here
+            self._vanished[record.peer] = Endpoint.parse(record.address), ""
         if len(self._vanished) > self._most_vanished:
             del self._vanished[next(iter(self._vanished))]
 
@@ -157,8 +183,9 @@ class Directory:
 
     def take_vanished(self, peer: PeerId) -> tuple[Endpoint, str] | None:
         """Remove and return what is remembered about a peer that has disappeared: its endpoint, and how it had been
-        found."""
-        return self._vanished.pop(peer, None)
+        found. None if it was behind a circuit."""
+        missed = self._vanished.get(peer)
+        return self._vanished.pop(peer) if missed is not None and missed[1] else None
 
     def at_link(self, link: int) -> PeerRecord | None:
         return self._by_link.get(link)
@@ -184,6 +211,8 @@ class Directory:
         self._forget_other_address(record.peer)
         self._other_addresses[record.peer] = endpoint.text, now
         self._by_other_address[endpoint.text] = record.peer
+        if is_reachable_address(endpoint.host):
+            record.portable = endpoint
 
     def _forget_other_address(self, peer: PeerId) -> None:
         text, _ = self._other_addresses.pop(peer, ("", 0.0))
@@ -212,7 +241,7 @@ class Directory:
         )
         return tuple(listed) + tuple(
             (
-                *(record.peer.octets, record.name, str(record.endpoint), record.found_by),
+                *(record.peer.octets, record.name, record.address, record.found_by),
                 *(record.state is READY, record.direct is not None and record.direct.pause > 0),
                 record.phase is not ALIVE,
             )

@@ -19,7 +19,9 @@ from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
 
 if TYPE_CHECKING:
+    from zyre.core.circuits.circuit import Circuit
     from zyre.core.membership.direct_links import DirectLink
+    from zyre.core.membership.translated import HeldHello
     from zyre.core.overlay.link import Link
     from zyre.core.presence.timer_wheel import WheelSlot
 
@@ -101,6 +103,16 @@ class _RareAttributes:
     direct: DirectLink | None = None
     """State of the direct connection to the peer (a plain socket that replaces ZeroMQ); None until one of the two nodes
     wants such a connection."""
+    # peers behind a NAT or a relay
+    held: HeldHello | None = None
+    """The peer's HELLO, until the peer has shown that it hears this node."""
+    translated_from = ""
+    """The address from which such a HELLO has come."""
+    circuit: Circuit | None = None
+    """The circuit that ``endpoint`` names. It may have ended."""
+    was_relayed = False
+    portable: Endpoint | None = None
+    """Another endpoint from which the peer sends beacons, and which is valid on other computers, too."""
     # large clusters
     overlay: Link | None = None
     """State of the connection if both nodes take part in the roster of a large cluster."""
@@ -133,6 +145,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         messaging/chunks                        shedding_large
         messaging/gaps                          is_first_link owes_total
         overlay/connections, overlay/opening    overlay awaits_hello
+        peers/directory                         circuit was_relayed portable
         peers/groups                            groups status
         peers/sequence                          received peer_sequence previous_link_received
         presence/timeouts                       phase quiet_at presumed_at
@@ -255,6 +268,11 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         self.identity = self.peer = peer
 
     @property
+    def address(self) -> str:
+        """The peer's endpoint for people. Behind a circuit, it is the one in the peer's own network."""
+        return self.endpoint.text if self.circuit is None else self.circuit.address
+
+    @property
     def is_presumed(self) -> bool:
         """Whether the peer is known only from an earlier run of this node, so that any newer information has
         priority."""
@@ -263,7 +281,9 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
     def has_moved_to(self, endpoint: Endpoint) -> bool:
         """Whether a peer that has not answered is now at another endpoint, because its process was restarted or it was
         known only from an earlier run. Never true if the application has requested the connection, which may lead
-        through a port mapping."""
+        through a port mapping, unless the new endpoint is a circuit."""
+        if endpoint.is_circuit:
+            return self.state is PENDING and endpoint != self.endpoint
         if self.state is not PENDING or self.found_by == "connect":
             return False
         other_port = endpoint.host == self.endpoint.host and endpoint.port != self.endpoint.port
@@ -335,14 +355,17 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
     def to_public(self) -> Peer:
         """The peer as applications see it. The object is immutable, and cached until the peer changes."""
         if self.snapshot is None:
+            relay = None if self.circuit is None else self.circuit.relay
+            link = "direct" if self.direct is not None and self.direct.sends else "zeromq"
             self.snapshot = Peer(
                 uuid=self.peer,
                 name=self.name,
-                address=str(self.endpoint),
+                address=self.address,
                 headers=self.headers,
                 groups=self.groups,
                 found_by=self.found_by,
                 extensions=self.extensions,
-                link="direct" if self.direct is not None and self.direct.sends else "zeromq",
+                link=link if relay is None else "relayed",
+                relay=relay,
             )
         return self.snapshot

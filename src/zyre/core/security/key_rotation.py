@@ -14,6 +14,7 @@ new connection and sends the messages that it has held back.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final, NamedTuple
 
 from zyre.core.admission.hello import ReceivedHello
@@ -25,6 +26,7 @@ from zyre.core.membership.membership import Membership
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import PeerState
+from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire import delivery_reports
@@ -71,6 +73,8 @@ class KeyRotation(Part):
         """Peers that have asked this node to stop sending. They get no messages until they send HELLO."""
         self._asked_to_pause: set[PeerId] = set()
         """Peers that were asked to stop sending and have not confirmed it."""
+        self._moves: dict[PeerId, Endpoint] = {}
+        """Peers whose new connection leads to another endpoint."""
         self._key = ""
         """The new public key while connections are being replaced, otherwise empty. Afterwards, beacons announce the
         key."""
@@ -91,6 +95,7 @@ class KeyRotation(Part):
 
     def left(self, record: PeerRecord) -> None:
         """Stop waiting for the answers of a peer that has left."""
+        self._moves.pop(record.peer, None)
         self._unanswered.pop(record.peer, None)
         self._paused_by.discard(record.peer)
         self._on_peer_paused(record.peer)
@@ -171,6 +176,12 @@ class KeyRotation(Part):
         else:
             self._begin(record, now)
 
+    def move(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+        """Replace the connection to a peer by one to another endpoint, in the same way as for a new key."""
+        self._moves[record.peer] = endpoint
+        if not record.on_hold:
+            self._begin(record, now)
+
     def _begin(self, record: PeerRecord, now: float) -> None:
         if _FEATURE not in record.extensions:
             self._replace(record)
@@ -219,7 +230,8 @@ class KeyRotation(Part):
 
     def _replace(self, record: PeerRecord) -> None:
         backlog = record.backlog
-        self._membership.reopen(record, record.endpoint, answer="")
+        endpoint = self._moves.pop(record.peer, record.endpoint)
+        self._membership.reopen(record, replace(endpoint, key=record.endpoint.key), answer="")
         self._delivery.release(record, backlog)
 
     def _announce_if_done(self) -> None:

@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.config import NodeConfig
 from zyre.core.effects import (
@@ -44,6 +44,10 @@ from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
 from zyre.support.signals import interruptible
+from zyre.wire.door import DIRECT
+
+if TYPE_CHECKING:
+    from zyre.engine.circuits.door import Door
 
 __all__ = ["DirectLinks", "OtherEnd"]
 
@@ -90,7 +94,8 @@ class DirectLinks:
     ``report`` passes a report to the node's protocol code, with the node's ``lock`` held. ``other_end(link)`` returns
     the peer, if the link is open, ``is_near(host)`` whether an address belongs to this computer, and ``hosts()`` the
     addresses at which the inbox listens. ``on_room`` wakes the threads that wait until a connection is not crowded any
-    more. ``is_paused()`` tells whether the node has stopped reading, because its event queue is full."""
+    more. ``is_paused()`` tells whether the node has stopped reading, because its event queue is full. ``door()``
+    returns the way into circuits."""
 
     def __init__(
         self,
@@ -106,6 +111,7 @@ class DirectLinks:
         hosts: Callable[[], Sequence[str]],
         on_room: Callable[[], None],
         is_paused: Callable[[], bool],
+        door: Callable[[], Door | None] = lambda: None,
     ) -> None:
         self.connections: dict[int, Connection] = {}
         """The connections by link. A closed connection stays here until its unconfirmed messages were taken back, to be
@@ -130,6 +136,7 @@ class DirectLinks:
         """Whether this node cannot encrypt, but would have to over TCP."""
         self._other_end = other_end
         self._is_near = is_near
+        self._door = door
         self._on_room = on_room
         self._is_paused = is_paused
         self._meeting = Meeting(lock, hosts, 0 if config.peer_port else port, self._on_failed)
@@ -222,9 +229,9 @@ class DirectLinks:
         return made
 
     def dial(self, link: int, offer: bytes) -> None:
-        host, peer = self.host_of(link), self._other_end(link)
-        if host and peer is not None and self._take_descriptor():
-            self._engine.call_soon(partial(self._dial, link, peer, host, offer))
+        endpoint, peer = self._dealers.endpoints.get(link), self._other_end(link)
+        if endpoint and peer is not None and self._take_descriptor():
+            self._engine.call_soon(partial(self._dial, link, peer, Endpoint.parse(endpoint), offer))
         else:
             self._engine.call_soon(partial(self._tell_locked, DirectFailed(link)))
 
@@ -341,7 +348,7 @@ class DirectLinks:
         self._give_descriptor()
         self._tell_locked(DirectFailed(link))
 
-    def _dial(self, link: int, peer: OtherEnd, host: str, offer: bytes) -> None:
+    def _dial(self, link: int, peer: OtherEnd, endpoint: Endpoint, offer: bytes) -> None:
         handshake = SecuredAccepting(peer.parties) if self._is_secured else Accepting()
         try:
             port, name = handshake.take(offer)
@@ -350,7 +357,16 @@ class DirectLinks:
             return
         if handshake.acceptance:
             self._tell_locked(DirectAccepted(link, peer.parties.attempt, handshake.acceptance))
-        self._meeting.dial(link, handshake, partial(self._on_ready, link, peer.identity), (host, port, name))
+        ready = partial(self._on_ready, link, peer.identity)
+        if endpoint.is_circuit and (door := self._door()) is not None:
+            greet = partial(self._meeting.greet, link, handshake, ready)
+            door.dial(endpoint.host, DIRECT, lambda connection: self._engine.call_soon(partial(greet, connection)))
+        else:
+            self._meeting.dial(link, handshake, ready, (endpoint.host, port, name))
+
+    def on_arrival(self, connection: socket.socket) -> None:
+        """Take a connection that has come through a circuit. Any thread may call this."""
+        self._engine.call_soon(partial(self._meeting.welcome, connection))
 
     def _on_ready(self, link: int, identity: bytes, connected: socket.socket, keys: Keys | None) -> None:
         """Use a new connection. Its messages keep the ``identity`` that the peer had when the handshake began, because

@@ -87,6 +87,7 @@ class Meeting:
         self._listeners: dict[bool, list[socket.socket]] = {}
         """The listening Unix domain socket (True), and the TCP sockets (False), which all have one port."""
         self._name = ""
+        self._is_closed = False
 
     # -- offers, with the node's lock held -------------------------------------------------------------------------
 
@@ -142,11 +143,15 @@ class Meeting:
                 if error.errno in EXHAUSTED:
                     self._cancel_offers()
                 break  # no connection is waiting
-            strangers = [attempt for attempt in self._attempts.values() if not attempt.link]
-            if len(strangers) >= _MOST_STRANGERS + len(self._offers):
-                self._end(min(strangers, key=lambda one: (len(one.arrived) == self._greeting_size, one.deadline)))
-            self._begin(_Attempt(connection, clock.now() + _DEADLINE), self._on_greeting)
+            self.welcome(connection)
         return False
+
+    def welcome(self, connection: socket.socket) -> None:
+        """Wait for the proof on a connection that has come to this node."""
+        strangers = [attempt for attempt in self._attempts.values() if not attempt.link]
+        if len(strangers) >= _MOST_STRANGERS + len(self._offers):
+            self._end(min(strangers, key=lambda one: (len(one.arrived) == self._greeting_size, one.deadline)))
+        self._begin(_Attempt(connection, clock.now() + _DEADLINE), self._on_greeting)
 
     def _cancel_offers(self) -> None:
         """Stop listening, because this process has no file descriptor left to accept a connection. The system would
@@ -226,10 +231,17 @@ class Meeting:
             if connection.connect_ex(address) and is_unix(connection):
                 connection.close()  # the peer's Unix domain socket is in another network namespace
                 continue
-            attempt = _Attempt(connection, clock.now() + _DEADLINE, link)
-            self._begin(attempt, partial(self._on_connected, handshake, ready), selectors.EVENT_WRITE)
+            self.greet(link, handshake, ready, connection)
             return
         self._failed(link)
+
+    def greet(self, link: int, handshake: Accepting, ready: Ready, connection: socket.socket | None) -> None:
+        """Send this node's proof as soon as a connection is open. None stands for a failed one."""
+        if connection is None:
+            self._failed(link)
+            return
+        attempt = _Attempt(connection, clock.now() + _DEADLINE, link)
+        self._begin(attempt, partial(self._on_connected, handshake, ready), selectors.EVENT_WRITE)
 
     def _on_connected(self, handshake: Accepting, ready: Ready, attempt: _Attempt) -> bool:
         if attempt.socket.fileno() < 0:  # the node has just stopped
@@ -264,6 +276,9 @@ class Meeting:
     def _begin(
         self, attempt: _Attempt, callback: Callable[[_Attempt], bool], event: int = selectors.EVENT_READ
     ) -> None:
+        if self._is_closed:
+            attempt.socket.close()
+            return
         attempt.socket.setblocking(False)
         self._attempts[attempt.socket.fileno()] = attempt
         self.alarm.set(min(self.alarm.deadline, attempt.deadline))
@@ -298,6 +313,7 @@ class Meeting:
 
     def close(self) -> None:
         """Stop listening, and end all attempts."""
+        self._is_closed = True
         for attempt in tuple(self._attempts.values()):
             self._end(attempt)
         for listener in self._all_listeners():

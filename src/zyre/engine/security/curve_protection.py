@@ -17,6 +17,7 @@ import zmq
 
 from zyre.config import Limits
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
+from zyre.core.circuits.effects import AddressRulesSet
 from zyre.core.effects import KeysChanged, KeysComing, PeerJudged, PeerRefused, Report
 from zyre.core.own_addresses import Interface, is_address, without_scope
 from zyre.core.profile import NodeProfile
@@ -102,6 +103,11 @@ class Protection(ABC):
     @property
     def members_are_equal(self) -> bool:
         """Whether each accepted node may do everything, even send under the name of another one."""
+        return False
+
+    @property
+    def has_address_rules(self) -> bool:
+        """Whether peers are accepted or refused by their addresses."""
         return False
 
     def tend(self, connections: Connections) -> None:
@@ -284,7 +290,7 @@ class Protection(ABC):
         if key is None:
             has_rules = bool(endpoint.key) and is_address(without_scope(endpoint.host))
             reason = self.judge_from_memory(endpoint.host, endpoint.key) if has_rules else None
-            self.refuse(reason or "unknown key", endpoint.host)
+            self.refuse(reason or "unknown key", "a relay" if endpoint.is_circuit else endpoint.host)
             return False
         public, secret = _key_bytes(self.link_keys)
         dealer.set(zmq.CURVE_SERVERKEY, key.encode())
@@ -333,12 +339,18 @@ class CertificateProtection(Protection):
         self._store = _open_store(access)
         self._judged = self._known()
 
+    @property
+    def has_address_rules(self) -> bool:
+        return bool(self.access.allow or self.access.deny)
+
     def use(self, access: Access) -> None:
         """Replace the rules for peers. They also apply to the peers that are already connected."""
         if access.certificates != self.access.certificates:
             self._store = _open_store(access)
         self.access = access
         self._judged = self._known()
+        if self.has_address_rules:
+            self._report(AddressRulesSet())
         self.judge_again()
 
     def judge(self, address: str, key: str) -> RefusalCode | None:

@@ -42,7 +42,9 @@ _LINGER, _IPV6, _SNDHWM = int(zmq.LINGER), int(zmq.IPV6), int(zmq.SNDHWM)
 _ROUTING_ID, _HANDSHAKE_IVL = int(zmq.ROUTING_ID), int(zmq.HANDSHAKE_IVL)
 _RECONNECT_IVL, _RECONNECT_IVL_MAX = int(zmq.RECONNECT_IVL), int(zmq.RECONNECT_IVL_MAX)
 _FD, _EVENTS = int(zmq.FD), int(zmq.EVENTS)
-_WRITABLE = int(zmq.POLLOUT)
+_READABLE, _WRITABLE = int(zmq.POLLIN), int(zmq.POLLOUT)
+#: Size in bytes after which a reply is cut. The offer of a circuit has 76.
+_LONGEST_REPLY = 256
 
 
 #: Pattern of valid host names. Other names are not looked up, for example "(null)", which libzyre may send.
@@ -111,6 +113,8 @@ class Dealers:
         """For each link that also has a direct connection, the function that sends by this connection."""
         self.on_close: Callable[..., None] | None = None
         """Called before a link is closed, with the arguments of ``close_link``."""
+        self.entrance_of: Callable[[int, Endpoint], Endpoint | None] = lambda link, circuit: None
+        """Returns the endpoint at which a link enters a circuit, or None if that is impossible."""
         self._large_sends: dict[int, LargeSends] = {}
         """Counters for the connections on which large messages were sent."""
         self._full: set[int] = set()
@@ -140,7 +144,8 @@ class Dealers:
         # If nothing listens at an inproc endpoint, do not connect yet: libzmq could close such a connection only
         # together with all others that wait for this endpoint.
         is_absent = target.transport == "inproc" and not is_served(target.text)
-        if not guarded or not (_is_name(target.host) if is_named else is_absent or _connect(dealer, target)):
+        place = self.entrance_of(link, target) if guarded and target.is_circuit else target
+        if not (guarded and place and (_is_name(target.host) if is_named else is_absent or _connect(dealer, place))):
             del self.endpoints[link]
             budget.give(descriptors)
             close_bare(dealer, 0)
@@ -230,6 +235,15 @@ class Dealers:
         self._full.add(link)
         self._on_blocked(link, int(self._links[link].get(_FD)))
         return False
+
+    def read_reply(self, link: int) -> bytes:
+        """Return a short message that has come backwards on a link; empty if there is none."""
+        if link in self._full:  # see ``send_by_zeromq``
+            self._on_less(link)
+        dealer = self._links.get(link)
+        if dealer is None or not int(dealer.get(_EVENTS)) & _READABLE:
+            return b""
+        return bytes(dealer.recv(LAST)[:_LONGEST_REPLY])
 
     def is_writable(self, link: int) -> bool | None:
         """Whether a peer's queue has room for messages. None if the connection is closed."""

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import logging
 import time
+from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -156,6 +158,8 @@ class ZmqTransport:
         """Returns the answer to a question that the command ``zyre doctor`` on another computer has sent by TCP; empty
         for no answer.
         """
+        self.replies: deque[tuple[bytes, ...]] = deque()
+        """Messages that the next call of ``receive`` sends backwards on a peer's connection, each with its identity."""
         self.senders: list[HelloFrom] = []
         """The senders of HELLO messages that were just received. The caller of ``receive`` empties this list."""
 
@@ -244,6 +248,11 @@ class ZmqTransport:
     def is_own_address(self, host: str) -> bool:
         """Whether an address belongs to this computer."""
         return is_loopback(host) or without_scope(host) in self._locality.own_addresses
+
+    @property
+    def port(self) -> int:
+        """The TCP port of the inbox."""
+        return self._locality.bound.port
 
     def listening_host(self) -> str:
         """The address at which the inbox listens, or ``*``."""
@@ -371,6 +380,8 @@ class ZmqTransport:
             self._listener.adjust()
         if self._rekeying:
             self._bind_with_new_keys(self._inbox)
+        while self.replies:
+            self._reply(self.replies.popleft())
         receive, proven = self._inbox.recv, self._proven
         messages: list[list[bytes]] = []
         try:
@@ -418,13 +429,13 @@ class ZmqTransport:
         """Answer a question of the command ``zyre doctor`` on another computer, on the connection by which the question
         came.
         """
+        if answer := self.on_question(frames[-1]):
+            self._reply((frames[0], QUESTION, answer))
+
+    def _reply(self, frames: tuple[bytes, ...]) -> None:
         assert self._inbox is not None
-        answer = self.on_question(frames[-1])
-        if answer:
-            try:
-                self._inbox.send_multipart((frames[0], QUESTION, answer), zmq.DONTWAIT)
-            except zmq.ZMQError:  # ``zyre doctor`` asks again
-                pass
+        with suppress(zmq.ZMQError):  # the other side asks again
+            self._inbox.send_multipart(frames, zmq.DONTWAIT)
 
     def _note_sender(self, frames: list[bytes], frame: zmq.Frame) -> None:
         self._noted = True

@@ -1,0 +1,110 @@
+"""Finds out whether a neighbour has peers that this node lacks, at almost no cost if none has.
+
+Some time after its peers have changed, a node sends a digest of them to one neighbour: the one with the next higher
+identity. If all digests around this ring are equal, all nodes have the same peers, and nothing more is sent. Two nodes
+with different digests exchange lists. A node that turns out to be needed as a relay asks all its neighbours.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from enum import Enum
+from typing import Final
+
+from zyre.core.circuits.rules import Rules, path_to
+from zyre.core.circuits.search import Search
+from zyre.core.circuits.table import CircuitTable
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+from zyre.wire.circuits import DIGEST_SIZE, MOST_PEERS, Census, Known
+
+__all__ = ["CensusDue", "Comparison"]
+
+#: The peers must stay the same for this share of ``Timing.beacon``, and a share for each peer, because many nodes need
+#: longer to meet.
+_CALM, _CALM_PER_PEER = 0.1, 0.03
+#: If peers come and go all the time, the digest is sent after this many delays.
+_MOST_DELAYS: Final = 4
+
+
+class CensusDue(Enum):
+    CHANGED = "changed"
+
+
+class Comparison(Component):
+    """Compares the peers of this node with those of its neighbours."""
+
+    def __init__(self, shared: Shared, rules: Rules, table: CircuitTable, search: Search) -> None:
+        super().__init__(shared)
+        self._own = shared.profile.identity
+        self._timing = shared.profile.config.timing
+        self._rules, self._table, self._search = rules, table, search
+        self._is_scheduled = self._has_changed = False
+        self._delays = 0
+        self._received: dict[PeerId, bytes] = {}
+        """Digests that have arrived while the peers were changing."""
+        self._told_to_all = b""
+        self._repeated_at = -NEVER
+        self._turn = 0
+
+    def on_change(self, now: float) -> None:
+        self._has_changed = self._is_scheduled
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            calm = self._timing.beacon * (_CALM + _CALM_PER_PEER * len(self._directory))
+            self._timers.add(now + calm, CensusDue.CHANGED)
+
+    def on_due(self, timer: CensusDue, now: float) -> None:
+        self._is_scheduled = False
+        if self._has_changed and self._delays < _MOST_DELAYS:
+            self._delays += 1
+            self.on_change(now)
+            return
+        received, self._received, self._delays, self._told_to_all = self._received, {}, 0, b""
+        neighbours = self._rules.neighbours()
+        if self._rules.abstention() or not neighbours:
+            return
+        for record in neighbours:
+            if record.peer in received:
+                self.on_census(record, Census(received[record.peer]))
+        if self._table.transits:
+            self.ask_all()
+        else:
+            successor = min(neighbours, key=lambda record: (record.peer < self._own, record.peer))
+            self._table.send(successor, Census(self._digest()))
+
+    def ask_all(self) -> None:
+        """Send the digest to all neighbours, unless they have it."""
+        if (digest := self._digest()) != self._told_to_all:
+            self._told_to_all = digest
+            for record in self._rules.neighbours():
+                self._table.send(record, Census(digest))
+
+    def repeat(self, now: float) -> None:
+        """Ask the neighbours in turn while there are circuits, because a message may be lost, or a way be shorter."""
+        if now >= self._repeated_at + self._timing.handshake and (neighbours := self._rules.neighbours()):
+            self._repeated_at = now
+            self._turn += 1
+            self._table.send(neighbours[self._turn % len(neighbours)], Census(self._digest()))
+
+    def _digest(self) -> bytes:
+        peers = sorted((self._own, *(record.peer for record in self._rules.participants())))
+        return hashlib.sha256(b"".join(peer.octets for peer in peers)).digest()[:DIGEST_SIZE]
+
+    def on_census(self, record: PeerRecord, message: Census) -> None:
+        if self._is_scheduled:
+            self._received[record.peer] = message.digest
+        elif message.digest != self._digest():
+            self._send_list(record, is_answer=False)
+
+    def on_known(self, record: PeerRecord, message: Known, now: float) -> None:
+        if not message.is_answer:
+            self._send_list(record, is_answer=True)
+        for peer in message.peers:
+            self._search.on_named(peer, record.peer, now)
+
+    def _send_list(self, receiver: PeerRecord, *, is_answer: bool) -> None:
+        peers = [one.peer for one in self._rules.participants() if not self._rules.refusal(receiver, path_to(one))]
+        self._table.send(receiver, Known(tuple(peers[:MOST_PEERS]), is_answer))

@@ -1,0 +1,214 @@
+"""The part of a node that handles circuits. It passes messages, reports and timers to the modules beside it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+
+from zyre.core.admission.hello import ReceivedHello
+from zyre.core.circuits.census import CensusDue, Comparison
+from zyre.core.circuits.connect_back import ConnectBack, Hidden, RepliesDue
+from zyre.core.circuits.effects import AddressRulesSet, DoorOpened, PathWorks, Replied
+from zyre.core.circuits.relaying import Relaying, Request
+from zyre.core.circuits.rules import EXTENSION, Rules, path_to
+from zyre.core.circuits.search import Search, SearchDue
+from zyre.core.circuits.shortcuts import Shortcuts
+from zyre.core.circuits.table import CircuitTable, Upkeep
+from zyre.core.membership.detours import Detours
+from zyre.core.membership.membership import Membership
+from zyre.core.own_addresses import Locality
+from zyre.core.part import Handler, Part, ReportHandler, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.security.key_rotation import KeyRotation
+from zyre.core.states import READY
+from zyre.endpoint import Endpoint
+from zyre.errors import DecodeError, InvalidEndpoint
+from zyre.events import ExitReason
+from zyre.identity import PeerId
+from zyre.wire import circuits as wire
+from zyre.wire.zre import HEADER_SIZE
+
+__all__ = ["Circuits"]
+
+
+class Circuits(Part, Detours):
+    """Connects this node with peers that it cannot reach, and forwards for others."""
+
+    def __init__(
+        self, shared: Shared, membership: Membership, renewal: KeyRotation, is_large: Callable[[], bool]
+    ) -> None:
+        super().__init__(shared)
+        self._timing = shared.profile.config.timing
+        self._membership = membership
+        self.exits: list[tuple[PeerId, ExitReason]] = []
+        self.rules = rules = Rules(shared, is_large)
+        self.table = table = CircuitTable(shared)
+        self._search = Search(shared, rules, table)
+        self._comparison = Comparison(shared, rules, table, self._search)
+        self._relaying = Relaying(shared, membership, rules, table, self._search)
+        self._connect_back = ConnectBack(shared, membership, rules, table)
+        self._shortcuts = Shortcuts(shared, rules, table, self._connect_back, renewal)
+
+    def start(self, locality: Locality, now: float) -> None:
+        self.rules.start(locality)
+
+    def stop(self) -> None:
+        self.rules.abstain("off")
+        self.exits.clear()
+
+    def handlers(self) -> Mapping[int, Handler]:
+        return {wire.CIRCUIT: self._on_message}
+
+    def report_handlers(self) -> Mapping[type, ReportHandler]:
+        return {
+            DoorOpened: self.table.on_door_opened,
+            PathWorks: self._on_path,
+            Replied: self._connect_back.on_replied,
+            AddressRulesSet: self._on_address_rules,
+        }
+
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {
+            Upkeep: self._on_upkeep,
+            CensusDue: self._comparison.on_due,
+            SearchDue: self._search.on_due,
+            Request: self._relaying.on_request,
+            RepliesDue: self._connect_back.on_due,
+            Replied: self._connect_back.on_replied,
+            Hidden: self._connect_back.on_hidden,
+        }
+
+    @property
+    def expects_peers(self) -> bool:
+        """Whether a neighbour has named a peer that is still absent, and has not been tried in vain."""
+        return self._search.expects_peers
+
+    def relayed_pairs(self) -> list[tuple[PeerId, PeerId]]:
+        """The pairs of peers for which this node is a relay."""
+        return [(one.path[0], one.path[-1]) for one in self.table.by_token.values() if one.is_transit and one.is_open]
+
+    def refusal(self, one: PeerId, other: PeerId) -> str:
+        """Why this node does not forward from one peer to another: a reason of ``Rules``, or ``limit``. Empty if it
+        does."""
+        asker, target = self.rules.neighbour(one), self._directory.by_id.get(other)
+        reason = "absent" if asker is None or target is None else self.rules.refusal(asker, path_to(target))
+        return self.rules.abstention() or reason or ("limit" if self._relaying.is_full else "")
+
+    # -- messages, reports and timers ----------------------------------------------------------------------------
+
+    def _on_message(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        if not self._concerns(record):
+            return
+        match message := wire.CODEC.decode(frames[1][HEADER_SIZE:]):
+            case wire.Addresses():
+                self._shortcuts.on_addresses(record, message, now)
+            case wire.Offer():
+                self._shortcuts.on_offer(record, message, now)
+            case wire.Closed():
+                self._relaying.on_closed(record, message, now)
+            case wire.Abstain():
+                record.extensions -= {EXTENSION}
+                self._comparison.on_change(now)
+            case _ if self.rules.neighbour(record.peer):
+                try:
+                    self._on_neighbours_message(record, message, now)
+                except InvalidEndpoint:
+                    raise DecodeError("a circuit to no endpoint") from None
+
+    def _on_neighbours_message(self, record: PeerRecord, message: wire.Message, now: float) -> None:
+        match message:
+            case wire.Census():
+                self._comparison.on_census(record, message)
+            case wire.Known():
+                self._comparison.on_known(record, message, now)
+            case wire.Seek():
+                if self._search.on_seek(record, message):
+                    self._comparison.ask_all()
+            case wire.Ways():
+                self._search.on_ways(record, message, now)
+            case wire.Open():
+                self._relaying.on_open(record, message, now)
+            case wire.Opened():
+                self._relaying.on_opened(record, message, now)
+            case wire.Renew():
+                self._relaying.on_renew(record, message, now)
+
+    def _concerns(self, record: PeerRecord) -> bool:
+        return EXTENSION in record.extensions and not self.rules.abstention()
+
+    def _on_path(self, report: PathWorks, now: float) -> None:
+        circuit = self.table.by_token.get(report.token)
+        if circuit is None:
+            return
+        if not report.port:
+            self._connect_back.on_door_reached(circuit, now)
+        elif (record := self.table.user_of(circuit)) is not None:
+            self._shortcuts.on_path(record, circuit, report, now)
+
+    def _on_address_rules(self, report: AddressRulesSet, now: float) -> None:
+        for record in filter(self._concerns, self._directory):
+            self.table.send(record, wire.Abstain())
+        self.rules.abstain("rules")
+        self._end_all(now)
+
+    def _end_all(self, now: float) -> None:
+        while self.table.by_token:
+            self._relaying.end(next(iter(self.table.by_token.values())), now)
+        for record in [record for record in self._directory if record.circuit is not None]:
+            self._membership.remove(record, "unreachable")
+        self.table.close_door()
+
+    def _on_upkeep(self, timer: Upkeep, now: float) -> None:
+        if self.rules.abstention():
+            self._end_all(now)
+            return
+        for token in list(self.table.by_token):
+            if (circuit := self.table.by_token.get(token)) is None:
+                continue
+            self._relaying.check(circuit, now)
+            if token in self.table.by_token and (record := self.table.user_of(circuit)) and record.state is READY:
+                self._shortcuts.check(record, circuit, now)
+                self._connect_back.check(record, now)
+        self._comparison.repeat(now)
+        self.table.schedule_upkeep(now)
+
+    # -- calls of Membership -------------------------------------------------------------------------------------
+
+    def on_greeting(self, now: float) -> None:
+        if not self.rules.abstention():
+            self._connect_back.on_greeting(now)
+
+    def on_hidden(self, greeting: ReceivedHello, source: str, now: float) -> None:
+        said = greeting.hello_fields
+        if source and said.endpoint.is_tcp and EXTENSION in (said.extensions or ()):
+            self._connect_back.suspect(Hidden(greeting.peer, said.endpoint.text, source), now)
+
+    def on_hello(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+        if not self._concerns(record):
+            return
+        self._comparison.on_change(now)
+        if record.circuit is not None and endpoint != record.endpoint:
+            self._shortcuts.on_peer_moved(record, record.circuit, endpoint, now)
+        elif record.circuit is not None:
+            self._shortcuts.check(record, record.circuit, now)
+
+    def on_beacon(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+        assert record.circuit is not None
+        if now < record.circuit.closed_at + self._timing.ping:
+            self._shortcuts.on_beacon(record.circuit, endpoint, now)
+        else:  # no other relay was found
+            self._membership.reopen(record, endpoint)
+
+    def on_quiet(self, record: PeerRecord, now: float) -> None:
+        if self._concerns(record):
+            self._search.on_quiet(record, now)
+
+    def on_exit(self, record: PeerRecord, reason: ExitReason) -> None:
+        if self._concerns(record):
+            self.exits.append((record.peer, reason))
+
+    def follow_exits(self, now: float) -> None:
+        """Handle the peers that have left during an input. Their removal does not know the time."""
+        while self.exits:
+            peer, reason = self.exits.pop(0)
+            self._relaying.on_neighbour_left(peer, reason == "crashed", now)
+            self._comparison.on_change(now)

@@ -1,0 +1,151 @@
+"""Circuits without relays, for a *hidden* node: one that reaches its peer, but is behind a NAT or a firewall.
+
+The peer sends an Offer backwards on the hidden node's own connection. The hidden node reads that connection only while
+its HELLO has no answer. It tries the peer's door, keeps a connection waiting there, and greets through the circuit.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final, NamedTuple
+
+from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
+from zyre.core.circuits.circuit import Circuit
+from zyre.core.circuits.effects import Hop, ReadReply, Replied, Reply, TryPath
+from zyre.core.circuits.rules import Rules
+from zyre.core.circuits.table import CircuitTable
+from zyre.core.membership.membership import Membership
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import PENDING, READY, Violation
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.security.keys import is_key
+from zyre.wire import zre
+from zyre.wire.circuits import CODEC, Offer
+
+__all__ = ["ConnectBack", "Hidden", "RepliesDue"]
+
+#: Shares of ``Timing.handshake``: the interval at which unanswered links are read, and for how long after a HELLO.
+_READ_INTERVAL: Final = 0.05
+_READ_TIME: Final = 0.6
+
+
+class RepliesDue(Enum):
+    READ = "read"
+
+
+class Hidden(NamedTuple):
+    """A node that may be hidden. Its HELLO has come from ``source``, and names ``address``. This is also the timer for
+    the offer to it."""
+
+    peer: PeerId
+    address: str
+    source: str
+
+
+class ConnectBack(Component):
+    """Makes and takes offers."""
+
+    def __init__(self, shared: Shared, membership: Membership, rules: Rules, table: CircuitTable) -> None:
+        super().__init__(shared)
+        self._own = shared.profile.identity
+        self._timing = shared.profile.config.timing
+        self._membership, self._rules, self._table = membership, rules, table
+        self._read_until = -NEVER
+        self._offered_on: dict[str, PeerRecord] = {}
+        """For each circuit whose door is being tried, the unanswered link on which it was offered."""
+
+    # -- the node that can be reached ----------------------------------------------------------------------------
+
+    def suspect(self, hidden: Hidden, now: float) -> None:
+        """Make an offer soon, unless the node turns out to hear this one."""
+        self._timers.add(now + _READ_INTERVAL * self._timing.handshake / 2, hidden)
+
+    def on_hidden(self, hidden: Hidden, now: float) -> None:
+        record = self._directory.by_id.get(hidden.peer)
+        if record is not None and record.state is READY and record.circuit is None and not record.only_greets:
+            return
+        if not self._rules.abstention() and self._table.has_door(hidden) and self._table.has_room_for_end:
+            identity = zre.identity_frame(hidden.peer.octets)
+            self._delivery.effects.append(Reply(identity, CODEC.encode(self.new_offer(hidden, now))))
+
+    def new_offer(self, hidden: Hidden, now: float) -> Offer:
+        token = self._table.new_token()
+        circuit = Circuit(token, (self._own, hidden.peer), 0, now, hidden.address, hidden.source)
+        circuit.forth = Hop(standby=token)
+        self._table.add(circuit)
+        self._table.open(circuit)
+        return Offer(token, self._table.door, self._own, self._own_hello.headers.get(PUBLIC_KEY_HEADER, ""))
+
+    # -- the hidden node -----------------------------------------------------------------------------------------
+
+    def on_greeting(self, now: float) -> None:
+        if self._read_until == -NEVER:
+            self._timers.add(now + _READ_INTERVAL * self._timing.handshake, RepliesDue.READ)
+        self._read_until = now + _READ_TIME * self._timing.handshake
+
+    def on_due(self, timer: RepliesDue, now: float) -> None:
+        unanswered = [one for one in self._membership.everyone() if one.state is PENDING and one.endpoint.is_tcp]
+        self._delivery.effects += [ReadReply(record.link) for record in unanswered]
+        if unanswered and now < self._read_until:
+            self._timers.add(now + _READ_INTERVAL * self._timing.handshake, RepliesDue.READ)
+        else:
+            self._read_until = -NEVER
+
+    def _unanswered_at(self, link: int) -> PeerRecord | None:
+        record = self._directory.at_link(link) or self._membership.dialling.at_link(link)
+        return record if record is not None and record.state is PENDING else None
+
+    def on_replied(self, report: Replied, now: float) -> None:
+        try:
+            offer = CODEC.decode(bytes.fromhex(report.message))
+        except DecodeError:
+            self._counters.violations[Violation.FRAME_MALFORMED] += 1
+            return
+        record = self._unanswered_at(report.link)
+        if record is None or not isinstance(offer, Offer) or record.identity not in (None, offer.sender):
+            return
+        if offer.sender == self._own or self._rules.abstention() or not self._table.has_door(report):
+            return
+        key = record.endpoint.key or (offer.key if is_key(offer.key) else "")
+        if self.take(offer, Endpoint("tcp", report.address, record.endpoint.port, key), now) is not None:
+            self._offered_on = {token: one for token, one in self._offered_on.items() if token in self._table.by_token}
+            self._offered_on[offer.token] = record
+            self._delivery.effects.append(TryPath(offer.token, report.address, offer.door, 0))
+
+    def take(self, offer: Offer, at: Endpoint, now: float) -> Circuit | None:
+        """Open the circuit that the node at an endpoint has offered."""
+        if offer.token in self._table.by_token or not self._table.has_room_for_end:
+            return None
+        circuit = Circuit(offer.token, (offer.sender, self._own), 1, now, at.contact, at.host)
+        circuit.back = Hop(at.host, offer.door)
+        self._table.add(circuit)
+        self._table.open(circuit, stands_by=True)
+        return circuit
+
+    def on_door_reached(self, circuit: Circuit, now: float) -> None:
+        """Greet through an offered circuit, unless the answer has come in the meantime."""
+        record, peer = self._offered_on.pop(circuit.token, None), circuit.path[0]
+        if record is None or self._unanswered_at(record.link) is None:
+            return
+        if record.identity is None:
+            self._membership.dialling.claim_answer(peer, record.endpoint.text)
+            self._delivery.close(record)
+        self._membership.greet_at(peer, circuit.endpoint(Endpoint.parse(circuit.contact).key), record.found_by, now)
+
+    # -- both nodes ----------------------------------------------------------------------------------------------
+
+    def check(self, record: PeerRecord, now: float) -> None:
+        """Handle a peer whose connection through a circuit has ended. No probe can reach it, so it must answer a PING.
+        If no relay lies between, a peer that stays silent after such an end has crashed."""
+        assert record.circuit is not None
+        if record.state is not READY or not record.doubted or record.received != record.proven:
+            return
+        record.verified_at = min(record.verified_at, now + self._timing.ask)
+        if now >= record.verified_at and record.circuit.relay is None:
+            self._membership.remove(record, "crashed")
+        else:
+            self._delivery.send(record, zre.PING)

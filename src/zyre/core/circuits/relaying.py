@@ -1,0 +1,187 @@
+"""Opens and ends circuits with relays: at their first node, at each relay, and at their last node.
+
+Only the first node acts when a circuit is open: it sends HELLO through it. The last node changes its link only because
+of this HELLO. So a relay cannot draw a working link to itself, because it cannot forge a HELLO in a secured cluster.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from zyre.core.beacon import FoundPeer
+from zyre.core.circuits.circuit import Circuit
+from zyre.core.circuits.effects import Hop
+from zyre.core.circuits.rules import Rules
+from zyre.core.circuits.search import Search
+from zyre.core.circuits.table import CircuitTable
+from zyre.core.membership.membership import Membership
+from zyre.core.own_addresses import is_reachable_address
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import READY
+from zyre.endpoint import Endpoint
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.wire.circuits import Closed, Open, Opened, Renew
+
+__all__ = ["Relaying", "Request"]
+
+#: Seconds between two Renew messages, and after which a relay forgets a circuit without one. They are no settings,
+#: because all nodes must agree on them.
+_RENEWAL: Final = 30.0
+_LIFETIME: Final = 100.0
+
+
+class Request(NamedTuple):
+    """A neighbour's Open. It is also the timer that ends when the door is open."""
+
+    sender: PeerId
+    message: Open
+
+
+def _hop_to(neighbour: PeerRecord, door: int) -> Hop | None:
+    circuit = neighbour.circuit
+    return Hop(neighbour.endpoint.host, door) if circuit is None else circuit.back or circuit.forth
+
+
+class Relaying(Component):
+    """Handles Open, Opened, Renew and Closed."""
+
+    def __init__(
+        self, shared: Shared, membership: Membership, rules: Rules, table: CircuitTable, search: Search
+    ) -> None:
+        super().__init__(shared)
+        self._own = shared.profile.identity
+        self._timing = shared.profile.config.timing
+        self._most = shared.profile.config.limits.relayed_pairs
+        self._membership, self._rules, self._table, self._search = membership, rules, table, search
+
+    @property
+    def is_full(self) -> bool:
+        return self._table.transits >= self._most
+
+    # -- opening -------------------------------------------------------------------------------------------------
+
+    def on_open(self, record: PeerRecord, message: Open, now: float) -> None:
+        """Raises DecodeError, InvalidEndpoint."""
+        path = message.path
+        if len(set(path)) != len(path) or not path[2:] or (record.peer, self._own) not in pairwise(path):
+            raise DecodeError("a circuit that does not lead from the sender to this node")
+        if record.peer != path[0] and not Endpoint.parse(message.address).is_tcp:
+            raise DecodeError("a circuit from no address")
+        self.on_request(Request(record.peer, message), now)
+
+    def on_request(self, request: Request, now: float) -> None:
+        sender, message = self._rules.neighbour(request.sender), request.message
+        if sender is None or message.token in self._table.by_token:
+            return
+        circuit = Circuit(message.token, message.path, message.path.index(self._own), now, message.address)
+        circuit.neighbours[sender.peer], circuit.back = sender.endpoint, _hop_to(sender, message.door)
+        if not self._permits(circuit, sender, now):
+            self._table.send(sender, Closed(circuit.token, ""))
+        elif circuit.is_transit and self.is_full:
+            self._table.send(sender, Closed(circuit.token, "limit"))
+        elif self._table.has_door(request):
+            (self._extend if circuit.is_transit else self._accept)(circuit, sender)
+
+    def _permits(self, circuit: Circuit, sender: PeerRecord, now: float) -> bool:
+        if self._rules.abstention():
+            return False
+        if circuit.peer is None:
+            return not self._rules.refusal(sender, circuit.path[circuit.position + 1 :])
+        # If both ends open a circuit at once, that of the lower identity counts.
+        if self._own < circuit.peer and any(one.position == 0 for one in self._table.recent(circuit.peer, now)):
+            return False
+        return self._table.has_room_for_end and self._rules.accepts(Endpoint.parse(circuit.contact).host)
+
+    def _extend(self, circuit: Circuit, sender: PeerRecord) -> None:
+        following = self._directory.by_id[circuit.path[circuit.position + 1]]
+        address = self._rules.address_of(sender, following).text if circuit.position == 1 else circuit.contact
+        circuit.neighbours[following.peer] = following.endpoint
+        self._table.add(circuit)
+        self._table.send(following, Open(circuit.token, circuit.path, self._table.door, address))
+
+    def _accept(self, circuit: Circuit, sender: PeerRecord) -> None:
+        for rival in self._table.recent(circuit.path[0], circuit.began_at):
+            if not rival.is_open:
+                self._table.close(rival, circuit.began_at)
+        self._table.add(circuit)
+        self._table.open(circuit)
+        self._table.send(sender, Opened(circuit.token, self._table.door))
+
+    def on_opened(self, record: PeerRecord, message: Opened, now: float) -> None:
+        circuit = self._table.by_token.get(message.token)
+        if circuit is None or circuit.is_open or circuit.path[circuit.position + 1] != record.peer:
+            return
+        circuit.forth, circuit.renewed_at = _hop_to(record, message.door), now
+        self._table.open(circuit)
+        if circuit.peer is None:
+            self._table.pass_on(circuit, Opened(circuit.token, self._table.door), record.peer)
+        elif self._search.lacks(circuit.peer):
+            endpoint = circuit.endpoint(Endpoint.parse(circuit.contact).key)
+            self._membership.greet_at(circuit.peer, endpoint, "introduced", now)
+        else:
+            self._table.close(circuit, now)
+
+    # -- keeping and ending --------------------------------------------------------------------------------------
+
+    def on_renew(self, record: PeerRecord, message: Renew, now: float) -> None:
+        circuit = self._table.by_token.get(message.token)
+        if circuit is None:
+            self._table.send(record, Closed(message.token, ""))
+        elif record.peer in circuit.neighbours:
+            circuit.renewed_at = now
+            self._table.pass_on(circuit, message, record.peer)
+
+    def check(self, circuit: Circuit, now: float) -> None:
+        """End a circuit that is broken or unused. Renew one that is used."""
+        if self._table.user_of(circuit) is not None:
+            circuit.used_at = now
+        ends_at = max(circuit.began_at, circuit.used_at) + self._timing.handshake
+        if circuit.is_transit and circuit.is_open:
+            ends_at = circuit.renewed_at + _LIFETIME
+        present = [record and record.endpoint for record in map(self._rules.neighbour, circuit.neighbours)]
+        if now >= ends_at or present != list(circuit.neighbours.values()):
+            self.end(circuit, now)
+        elif circuit.position == 0 and circuit.is_open and now >= circuit.renewed_at + _RENEWAL:
+            circuit.renewed_at = now
+            self._table.pass_on(circuit, Renew(circuit.token))
+
+    def on_neighbour_left(self, peer: PeerId, has_crashed: bool, now: float) -> None:
+        for circuit in list(self._table.by_token.values()):
+            if peer in circuit.neighbours and circuit.token in self._table.by_token:
+                is_end = peer in (circuit.path[0], circuit.path[-1])
+                self.end(circuit, now, "crashed" if has_crashed and is_end else "")
+
+    def on_closed(self, record: PeerRecord, message: Closed, now: float) -> None:
+        circuit = self._table.by_token.get(message.token)
+        if circuit is None or record.peer not in circuit.neighbours:
+            return
+        self.end(circuit, now, message.reason, record.peer)
+        if message.reason == "limit" and circuit.position == 0:
+            self._do_without(record, circuit, now)
+
+    def _do_without(self, relay: PeerRecord, circuit: Circuit, now: float) -> None:
+        """Greet a peer at its own address if a router may lead there, because a relay is full."""
+        endpoint = Endpoint.parse(circuit.contact)
+        if is_reachable_address(endpoint.host) and not self._rules.locality.has_neighbour(endpoint.host):
+            self._membership.on_found(FoundPeer(circuit.path[-1], endpoint), "introduced", now)
+        text = (
+            f"some nodes may be missing, because the relay at or behind {relay.name!r} is full. Start a second node "
+            "on its computer, or raise Limits.relayed_pairs there"
+        )
+        self._delivery.warn(relay, "full relay", text)
+
+    def end(self, circuit: Circuit, now: float, reason: str = "", sender: PeerId | None = None) -> None:
+        """End a circuit, and look for another way to the peer that has used it."""
+        self._table.close(circuit, now, reason, sender)
+        record = self._table.user_of(circuit)
+        if record is None:
+            return
+        if reason == "crashed" and record.doubted:  # a relay also takes a new firewall for a crash
+            self._membership.remove(record, "crashed")
+        elif record.state is not READY or self._rules.abstention():
+            self._membership.remove(record, "unreachable")
+        else:
+            self._search.on_cut(record, now)

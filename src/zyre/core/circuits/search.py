@@ -1,0 +1,184 @@
+"""Looks for a way to each peer that this node lacks or no longer reaches, and opens a circuit along the best one.
+
+A round has two steps: ask neighbours, and choose among their answers. The pause between rounds doubles.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Final
+
+from zyre.core.circuits.circuit import Circuit
+from zyre.core.circuits.rules import EXTENSION, Rules, path_to
+from zyre.core.circuits.table import CircuitTable
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import ALIVE, PENDING, READY
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.identity import PeerId
+from zyre.wire.circuits import MOST_PEERS, MOST_RELAYS, Open, Seek, Way, Ways
+from zyre.wire.discovery.introductions import LONGEST_ENDPOINT
+
+__all__ = ["Search", "SearchDue"]
+
+#: These times are shares of ``Timing.ping``: the wait for further answers after the first one, the first pause between
+#: rounds, and the head start of ordinary discovery for each peer, because many nodes need longer to meet.
+_MORE_ANSWERS, _FIRST_PAUSE, _HEAD_START = 0.03, 0.25, 0.03
+#: Number of neighbours that a round asks, in turn. If only peers with a direct path are sought, fewer are asked,
+#: because these are probably switched off, and all nodes ask at once.
+_ASKED: Final = 16
+_ASKED_FOR_QUIET: Final = 3
+
+
+class SearchDue(Enum):
+    STEP = "step"
+
+
+@dataclass(slots=True)
+class _Sought:
+    due: float
+    pause: float = 0.0
+    until: float = -NEVER
+    """Until then the peer is sought even if it is absent, because a neighbour has named it."""
+    named_by: PeerId | None = None
+    is_asked: bool = False
+    ways: dict[PeerId, Way] = field(default_factory=dict)
+    attempts: dict[PeerId, int] = field(default_factory=dict)
+    """How often each neighbour was chosen in vain."""
+
+
+def _works(record: PeerRecord) -> bool:
+    return record.phase is ALIVE and (record.circuit is None or record.circuit.closed_at == NEVER)
+
+
+class Search(Component):
+    """The peers that this node seeks. Also answers the searches of neighbours."""
+
+    def __init__(self, shared: Shared, rules: Rules, table: CircuitTable) -> None:
+        super().__init__(shared)
+        self._own = shared.profile.identity
+        self._timing = shared.profile.config.timing
+        self._most = min(shared.profile.config.limits.mesh, MOST_PEERS)
+        self._rules, self._table = rules, table
+        self._sought: dict[PeerId, _Sought] = {}
+        self._due = NEVER
+        self._turn = 0
+
+    def lacks(self, peer: PeerId) -> bool:
+        """Whether this node needs a way to a peer. A quiet peer that accepts connections is only busy."""
+        record = self._directory.by_id.get(peer)
+        if record is None or record.state is not READY:
+            return peer != self._own
+        return not _works(record) and (record.circuit is not None or record.answered_at < record.quiet_at)
+
+    @property
+    def expects_peers(self) -> bool:
+        fresh = (peer for peer, sought in self._sought.items() if sought.pause <= self._timing.ping)
+        return any(self._directory.state_of(peer) is not READY for peer in fresh)
+
+    def on_named(self, peer: PeerId, neighbour: PeerId, now: float) -> None:
+        was_greeted = self._directory.state_of(peer) is PENDING
+        delay = self._timing.ping * (was_greeted + _HEAD_START * len(self._directory))
+        if (sought := self._seek(peer, now + delay)) is not None:
+            sought.until, sought.named_by = now + self._timing.unreachable, neighbour
+            if neighbour not in sought.attempts:
+                self._plan(sought, min(sought.due, now + delay))
+
+    def on_quiet(self, record: PeerRecord, now: float) -> None:
+        self._seek(record.peer, now + _FIRST_PAUSE * self._timing.ping)
+
+    def on_cut(self, record: PeerRecord, now: float) -> None:
+        """Seek a peer at once, because its circuit has ended."""
+        self._sought.pop(record.peer, None)
+        self._seek(record.peer, now + _MORE_ANSWERS * self._timing.ping)
+
+    def _seek(self, peer: PeerId, at: float) -> _Sought | None:
+        if peer not in self._sought and len(self._sought) < self._most and self.lacks(peer):
+            self._sought[peer] = _Sought(at)
+            self._schedule(at)
+        return self._sought.get(peer)
+
+    def _plan(self, sought: _Sought, at: float) -> None:
+        sought.due = at
+        self._schedule(at)
+
+    def _schedule(self, at: float) -> None:
+        if at < self._due:
+            self._due = at
+            self._timers.add(at, SearchDue.STEP)
+
+    def on_due(self, timer: SearchDue, now: float) -> None:
+        if now >= self._due:
+            self._due = NEVER
+        if self._rules.abstention():
+            self._sought.clear()
+        self._ask([peer for peer, sought in list(self._sought.items()) if self._step(peer, sought, now)])
+        self._schedule(min((sought.due for sought in self._sought.values()), default=NEVER))
+
+    def _step(self, peer: PeerId, sought: _Sought, now: float) -> bool:
+        """Continue the search for a peer. Returns whether to ask for ways to it."""
+        is_present = self._directory.state_of(peer) is READY
+        first_pause = _FIRST_PAUSE * self._timing.ping
+        if now < sought.due:
+            return False
+        if not self.lacks(peer) or not (is_present or now < sought.until):
+            del self._sought[peer]
+        elif self._table.recent(peer, now):
+            sought.due, sought.ways, sought.is_asked = now + first_pause, {}, False
+        elif sought.ways:
+            self._choose(sought, now)
+        else:
+            longest = self._timing.ping if is_present else self._timing.unreachable / 2
+            sought.pause = min(2 * sought.pause or first_pause, longest)
+            sought.due, sought.is_asked = now + sought.pause, True
+            return True
+        return False
+
+    def _ask(self, peers: list[PeerId]) -> None:
+        neighbours = [record for record in self._rules.neighbours() if _works(record)] if peers else []
+        records = [self._directory.by_id.get(peer) for peer in peers]
+        count = _ASKED_FOR_QUIET if all(record and not record.circuit for record in records) else _ASKED
+        namers = {self._sought[peer].named_by for peer in peers}
+        for index, record in enumerate(neighbours):
+            if (index - self._turn) % len(neighbours) < count or record.peer in namers:
+                self._table.send(record, Seek(tuple(peers)))
+        self._turn += count * bool(peers)
+
+    def on_ways(self, record: PeerRecord, message: Ways, now: float) -> None:
+        """Raises InvalidEndpoint."""
+        for way in message.ways:
+            sought = self._sought.get(way.path[-1]) if 0 < len(way.path) <= MOST_RELAYS else None
+            if sought is not None and sought.is_asked and self._rules.accepts(Endpoint.parse(way.contact).host):
+                sought.ways[record.peer], sought.until = way, now + self._timing.unreachable
+                self._table.has_door(SearchDue.STEP)
+                self._plan(sought, min(sought.due, now + _MORE_ANSWERS * self._timing.ping))
+
+    def _choose(self, sought: _Sought, now: float) -> None:
+        """Open a circuit along the shortest way that has failed least. Of equal ones, take the relay that has run
+        longest, because a young one may be a command that ends soon."""
+        ways, attempts = sought.ways, sought.attempts
+        sought.due, sought.ways, sought.is_asked = now + sought.pause, {}, False
+        relays = [record for record in map(self._rules.neighbour, ways) if record is not None]
+        if not relays or not self._table.door or not self._table.has_room_for_end:
+            return
+        relay = min(relays, key=lambda one: (attempts.get(one.peer, 0), len(ways[one.peer].path), one.incarnation))
+        attempts[relay.peer] = attempts.get(relay.peer, 0) + 1
+        way = ways[relay.peer]
+        circuit = Circuit(self._table.new_token(), (self._own, relay.peer, *way.path), 0, now, way.contact)
+        circuit.neighbours[relay.peer] = relay.endpoint
+        self._table.add(circuit)
+        self._table.send(relay, Open(circuit.token, circuit.path, self._table.door, ""))
+
+    def on_seek(self, asker: PeerRecord, message: Seek) -> bool:
+        """Tell a neighbour this node's ways to the peers that it seeks. Returns whether there was one."""
+        ways = []
+        for record in map(self._directory.by_id.get, message.peers):
+            if record is None or EXTENSION not in record.extensions or not _works(record):
+                continue
+            if not self._rules.refusal(asker, path_to(record)):
+                ways.append(Way(path_to(record), self._rules.address_of(record, asker).contact))
+        if ways := [way for way in ways if len(way.contact.encode()) <= LONGEST_ENDPOINT]:
+            self._table.send(asker, Ways(tuple(ways)))
+        return bool(ways)

@@ -1,0 +1,123 @@
+"""The circuits of a node, and its door, which is open only while it is needed."""
+
+from __future__ import annotations
+
+import hashlib
+from enum import Enum
+from typing import Final
+
+from zyre.core.circuits.circuit import Circuit
+from zyre.core.circuits.effects import CloseDoor, DoorOpened, DropCircuit, OpenDoor, SetCircuit
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import READY
+from zyre.identity import PeerId
+from zyre.wire.circuits import CIRCUIT, CODEC, TOKEN_SIZE, Closed, Message
+
+__all__ = ["CircuitTable", "Upkeep"]
+
+
+class Upkeep(Enum):
+    """Timer for the regular check of all circuits. It runs while the door is open."""
+
+    DUE = "due"
+
+
+#: A peer has two circuits while it changes from one to the other.
+_CIRCUITS_PER_PEER: Final = 2
+
+
+class CircuitTable(Component):
+    """Adds and removes circuits, and tells the I/O layer of them."""
+
+    def __init__(self, shared: Shared) -> None:
+        super().__init__(shared)
+        self.by_token = shared.directory.circuits
+        self.door = 0
+        """The port of the door; 0 while it is closed."""
+        self._timing = shared.profile.config.timing
+        self._most_ends = _CIRCUITS_PER_PEER * shared.profile.config.limits.mesh
+        self._seed = ""
+        self._tokens = 0
+        self._waiting: list[object] = []
+        self._needed_at = 0.0
+
+    def send(self, record: PeerRecord, message: Message) -> None:
+        self._delivery.send(record, CIRCUIT, CODEC.encode(message))
+
+    # -- the door ------------------------------------------------------------------------------------------------
+
+    def has_door(self, timer: object) -> bool:
+        """Whether the door is open. If not, open it, and let ``timer`` end then."""
+        if not self.door:
+            if not self._waiting:
+                self._delivery.effects.append(OpenDoor())
+            if len(self._waiting) < self._most_ends:
+                self._waiting.append(timer)
+        return bool(self.door)
+
+    def on_door_opened(self, report: DoorOpened, now: float) -> None:
+        self.door, self._seed, self._needed_at = report.port, report.seed, now
+        waiting, self._waiting = self._waiting, []
+        if self.door:
+            for timer in (*waiting, Upkeep.DUE):
+                self._timers.add(now, timer)
+        else:
+            self._counters.failures["link"] += 1
+
+    def schedule_upkeep(self, now: float) -> None:
+        """Plan the next check, or close the door if the last circuit has had time for its last messages."""
+        is_used = self.by_token or any(record.circuit for record in self._directory)
+        if is_used or now < self._needed_at + self._timing.expired:
+            self._timers.add(now + self._timing.ping, Upkeep.DUE)
+        else:
+            self.close_door()
+
+    def close_door(self) -> None:
+        self.door = 0
+        self._delivery.effects.append(CloseDoor())
+
+    # -- circuits ------------------------------------------------------------------------------------------------
+
+    def new_token(self) -> str:
+        self._tokens += 1
+        return hashlib.sha256(f"{self._tokens} {self._seed}".encode()).digest()[:TOKEN_SIZE].hex()
+
+    @property
+    def transits(self) -> int:
+        """Number of circuits for which this node is a relay."""
+        return sum(circuit.is_transit for circuit in self.by_token.values())
+
+    @property
+    def has_room_for_end(self) -> bool:
+        return len(self.by_token) - self.transits < self._most_ends
+
+    def recent(self, peer: PeerId, now: float) -> list[Circuit]:
+        """The circuits to a peer that are so new that its answer may still come."""
+        since = now - self._timing.handshake
+        return [one for one in self.by_token.values() if one.began_at > since and one.peer == peer]
+
+    def user_of(self, circuit: Circuit) -> PeerRecord | None:
+        """The peer to which this node sends through a circuit."""
+        record = None if circuit.peer is None else self._directory.by_id.get(circuit.peer)
+        return record if record is not None and record.circuit is circuit else None
+
+    def add(self, circuit: Circuit) -> None:
+        self.by_token[circuit.token] = circuit
+
+    def open(self, circuit: Circuit, *, stands_by: bool = False) -> None:
+        circuit.is_open = True
+        self._delivery.effects.append(SetCircuit(circuit.token, circuit.back, circuit.forth, stands_by))
+
+    def pass_on(self, circuit: Circuit, message: Message, sender: PeerId | None = None) -> None:
+        """Send a message to the neighbours in a circuit, except to its ``sender``."""
+        for peer in circuit.neighbours:
+            if peer != sender and self._directory.state_of(peer) is READY:
+                self.send(self._directory.by_id[peer], message)
+
+    def close(self, circuit: Circuit, now: float, reason: str = "", sender: PeerId | None = None) -> None:
+        del self.by_token[circuit.token]
+        circuit.closed_at = self._needed_at = now
+        self.pass_on(circuit, Closed(circuit.token, reason), sender)
+        if circuit.is_open:
+            self._delivery.effects.append(DropCircuit(circuit.token, self._timing.expired))

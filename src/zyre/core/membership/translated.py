@@ -1,0 +1,97 @@
+"""Handles a HELLO that comes from another address than it names, as from behind a NAT.
+
+The named address may lead to the sender, to no node, or to another one: every Docker host has a 172.17.0.2. So such a
+HELLO replaces no other peer, and its sender enters only when it has shown that it hears this node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from zyre.core.admission.hello import ReceivedHello
+from zyre.core.membership.membership import Membership
+from zyre.core.own_addresses import is_loopback, is_reachable_address, without_scope
+from zyre.core.part import Component, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import ALIVE, READY
+from zyre.wire import zre
+
+__all__ = ["HeldHello", "TranslatedHellos"]
+
+#: Messages that a node also sends to a peer from which it has no answer.
+_NO_PROOF: Final = (zre.JOIN, zre.LEAVE)
+
+
+class HeldHello(NamedTuple):
+    greeting: ReceivedHello
+    messages: list[Sequence[bytes]]
+    """The messages that have followed the HELLO."""
+
+
+class TranslatedHellos(Component):
+    """Holds back the HELLO of a peer with a doubtful address."""
+
+    def __init__(self, shared: Shared, membership: Membership) -> None:
+        super().__init__(shared)
+        self._membership = membership
+        self._limits = shared.profile.config.limits
+
+    def holds(self, greeting: ReceivedHello, previous: PeerRecord | None, source: str, now: float) -> bool:
+        """Whether the sender of a HELLO must not enter yet."""
+        said, membership = greeting.hello_fields, self._membership
+        if not self._is_translated(greeting, source) or (said.is_answer and (previous is not None or said.answered)):
+            return False
+        is_taken = self._is_taken(greeting, source)
+        is_known = previous is not None and previous.state is READY and previous.circuit is None
+        if is_known and not is_taken:
+            return False
+        membership.detours.on_hidden(greeting, source, now)
+        if previous is not None and (previous.circuit is not None or previous.state is READY):
+            return True
+        if previous is None and is_taken:
+            return True
+        if (record := membership.answer_first(greeting, source, now)) is not None:
+            record.name, record.translated_from = said.name, source
+            if record.held is not None:
+                self._warn(record)
+            record.held = HeldHello(greeting, [])
+            self._delivery.send(record, zre.PING)
+        return True
+
+    def _warn(self, record: PeerRecord) -> None:
+        text = (
+            f"{record.name!r} reaches this node from {record.translated_from}, but gets nothing at its address "
+            f"{record.endpoint.host}. It may be behind a NAT: run 'zyre doctor' there"
+        )
+        self._delivery.warn(record, "unreachable", text)
+
+    def _is_translated(self, greeting: ReceivedHello, source: str) -> bool:
+        endpoint, locality = greeting.hello_fields.endpoint, self._own_hello.locality
+        if not source or source == endpoint.host or not is_reachable_address(endpoint.host) or locality is None:
+            return False
+        is_local = is_loopback(source) or without_scope(source) in locality.own_addresses
+        return not is_local and greeting.peer not in self._directory.listed
+
+    def _is_taken(self, greeting: ReceivedHello, source: str) -> bool:
+        """Whether the endpoint in a HELLO leads to this node, or to a healthy peer on another computer."""
+        endpoint = greeting.hello_fields.endpoint
+        holder = self._membership.holder_of(endpoint)
+        if holder is None or holder.peer == greeting.peer:
+            return self._own_hello.is_own(endpoint)
+        return holder.phase is ALIVE and holder.translated_from != source
+
+    def release(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> list[Sequence[bytes]]:
+        """Take a message of a peer whose HELLO is held. Returns the messages that the node must handle now."""
+        held = record.held
+        assert held is not None
+        message_id, _ = zre.unpack_header(frames[1])
+        if message_id == zre.GOODBYE:
+            self._membership.on_goodbye(record)
+        elif message_id not in _NO_PROOF:
+            record.held = None
+            self._membership.admit(held.greeting, record, now)
+            return [*held.messages, frames]
+        elif len(held.messages) < self._limits.groups and len(frames[1]) < self._limits.header_value:
+            held.messages.append(frames[:2])
+        return []

@@ -1,0 +1,1 @@
+"""The sockets of circuits; ``core.circuits.effects`` describes what they do."""

@@ -1,0 +1,136 @@
+"""An open door: the port for circuits, and the entrances by which this node's own links use them.
+
+libzmq cannot send a call before its own greeting. So each link through a circuit connects to an *entrance*, a port on
+loopback. Direct connections need none, so the messages of a program pass only the relays.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import socket
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import partial
+from queue import SimpleQueue
+from typing import Final
+
+from zyre.core.circuits.effects import DropCircuit, SetCircuit, TryPath
+from zyre.endpoint import Endpoint
+from zyre.engine.circuits.loop import SocketLoop, Tasks
+from zyre.engine.circuits.switchboard import Switchboard
+from zyre.engine.direct.streams import listen_tcp
+from zyre.wire.door import DIRECT, LENT, Call
+
+__all__ = ["Door"]
+
+#: Seconds within which libzmq connects to an entrance, or stops doing so after its socket was closed.
+_ZEROMQ_DELAY: Final = 0.05
+_ANY_HOST: Final = {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
+
+
+class Door:
+    """Listens at ``hosts``, on one of the ``ports`` if possible. Any thread may call the methods. Raises OSError."""
+
+    def __init__(
+        self, hosts: Sequence[str], ports: Sequence[int], inbox: int, on_direct: Callable[[socket.socket], object]
+    ) -> None:
+        listeners = listen_tcp(hosts, ports)
+        self.port: int = listeners[0].getsockname()[1]
+        self._hosts, self._on_direct = hosts, on_direct
+        self._loop = loop = SocketLoop()
+        self._board = Switchboard(loop, lambda: (_ANY_HOST.get(self._hosts[0], self._hosts[0]), inbox), self._deliver)
+        self._listening: Tasks = {}
+        self._entrances: dict[int, Tasks] = {}
+        self._lent: dict[tuple[str, int], SimpleQueue[socket.socket | None]] = {}
+        self._channels = itertools.count()
+        loop.call(self._serve, listeners, self._board.on_caller, self._listening)
+
+    def _serve(self, listeners: list[socket.socket], take: Callable[[socket.socket], object], tasks: Tasks) -> None:
+        for listener in map(self._loop.adopt, listeners):
+            self._loop.spawn(partial(self._loop.serve, listener, take), tasks, listener)
+
+    def follow(self, hosts: Sequence[str]) -> None:
+        """Listen at the node's new addresses, on the same port."""
+
+        async def run() -> None:
+            await _cancel(self._listening)
+            self._serve(listen_tcp(self._hosts, (self.port,)), self._board.on_caller, self._listening)
+
+        if hosts != self._hosts:
+            self._hosts = hosts
+            self._loop.call(self._loop.spawn, run)
+
+    def set(self, circuit: SetCircuit) -> None:
+        self._loop.call(self._board.set, circuit)
+
+    def drop(self, circuit: DropCircuit) -> None:
+        self._loop.call(self._loop.spawn, partial(self._board.drop, *circuit))
+
+    def try_path(self, path: TryPath, on_success: Callable[[], object]) -> None:
+        self._loop.call(self._board.try_path, path, on_success)
+
+    # -- connections of this node --------------------------------------------------------------------------------
+
+    def open_entrance(self, link: int, token: str) -> Endpoint:
+        """Return the endpoint at which a link enters a circuit. Raises OSError."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        endpoint, tasks = Endpoint("tcp", *listener.getsockname()), self._entrances.setdefault(link, {})
+        self._loop.call(self._serve, [listener], partial(self._board.on_own_link, token), tasks)
+        return endpoint
+
+    def close_entrance(self, link: int, linger: float) -> None:
+        """Keep the port while libzmq may still connect to it, or the link's messages could reach another peer."""
+        if (tasks := self._entrances.pop(link, None)) is not None:
+            self._loop.call(self._loop.spawn, partial(_cancel, tasks, linger + _ZEROMQ_DELAY))
+
+    def dial(self, token: str, channel: int, take: Callable[[socket.socket | None], object]) -> None:
+        """Connect to a channel at the other end of a circuit. ``take`` gets the connection, or None."""
+        self._loop.call(self._loop.spawn, partial(self._board.dial, token, channel, take))
+
+    @contextmanager
+    def lend(self, token: str) -> Iterator[tuple[int, SimpleQueue[socket.socket | None]]]:
+        """Open a channel for one connection from the other end of a circuit. Yields its number and a queue for it."""
+        channel, arrivals = LENT[next(self._channels) % len(LENT)], SimpleQueue[socket.socket | None]()
+        self._lent[token, channel] = arrivals
+        try:
+            yield channel, arrivals
+        finally:
+            self._lent.pop((token, channel), None)
+
+    def _deliver(self, call: Call, connection: socket.socket) -> None:
+        if call.channel == DIRECT:
+            self._on_direct(connection)
+        elif (arrivals := self._lent.pop((call.token, call.channel), None)) is not None:
+            arrivals.put(connection)
+        else:
+            connection.close()
+
+    # -- the end -------------------------------------------------------------------------------------------------
+
+    def close(self, linger: float = 0.0) -> None:
+        """End all connections, when this node's own have sent their last messages or after ``linger`` seconds."""
+
+        async def run() -> None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(linger):
+                    await asyncio.sleep(_ZEROMQ_DELAY)
+                    while self._board.outgoing:
+                        await asyncio.wait(self._board.outgoing)
+            self._loop.stop()
+
+        self._loop.call(self._loop.spawn, run)
+
+    def wait_closed(self, timeout: float) -> None:
+        self._loop.thread.join(timeout)
+
+    def abandon(self) -> None:
+        self._loop.abandon()
+
+
+async def _cancel(tasks: Tasks, delay: float = 0.0) -> None:
+    await asyncio.sleep(delay)
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        await asyncio.wait(tasks)

@@ -1,0 +1,141 @@
+"""The thread that serves the sockets of circuits, and the steps that it takes with them.
+
+It is not the engine's thread, so that forwarding neither waits for a node's lock nor delays its timers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import socket
+import threading
+import weakref
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Final, TypeAlias
+
+from zyre.engine.direct.streams import keep_alive
+from zyre.engine.network.dns_lookup import socket_address
+from zyre.engine.transport.descriptor_budget import budget
+from zyre.errors import DecodeError
+
+__all__ = ["OPENING", "SocketLoop", "Tasks"]
+
+#: Timeout in seconds for each step by which a connection is opened.
+OPENING: Final = 5.0
+#: Seconds until a listener is tried again after an error, such as a lack of descriptors.
+_AFTER_ERROR: Final = 0.1
+
+#: Tasks that end together, the oldest first.
+Tasks: TypeAlias = "dict[asyncio.Task[None], None]"
+
+_log = logging.getLogger("zyre")
+
+
+class SocketLoop:
+    """An event loop in a thread of its own. Other threads use only ``call``, ``adopt``, ``stop`` and ``abandon``."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.SelectorEventLoop()
+        self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+        self._tasks: Tasks = {}
+        self.thread = threading.Thread(target=self._run, name="zyre-circuits", daemon=True)
+        self.thread.start()
+
+    def _run(self) -> None:
+        with asyncio.Runner(loop_factory=lambda: self._loop):  # cancels all tasks at the end
+            self._loop.run_forever()
+        self.abandon()
+
+    def call(self, function: Callable[..., object], *arguments: object) -> None:
+        with suppress(RuntimeError):  # the loop has ended
+            self._loop.call_soon_threadsafe(function, *arguments)
+
+    def stop(self) -> None:
+        self.call(self._loop.stop)
+
+    def abandon(self) -> None:
+        """Close all sockets. In a forked process, this has no effect on those of the parent."""
+        for one in list(self._sockets):
+            one.close()
+
+    def adopt(self, one: socket.socket) -> socket.socket:
+        one.setblocking(False)
+        self._sockets.add(one)
+        return one
+
+    def spawn(
+        self, job: Callable[[], Awaitable[object]], group: Tasks | None = None, owns: socket.socket | None = None
+    ) -> asyncio.Task[None]:
+        """Run a job, and close the socket that it ``owns`` afterwards. A failed connection only ends the job."""
+
+        async def run() -> None:
+            try:
+                await job()
+            except (OSError, DecodeError) as error:
+                _log.debug("a connection of a circuit has failed: %r", error)
+
+        task, tasks = self._loop.create_task(run()), self._tasks if group is None else group
+        tasks[task] = None
+        task.add_done_callback(lambda _: tasks.pop(task, None))
+        if owns is not None:
+            task.add_done_callback(lambda _: owns.close())
+        return task
+
+    async def serve(self, listener: socket.socket, take: Callable[[socket.socket], object]) -> None:
+        """Pass each connection that a listener accepts to ``take``."""
+        while True:
+            await self.readable(listener)
+            try:
+                take(self._prepare(listener.accept()[0]))
+            except OSError:
+                await asyncio.sleep(_AFTER_ERROR)
+
+    async def readable(self, one: socket.socket) -> None:
+        ready = asyncio.Event()
+        self._loop.add_reader(one, ready.set)
+        try:
+            await ready.wait()
+        finally:
+            self._loop.remove_reader(one)
+
+    async def connect(self, host: str, port: int) -> socket.socket:
+        connection = self._prepare(socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET))
+        try:
+            async with asyncio.timeout(OPENING):
+                await self._loop.sock_connect(connection, socket_address(host, port))
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+    async def read(self, connection: socket.socket, size: int) -> bytes:
+        """Read exactly ``size`` bytes. Raises OSError."""
+        data = b""
+        async with asyncio.timeout(OPENING):
+            while len(data) < size:
+                if not (more := await self._loop.sock_recv(connection, size - len(data))):
+                    raise ConnectionResetError("the other side has closed the connection")
+                data += more
+        return data
+
+    def _prepare(self, connection: socket.socket) -> socket.socket:
+        with suppress(OSError):  # a connection that has ended already fails at its first use
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            keep_alive(connection)
+        return self.adopt(connection)
+
+    def take_over(self, connection: socket.socket) -> socket.socket:
+        """Return a connection as a new object, which stays open when the present job ends."""
+        return self.adopt(socket.socket(fileno=connection.detach()))
+
+    @staticmethod
+    @contextmanager
+    def descriptors(count: int, *, spare: bool) -> Iterator[None]:
+        """Reserve descriptors; with ``spare``, only if the process has plenty. Raises OSError."""
+        if not (budget.take_spare if spare else budget.take)(count):
+            raise OSError("too few descriptors are left")
+        try:
+            yield
+        finally:
+            budget.give(count)

@@ -1,0 +1,179 @@
+"""Leads each connection of a circuit to the next door, or to this node. Everything here runs in the loop's thread."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from zyre.core.circuits.effects import Hop, SetCircuit, TryPath
+from zyre.engine.circuits.loop import OPENING, SocketLoop, Tasks
+from zyre.engine.circuits.pump import Pump
+from zyre.wire.door import CALL_SIZE, INBOX, Call, Purpose, decode_call, encode_call, trial_words
+
+__all__ = ["Switchboard"]
+
+#: Largest number of connections that have not named their circuit yet. Beyond it, the oldest one is closed.
+_MOST_STRANGERS: Final = 64
+#: Largest number of connections through one circuit. Files may take only half of them.
+_MOST_CONNECTIONS: Final = 24
+#: Largest number of paths that are being tried at a time.
+_MOST_TRIALS: Final = 128
+#: Seconds until a standby connection is replaced after it has failed.
+_STANDBY_PAUSE: Final = 0.25
+
+
+class _Line:
+    """The connections of one circuit."""
+
+    def __init__(self, circuit: SetCircuit) -> None:
+        self.token = circuit.token
+        self.hops = {Purpose.BACK: circuit.back, Purpose.FORTH: circuit.forth}
+        self.is_last = circuit.forth is None
+        self.is_end = self.is_last or circuit.back is None
+        self.question, self.answer = trial_words(self.token, of_last=self.is_last)
+        self.tasks: Tasks = {}
+        self.standby: asyncio.Queue[socket.socket] = asyncio.Queue()
+        self.callers: dict[Purpose, str] = {}
+        """The address of the first caller for each purpose. Others may only have overheard the token."""
+
+    def clear_standby(self) -> None:
+        while not self.standby.empty():
+            self.standby.get_nowait().close()
+
+
+class Switchboard:
+    """``inbox()`` returns the address and port of the node's ZeroMQ socket. ``deliver`` takes the connections for the
+    node's other channels."""
+
+    def __init__(
+        self, loop: SocketLoop, inbox: Callable[[], tuple[str, int]], deliver: Callable[[Call, socket.socket], object]
+    ) -> None:
+        self._loop, self._inbox, self._deliver = loop, inbox, deliver
+        self._pump = Pump()
+        self._lines: dict[str, _Line] = {}
+        self._strangers: Tasks = {}
+        self._trials: Tasks = {}
+        self.outgoing: Tasks = {}
+        """The tasks that carry this node's own messages."""
+
+    def set(self, circuit: SetCircuit) -> None:
+        if circuit.token not in self._lines:
+            line = self._lines[circuit.token] = _Line(circuit)
+            if circuit.stands_by and circuit.back is not None:
+                self._loop.spawn(partial(self._stand_by, circuit.token, circuit.back), line.tasks)
+
+    async def drop(self, token: str, linger: float) -> None:
+        await asyncio.sleep(linger)
+        if (line := self._lines.pop(token, None)) is not None:
+            line.clear_standby()
+            for task in line.tasks:
+                task.cancel()
+
+    def _line(self, token: str) -> _Line:
+        if token not in self._lines:
+            raise ConnectionRefusedError("the circuit is unknown")
+        return self._lines[token]
+
+    # -- connections of others -----------------------------------------------------------------------------------
+
+    def on_caller(self, connection: socket.socket) -> None:
+        if len(self._strangers) >= _MOST_STRANGERS:
+            del self._strangers[oldest := next(iter(self._strangers))]
+            oldest.cancel()
+        self._loop.spawn(partial(self._answer, connection), self._strangers, connection)
+
+    async def _answer(self, connection: socket.socket) -> None:
+        call = decode_call(await self._loop.read(connection, CALL_SIZE))
+        if call.purpose is Purpose.TRIAL:
+            asked = (line for line in self._lines.values() if line.is_end and line.question == call.token)
+            connection.send(next((line.answer for line in asked), b""))
+            return
+        line, caller = self._line(call.token), connection.getpeername()[0]
+        if line.callers.setdefault(call.purpose, caller) != caller:
+            raise ConnectionRefusedError("the token belongs to another computer")
+        if call.purpose is Purpose.STANDBY:
+            line.clear_standby()
+            line.standby.put_nowait(self._loop.take_over(connection))
+        elif line.hops[call.purpose] is None and call.channel != INBOX:
+            self._deliver(call, socket.socket(fileno=connection.detach()))
+        else:
+            self._forward(line, call, self._loop.take_over(connection))
+
+    def _forward(self, line: _Line, call: Call, connection: socket.socket) -> asyncio.Task[None]:
+        is_extra = call.channel != INBOX
+        is_full = len(line.tasks) >= (_MOST_CONNECTIONS // 2 if is_extra else _MOST_CONNECTIONS)
+
+        async def run() -> None:
+            if is_full:
+                raise ConnectionRefusedError("the circuit has too many connections")
+            with self._loop.descriptors(2, spare=is_extra), await self._onward(call) as onward:
+                await self._pump.join(connection, onward)
+
+        return self._loop.spawn(run, line.tasks, connection)
+
+    async def _onward(self, call: Call) -> socket.socket:
+        hop = self._line(call.token).hops[call.purpose]
+        return await (self._loop.connect(*self._inbox()) if hop is None else self._call(hop, call))
+
+    async def _call(self, hop: Hop, call: Call) -> socket.socket:
+        if hop.standby:
+            async with asyncio.timeout(OPENING):
+                connection = await self._line(hop.standby).standby.get()
+        else:
+            connection = await self._loop.connect(hop.host, hop.port)
+        with suppress(OSError):  # the connection's user notices its end
+            connection.send(encode_call(call))
+        return connection
+
+    async def _stand_by(self, token: str, door: Hop) -> None:
+        while True:
+            try:
+                with await self._call(door, Call(Purpose.STANDBY, token)) as connection:
+                    await self._loop.readable(connection)
+                    if not connection.recv(1, socket.MSG_PEEK):
+                        raise ConnectionResetError
+                    self.on_caller(self._loop.take_over(connection))
+            except OSError:
+                await asyncio.sleep(_STANDBY_PAUSE)
+
+    # -- connections of this node --------------------------------------------------------------------------------
+
+    def _outward(self, token: str, channel: int) -> Call:
+        return Call(Purpose.BACK if self._line(token).is_last else Purpose.FORTH, token, channel)
+
+    def on_own_link(self, token: str, connection: socket.socket) -> None:
+        """Lead a ZeroMQ connection of this node to the other end of a circuit."""
+        if token not in self._lines:
+            connection.close()
+            return
+        task = self._forward(self._lines[token], self._outward(token, INBOX), connection)
+        self.outgoing[task] = None
+        task.add_done_callback(self.outgoing.pop)
+
+    async def dial(self, token: str, channel: int, take: Callable[[socket.socket | None], object]) -> None:
+        """Connect to a channel at the other end of a circuit. ``take`` gets the connection, or None."""
+        connection = None
+        try:
+            connection = socket.socket(fileno=(await self._onward(self._outward(token, channel))).detach())
+        finally:
+            take(connection)
+
+    def try_path(self, path: TryPath, on_success: Callable[[], object]) -> None:
+        async def run() -> None:
+            question, answer = trial_words(path.token, of_last=not self._line(path.token).is_last)
+            with await self._call(Hop(path.host, path.door), Call(Purpose.TRIAL, question)) as door:
+                if await self._loop.read(door, len(answer)) != answer:
+                    return
+            if path.port:
+                with await self._loop.connect(path.host, path.port) as inbox:
+                    await self._loop.read(inbox, 1)
+            on_success()
+
+        if len(self._trials) >= _MOST_TRIALS:
+            del self._trials[oldest := next(iter(self._trials))]
+            oldest.cancel()
+        self._loop.spawn(run, self._trials)
