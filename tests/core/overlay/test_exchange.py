@@ -5,7 +5,9 @@ import pytest
 from tests.core.overlay.rig import Neighbour, alive, lost
 from zyre.core.overlay.entry import notice
 from zyre.core.overlay.exchange import Round
+from zyre.core.own_addresses import Interface, Locality
 from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
 from zyre.wire.roster import CHOSEN, PARENT, QUIET, STATUS, WANTS_WHOLE, WHOLE, State, decode_member
 
 
@@ -94,8 +96,10 @@ def test_the_own_entry_stays_when_it_comes_back_or_the_address_is_the_same(rig, 
     assert rig.exchange.own_entry() is own
 
 
-def test_a_new_address_is_published_unless_it_is_loopback(rig, peer):
-    for told, published in (("10.0.1.1", "10.0.1.1"), ("127.0.0.1", "10.0.0.1")):
+def test_a_new_address_is_published_unless_it_is_loopback_or_gone(rig, peer):
+    interfaces = (Interface("eth0", "10.0.0.1", 24), Interface("eth1", "10.0.1.1", 24), Interface("lo", "127.0.0.1", 8))
+    rig.exchange._own_hello.move(Locality(Endpoint.parse("tcp://*:49152"), interfaces))
+    for told, published in (("10.0.1.1", "10.0.1.1"), ("127.0.0.1", "10.0.0.1"), ("10.0.9.1", "10.0.0.1")):
         peer.record.told_endpoint = f"tcp://{told}:49152"
         rig.overlay.on_moved(rig.now)
         assert rig.exchange.own_entry().endpoint.host == published

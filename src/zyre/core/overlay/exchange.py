@@ -25,7 +25,7 @@ from zyre.core.overlay.entry import Entry, entries_of, entry_of, notice
 from zyre.core.overlay.isolation import Isolation
 from zyre.core.overlay.link import Link
 from zyre.core.overlay.table import Table
-from zyre.core.own_addresses import is_link_local, is_loopback
+from zyre.core.own_addresses import Locality, is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
@@ -84,6 +84,8 @@ class Exchange(Component):
         self._version = shared.profile.incarnation
         self._published = (-1, "")
         """The version of the groups and headers, and the endpoint, in the own entry."""
+        self._is_guess = False
+        """Whether no peer on another computer has used that endpoint yet."""
         self._busy_since = self._changed_at = self._synchronised_at = self._round_at = self._published_at = -NEVER
         self._round_due = NEVER
 
@@ -114,15 +116,24 @@ class Exchange(Component):
         self.send(link, self._connections.now)
 
     def _endpoint(self) -> str:
-        """The endpoint that most peers were told. Loopback and link-local addresses serve only if there is no other.
-        In a secured cluster, the public key follows."""
+        """The endpoint that most peers on other computers were told, or without such peers the best one of this
+        computer. In a secured cluster, the public key follows."""
         locality = self._own_hello.locality
         assert locality is not None
-        told = Counter([link.record.told_endpoint for link in self._connections.links.values()])
-        hosts = ((text, Endpoint.parse(text).host) for text, _ in told.most_common())
-        remote = (text for text, host in hosts if not is_loopback(host) and not is_link_local(host))
-        endpoint, key = next(remote, locality.endpoint), self._own_hello.headers.get(PUBLIC_KEY_HEADER)
+        endpoint, key = locality.told_to_all or self._choose(locality), self._own_hello.headers.get(PUBLIC_KEY_HEADER)
         return f"{endpoint}|{key}" if key else endpoint
+
+    def _choose(self, locality: Locality) -> str:
+        """Peers on this computer do not count, and those in its containers only if there are no others: they reach
+        addresses that nobody else does."""
+        records = (link.record for link in self._connections.links.values())
+        told = Counter(one.told_endpoint for one in records if one.endpoint.host not in locality.own_addresses)
+        hosts = {text: Endpoint.parse(text).host for text, _ in told.most_common()}
+        valid = [text for text, host in hosts.items() if is_reachable_address(host) and locality.listens_at(host)]
+        inner = {one.address for one in locality.interfaces if one.kind == "containers"}
+        outer = [text for text in valid if hosts[text] not in inner]
+        self._is_guess = not outer
+        return (*outer, *valid, locality.endpoint)[0]
 
     def on_moved(self, now: float) -> None:
         if self._own is not None and self._endpoint() != self._published[1]:
@@ -174,6 +185,8 @@ class Exchange(Component):
 
     def send_due(self, now: float, silence: float) -> None:
         """Send STATUS to the neighbours that need it now, or that got none for ``silence`` seconds."""
+        if self._is_guess and silence < NEVER:
+            self.on_moved(now)
         self._keep_own_entry_valid(now)
         self._find_parent(now)
         waiting, overdue = [], now - silence
