@@ -13,7 +13,7 @@ MAY_LIST = {
     "cli.start.web.command": "looks for names to correct a typing error, and opens nothing",
     "compute.scratch": "its own temporary folders",
     "compute.worker_process": "/proc",
-    "engine.network.interfaces": "/sys",
+    "engine.network.interface_kinds": "/sys",
     "engine.transport.descriptor_budget": "/dev/fd",
     "engine.transport.tcp_options": "/proc",
     "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",

@@ -14,6 +14,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import zyre
 from zyre.calls.values import Request
@@ -32,7 +33,9 @@ from zyre.compute.child_processes import Child
 from zyre.compute.find_scheduler import KEY_SERVICE
 from zyre.compute.scratch import Scratch
 from zyre.config import peer_ports
+from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
+from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected
 from zyre.identity import PeerId
 from zyre.support.plain_text import counted
 
@@ -119,7 +122,8 @@ class Machine:
         self._news: list[News] = []
         self._scratch = Scratch()
         self._workers: list[Child] = []
-        self._working: set[Child] = set()
+        self._working: dict[Child, str] = {}
+        """The workers that have a scheduler, with their addresses."""
         self._told: Scheduler | None = None
         """The scheduler for which this machine works, according to the latest message to the user."""
         self._order: dict[str, Any] = {"op": "rest"}
@@ -196,6 +200,8 @@ class Machine:
                 self._on_report(source, report)
             elif isinstance(source, zyre.Exit) and self._own is not None and self._scheduler is not None:
                 self._scheduler.order("gone", node=_tag(source.peer))
+            elif isinstance(source, zyre.NetworkChanged):
+                self._follow_address()
             elif isinstance(source, zyre.Refused):
                 sentence = f"a node at {source.address} was refused: {source.explanation}"
                 self._tell("refused", sentence, address=source.address, reason=source.code)
@@ -255,15 +261,15 @@ class Machine:
         if event == "warm":
             worker.order(**self._order)
         elif event == "ended":
-            self._working.discard(worker)
+            self._working.pop(worker, None)
             self._workers[self._workers.index(worker)] = self._start("worker")
         elif event == "working":
-            self._working.add(worker)
+            self._working[worker] = report["address"]
             if len(self._working) == len(self._workers) and self._chosen not in (None, self._told):
                 self._told = self._chosen
                 self._tell_work(self._chosen)
         elif event == "idle":
-            self._working.discard(worker)
+            self._working.pop(worker, None)
         elif event == "refused":
             self._tell_once("refused", f"a worker cannot start: {report['reason']}")
         elif event in ("memory", "paused"):
@@ -305,6 +311,26 @@ class Machine:
             self._tell("waiting", "waits for a machine that schedules; run zyre dask there without --no-scheduler")
         self._waits = chosen is None and self._wake_at is None
         self._judge_versions(peers)
+
+    def _follow_address(self) -> None:
+        """Replace the processes whose address other machines cannot reach any more, because Dask keeps an address for
+        life. Without any network, they stay: the former address may come back."""
+        host = self._node._real_host("zyre dask")
+        try:
+            present = selected(host.transport.selection, list_interfaces())
+        except zyre.NetworkError:
+            return
+        useful = ("lan", "vpn") if self._settings.host_only else ("lan",)
+        networks = [one for one in present if one.kind in useful and not (one.is_loopback or one.is_ipv6)]
+        if host.scope == "host" or host.config.advertise or not any(has_carrier(one.name) for one in networks):
+            return
+        outer = {one.address for one in networks}
+        if self._own is not None and self._scheduler is not None and _is_ipv4_beyond(self._own.address, outer):
+            self._tell("restarted", "the scheduler starts again, because this machine has a new address")
+            self._scheduler.kill()
+        for worker, address in self._working.items():
+            if _is_ipv4_beyond(address, {one.address for one in present}):
+                worker.kill()
 
     def _stand(self, announced: list[Scheduler]) -> None:
         """Stand for election as the machine that schedules, unless this node could replace one that already does.
@@ -471,6 +497,12 @@ class Machine:
 def _tag(node: PeerId) -> str:
     """The part of a worker's name that identifies its machine."""
     return node[:12].lower()
+
+
+def _is_ipv4_beyond(address: str, hosts: set[str]) -> bool:
+    """Whether an address of Dask has an IPv4 address other than ``hosts``."""
+    host = urlsplit(address).hostname or ""
+    return is_address(host) and ":" not in host and host not in hosts
 
 
 def _is_over(deadline: float | None) -> bool:

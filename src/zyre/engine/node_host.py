@@ -116,7 +116,7 @@ class NodeHost(Host):
         known_peers: Callable[[Host], KnownPeers] | None = None,
         kept_identity: KeptIdentity | None = None,
     ) -> None:
-        config = profile.config
+        config = self.config = profile.config
         self.endpoint, self.protection = "", protection
         self.machine = NodeMachine(profile)
         self._limits = config.limits

@@ -18,7 +18,8 @@ from functools import partial
 from http.client import HTTPException
 from typing import Any, Final
 
-from zyre.engine.network.interfaces import Selection, choose_interfaces
+from zyre.core.own_addresses import is_loopback, ranked
+from zyre.engine.network.interfaces import Selection, choose_interfaces, selection_words, without_carrier
 from zyre.errors import AddressInUse, DecodeError, InvalidConfig, InvalidPeer, NetworkError
 from zyre.files.source import FixedSource
 from zyre.localsend.certificate import Identity
@@ -105,7 +106,7 @@ class Device(Background):
             self._identity = Identity(certificate) if encrypted else None
             if self._identity:
                 stack.callback(self._identity.close)
-            self._server = self._listen(allowed[0] if allowed and len(allowed) == 1 else "", port)
+            self._server = self._listen(self._lasting_address(allowed or ()), port)
             stack.callback(self._server.close)
             self._server.addresses = allowed
             self._multicast = Multicast(PORT, addresses)
@@ -124,7 +125,13 @@ class Device(Background):
         addresses are allowed."""
         interfaces, is_restricted = choose_interfaces(self._interface)
         allowed = tuple(one.address for one in interfaces) if is_restricted else None
-        return tuple(one.address for one in interfaces if not one.is_ipv6), allowed
+        best_first = ranked(interfaces, without_carrier(interfaces))
+        return tuple(one.address for one in best_first if not one.is_ipv6), allowed
+
+    def _lasting_address(self, allowed: tuple[str, ...]) -> str:
+        """Return the only allowed address if it cannot change, otherwise an empty text."""
+        is_lasting = len(allowed) == 1 and (is_loopback(allowed[0]) or allowed == selection_words(self._interface))
+        return allowed[0] if is_lasting else ""
 
     def _listen(self, address: str, port: int) -> HttpServer:
         routes: dict[tuple[str, str], Route] = {
@@ -311,6 +318,11 @@ class Device(Background):
         """
         self._sharing = Sharing(FixedSource(paths), lambda: self._own, self._check_pin)
         self._own = replace(self._own, shares=True)
+        return self.url
+
+    @property
+    def url(self) -> str:
+        """The address for browsers. It follows the address of this computer."""
         return f"{'https' if self._own.encrypted else 'http'}://{self._multicast.addresses[0]}:{self.port}"
 
     # -- requests of other devices -----------------------------------------------------------------------------------
@@ -420,7 +432,7 @@ class Device(Background):
             addresses, allowed = self._addresses()
         except NetworkError:  # no interface is up now
             return False
-        if addresses == self._multicast.addresses:
+        if not addresses or addresses == self._multicast.addresses:
             return False
         self._multicast.use(addresses)
         self._server.addresses = allowed

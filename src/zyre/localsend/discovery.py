@@ -44,9 +44,8 @@ class Multicast:
         for address in self.addresses:
             if address not in wanted:
                 self._change_membership(socket.IP_DROP_MEMBERSHIP, address)
-        for address in wanted:
-            if address not in self.addresses:
-                self._change_membership(socket.IP_ADD_MEMBERSHIP, address)
+        for address in wanted:  # also known ones: all addresses of an interface share one membership
+            self._change_membership(socket.IP_ADD_MEMBERSHIP, address)
         self.addresses = wanted
 
     def _change_membership(self, option: int, address: str) -> None:

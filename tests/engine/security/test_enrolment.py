@@ -40,7 +40,7 @@ def run(invitation, guest, timeout=PATIENCE):
     async def both():
         port = unused_port()
         tcp = await invitation.listen(port)
-        waiting = asyncio.create_task(invitation.wait(HERE, port, timeout))
+        waiting = asyncio.create_task(invitation.wait(lambda: HERE, port, timeout))
         await asyncio.sleep(0)
         outcome = await asyncio.gather(guest("10.77.0.1", tcp), return_exceptions=True)
         return (await asyncio.gather(waiting, return_exceptions=True))[0], outcome[0]
@@ -192,7 +192,7 @@ def test_an_invitation_is_found_by_its_number(lab):
     async def find():
         port = unused_port()
         tcp = await invitation.listen(port)
-        waiting = asyncio.create_task(invitation.wait(HERE, port, 2 * PATIENCE))
+        waiting = asyncio.create_task(invitation.wait(lambda: HERE, port, 2 * PATIENCE))
         found = await find_invitation(invitation.number, port, PATIENCE)
         with pytest.raises(EnrolmentFailed, match="--host"):
             await find_invitation(invitation.number % 99 + 1, port, 0.01)
@@ -250,7 +250,7 @@ async def test_an_invitation_is_found_by_its_number_among_other_broadcasts(lab, 
     finding = asyncio.create_task(find_invitation(int(invitation.code.partition("-")[0]), port, PATIENCE))
     await asyncio.sleep(0)
     inviting._broadcast(HERE[0], b"something else", port)
-    waiting = asyncio.create_task(invitation.wait(HERE, port, PATIENCE))
+    waiting = asyncio.create_task(invitation.wait(lambda: HERE, port, PATIENCE))
     assert await finding == ("10.77.0.1", tcp)
     waiting.cancel()
     await asyncio.gather(waiting, return_exceptions=True)

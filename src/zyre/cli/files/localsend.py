@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import os
 import time
 from functools import partial
 from pathlib import Path
 from shlex import quote
+from typing import Final
 
 import click
 
@@ -21,6 +23,9 @@ from zyre.errors import IdentityInUse, InvalidPeer
 from zyre.localsend import Device, Offer, RemoteDevice
 
 __all__ = ["localsend"]
+
+#: Seconds between two checks whether this computer has a new address.
+_LOOK: Final = 0.5
 
 
 #: File with the identity of this computer, so that apps recognize it the next time.
@@ -173,6 +178,10 @@ def share(
 ) -> None:
     """Let browsers on the network download files, until Ctrl-C. Uses HTTP without encryption."""
     with _open(name, interface, True, pin) as device:
-        address = device.share(*paths)
-        make_output(as_json).result("shared", f"open {address} in a browser", address=address)
-        sleep_until(deadline_after(seconds))
+        device.share(*paths)
+        shown, deadline = "", deadline_after(seconds) or math.inf
+        while not shown or time.monotonic() < deadline:
+            if shown != device.url:
+                shown = device.url
+                make_output(as_json).result("shared", f"open {shown} in a browser", address=shown)
+            sleep_until(min(deadline, time.monotonic() + _LOOK))

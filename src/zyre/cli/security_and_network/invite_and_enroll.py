@@ -21,7 +21,7 @@ from zyre.cli.security_and_network.authority import (
 from zyre.config import DISCOVERY_PORT
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
-from zyre.engine.network.interfaces import choose_interfaces
+from zyre.engine.network.interfaces import choose_interfaces, connected_interfaces
 from zyre.engine.security.authority import Authority, check_member_name
 from zyre.engine.security.enrolling import enroll as become_member
 from zyre.engine.security.enrolling import find_invitation
@@ -63,9 +63,9 @@ def invite(
     authority = Authority(directory)
     if name is not None:
         check_member_name(name)
-    interfaces, _ = choose_interfaces(interface)
+    choose_interfaces(interface)  # refuses a misspelt name
     invitation = Invitation(authority, name=name, days=days, renew=renew, metadata=permissions(groups))
-    certificate = asyncio.run(_invite(invitation, interfaces, port, timeout, output))
+    certificate = asyncio.run(_invite(invitation, interface, port, timeout, output))
     member = certificate.metadata[NAME]
     output.result(
         "enrolled",
@@ -77,18 +77,30 @@ def invite(
 
 
 async def _invite(
-    invitation: Invitation, interfaces: tuple[Interface, ...], port: int, timeout: float, output: Output
+    invitation: Invitation, interface: str | None, port: int, timeout: float, output: Output
 ) -> Certificate:
     tcp = await invitation.listen(port)
-    addresses = [face.address for face in interfaces if not face.address.startswith("fe80")]
-    address = min(addresses, key=lambda address: address.startswith("127."), default="HOST")  # loopback comes last
+    shown = ""
+
+    def look() -> tuple[Interface, ...]:
+        nonlocal shown
+        interfaces = connected_interfaces(interface)
+        if shown != (address := interfaces[0].address if interfaces else "HOST"):
+            shown = address
+            _show(invitation, address, tcp, output)
+        return interfaces
+
+    look()
+    return await invitation.wait(look, port, timeout)
+
+
+def _show(invitation: Invitation, address: str, tcp: int, output: Output) -> None:
     lines = (
         f"code: {invitation.code}",
         "on the other machine, run 'zyre enroll' and enter the code; if it does not "
         f"find this machine, run 'zyre enroll --host {address}:{tcp}'",
     )
     output.result("invitation", safe_join(lines), code=invitation.code, host=f"{address}:{tcp}")
-    return await invitation.wait(interfaces, port, timeout)
 
 
 @click.command(context_settings={"allow_extra_args": True})

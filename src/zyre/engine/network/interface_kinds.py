@@ -8,13 +8,21 @@ import socket
 import struct
 import sys
 from array import array
-from contextlib import suppress
 from itertools import islice
 from typing import Final, NamedTuple
 
 from zyre.core.own_addresses import InterfaceKind
 
-__all__ = ["DefaultRoute", "default_routes", "has_carrier", "is_empty_bridge", "is_internal", "is_up", "kind_of"]
+__all__ = [
+    "DefaultRoute",
+    "bridge_of",
+    "default_routes",
+    "has_carrier",
+    "is_empty_bridge",
+    "is_internal",
+    "is_up",
+    "kind_of",
+]
 
 #: Folder in which Linux describes each interface, and the file with its IPv4 routes.
 _SYSTEM: Final = "/sys/class/net"
@@ -103,12 +111,19 @@ def is_empty_bridge(name: str) -> bool:
         return False
 
 
+def bridge_of(name: str) -> str:
+    """The virtual switch to which an interface belongs, or else the interface itself."""
+    try:
+        return os.path.basename(os.readlink(f"{_SYSTEM}/{name}/brport/bridge"))
+    except OSError:
+        return name
+
+
 def is_internal(name: str) -> bool:
     """Whether an interface leads only to containers and virtual machines of this computer: it is a virtual switch such
     as docker0, or belongs to one. False if the system cannot tell.
     """
-    with suppress(OSError):
-        name = os.path.basename(os.readlink(f"{_SYSTEM}/{name}/brport/bridge"))
+    name = bridge_of(name)
     try:
         parts = [part for port in os.listdir(f"{_SYSTEM}/{name}/brif") for part in os.listdir(f"{_SYSTEM}/{port}")]
     except OSError:

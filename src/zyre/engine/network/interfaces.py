@@ -16,12 +16,14 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cache
 from typing import Final, TypeAlias
 
 import ifaddr
 
 from zyre.core.own_addresses import Interface, InterfaceKind, is_link_local, ranked
 from zyre.engine.network.interface_kinds import (
+    bridge_of,
     default_routes,
     has_carrier,
     is_empty_bridge,
@@ -42,6 +44,7 @@ __all__ = [
     "beacon_interfaces",
     "choose_interfaces",
     "choose_within",
+    "connected_interfaces",
     "consider_interfaces",
     "has_carrier",
     "is_awaited",
@@ -49,7 +52,9 @@ __all__ = [
     "is_internal",
     "is_up",
     "list_interfaces",
+    "selected",
     "selection_words",
+    "selects_loopback",
     "without_carrier",
 ]
 
@@ -119,15 +124,15 @@ def list_interfaces() -> tuple[Interface, ...]:
         adapters = ifaddr.get_adapters()
     except OSError as error:
         raise NetworkError(_why_unlisted(error)) from error
-    found = [interface for adapter in adapters for interface in _interfaces_of(adapter)]
+    kinds = cache(kind_of)  # a switch is examined once, not for each of its hundreds of containers
+    found = [interface for adapter in adapters for interface in _interfaces_of(adapter, kinds)]
     return ranked(_by_default_route(found))
 
 
-def _interfaces_of(adapter: ifaddr.Adapter) -> Iterator[Interface]:
-    kind = None
+def _interfaces_of(adapter: ifaddr.Adapter, kinds: Callable[[str, str], InterfaceKind]) -> Iterator[Interface]:
     for ip in adapter.ips:
         name = _name_of(adapter, ip)
-        kind = kind or kind_of(name, adapter.nice_name)
+        kind = kinds(bridge_of(name), adapter.nice_name if sys.platform == "win32" else "")
         if (interface := _interface(name, ip.ip, ip.network_prefix, kind)) is not None:
             yield interface
 
@@ -263,6 +268,29 @@ def consider_interfaces(
 
     everything = list_interfaces() if available is None else available
     return tuple(InterfaceChoice(interface, why(interface)) for interface in everything)
+
+
+def selected(wanted: Selection, available: Iterable[Interface]) -> tuple[Interface, ...]:
+    """Return those of the ``available`` interfaces that the user permits. Raises InvalidConfig."""
+    unwanted = (ChoiceReason.EXCLUDED, ChoiceReason.NOT_CHOSEN)
+    considered = consider_interfaces(wanted, available, lambda name: True)
+    return tuple(one.interface for one in considered if one.why not in unwanted)
+
+
+def connected_interfaces(wanted: Selection) -> tuple[Interface, ...]:
+    """Return the IPv4 addresses at which this computer can be reached now, the best one first. Callers that show an
+    address to people ask again from time to time. Raises NetworkError, InvalidConfig."""
+    return selected(wanted, (one for one in list_interfaces() if not one.is_ipv6 and has_carrier(one.name)))
+
+
+def selects_loopback(wanted: Selection) -> bool:
+    """Whether the user has selected nothing but loopback. Raises NetworkError, InvalidConfig."""
+    chosen = [word for word in selection_words(wanted) if not word.startswith("!")]
+    if not chosen or _ANY in chosen:
+        return False
+    present = [one for one in list_interfaces() if not one.is_ipv6]
+    matches = [[one for one in present if _matches(word, one)] for word in chosen]
+    return all(found and all(one.is_loopback for one in found) for found in matches)
 
 
 def choose_within(scope: str, wanted: Selection) -> tuple[tuple[Interface, ...], bool]:

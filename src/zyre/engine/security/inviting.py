@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import socket
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from zyre.config import peer_ports
@@ -81,10 +81,12 @@ class Invitation:
             return self._port
         raise NetworkError("there is no TCP port at which an invitation could listen")
 
-    async def wait(self, interfaces: tuple[Interface, ...], discovery_port: int, timeout: float) -> Certificate:
+    async def wait(
+        self, interfaces: Callable[[], Iterable[Interface]], discovery_port: int, timeout: float
+    ) -> Certificate:
         """Wait until a computer has become a member. Returns its certificate. Raises EnrolmentFailed after a timeout,
         after too many wrong codes, or if the computer does not confirm that it has stored the certificate. Raises
-        OSError if the certificate cannot be stored here.
+        OSError if the certificate cannot be stored here. ``interfaces`` is called before each announcement.
         """
         self._outcome = asyncio.get_running_loop().create_future()
         announcing = asyncio.create_task(self._announce(interfaces, discovery_port))
@@ -101,10 +103,10 @@ class Invitation:
         if self._server is not None:
             self._server.close()
 
-    async def _announce(self, interfaces: tuple[Interface, ...], discovery_port: int) -> None:
+    async def _announce(self, interfaces: Callable[[], Iterable[Interface]], discovery_port: int) -> None:
         datagram = encode_announcement(self.number, self._port)
         while True:
-            for interface in interfaces:
+            for interface in interfaces():
                 if interface.broadcast:
                     _broadcast(interface, datagram, discovery_port)
             await asyncio.sleep(_EVERY)
