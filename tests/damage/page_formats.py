@@ -33,6 +33,13 @@ def links(folder):
         return {"guest": store.guest_key, "host": store.host_key}
 
 
+def site_name(folder):
+    from zyre.web.site.local_name import LocalName, Naming
+
+    with LocalName(Naming("quiz", "", folder)) as name:
+        return {"name": name.host}
+
+
 def ended_links(folder, key="present"):
     from zyre.web.access.link_history import links_in_use
 
@@ -106,6 +113,7 @@ Household = partial(Format, "household", may_refuse=True, needs="starlette")
 FORMATS = [
     Site(links, links, ("zyre-links.secret",), is_renewed=True),
     Site(replace_links, ended_links, ("zyre-history.secret",), touched(70), part="history"),
+    Site(site_name, site_name, (".names/*.name",), is_renewed=True, part="name"),
     ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),
     ReadyPage(partial(door, new_guests=guests), door, ("door.page/*.door",), touched(100), part="door"),

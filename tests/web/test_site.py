@@ -27,7 +27,6 @@ from tests.web.page_client import PageClient, welcome
 from zyre.cli import cli
 from zyre.cli.start.web.run import show_codes
 from zyre.web import WebLimits, serve
-from zyre.web.site.addresses import link_hosts
 from zyre.web.site.app import PAGES
 
 MIA = "1" * 32
@@ -330,4 +329,5 @@ def test_the_link_is_an_address_and_its_host_learns_that_it_is_not_encrypted(nod
 
 @pytest.mark.lan
 def test_a_site_has_a_link_for_each_ipv4_address_and_that_of_its_node_first():
-    assert link_hosts(SimpleNamespace(endpoint="tcp://10.77.1.1:5671"), "0.0.0.0") == ["10.77.1.1", "10.77.0.1"]
+    with zyre.Node(interface="vb", port=0) as node, serve(node) as site:
+        assert [urlsplit(url).hostname for url in site.urls] == ["10.77.1.1", "10.77.0.1"]

@@ -59,6 +59,12 @@ class Directory(ServiceMachine):
         for peer in self._peers:
             self._tell(peer, site)
 
+    def move(self, site: ServedSite, places: tuple[str, ...], named_places: tuple[str, ...]) -> None:
+        """Replace the addresses of a site, also before it is open."""
+        site.places, site.named_places = places, named_places
+        if self._sites.get(site.name) is site:
+            self.open(site)
+
     def close(self, site: ServedSite) -> None:
         """Tell all peers that this node does not serve a site any more."""
         if self._sites.get(site.name) is site:
@@ -86,7 +92,8 @@ class Directory(ServiceMachine):
 
     def _tell(self, peer: PeerId, site: ServedSite) -> None:
         known, neighbour = self._peers[peer], site.neighbours.get(peer)
-        record: dict[str, Any] = {"site": site.name, "places": site.places, "nonce": known.nonce, "invitations": []}
+        places = (*site.places, *site.named_places)
+        record: dict[str, Any] = {"site": site.name, "places": places, "nonce": known.nonce, "invitations": []}
         if neighbour is not None and neighbour.is_earlier:
             record["invitations"] = site.invitations_for(neighbour) if peer in site.others else []
         elif neighbour is not None:

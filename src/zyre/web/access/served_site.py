@@ -40,6 +40,8 @@ class ServedSite:
         self.name, self.invitations, self.ties, self.history = name, invitations, ties, history
         self.places = tuple(places)
         """Addresses at which this node serves the site, such as ``http://192.168.1.20:8080``."""
+        self.named_places: tuple[str, ...] = ()
+        """The address with the site's name, if it has one. Other nodes must admit pages from there, too."""
         self.neighbours: dict[PeerId, Neighbour] = {}
         self.others: dict[PeerId, tuple[str, ...]] = {}
         """The neighbours with a site of the same name, with their addresses."""

@@ -17,6 +17,7 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from zyre.core.own_addresses import is_loopback
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import InvalidConfig
 
@@ -44,6 +45,10 @@ class Guard:
         self._app = app
         self._names = {"localhost", name, f"{name}.local", *(host.lower() for host in hosts)}
         self._origins = origins
+        self.local_name = ""
+        """The name that the site announces by multicast DNS."""
+        self.is_waiting = False
+        """Whether only this computer is served, because the interface that the user has selected is not there yet."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass a request to the application, or answer with status 403."""
@@ -78,7 +83,10 @@ class Guard:
         address at which the request arrived."""
         host, origin = headers.get("host", "").lower(), headers.get("origin")
         name = _host_name(host)
-        if name != without_mapping(own_address.lower()) and name not in self._names:
+        if self.is_waiting and not is_loopback(own_address):
+            return "This server waits for the network that --interface names.\n"
+        is_known = name in self._names or name.removesuffix(".") == self.local_name != ""
+        if name != without_mapping(own_address.lower()) and not is_known:
             remedy = f"Start it with --host {quote(name)}, or use its address."
             return f"This server does not know itself as {name!r}. {remedy}\n"
         if origin is not None and origin.lower().partition("://")[2] != host and origin not in self._origins():

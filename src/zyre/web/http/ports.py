@@ -16,11 +16,13 @@ __all__ = ["listen"]
 _PORTS: Final = range(8080, 8100)
 
 
-def listen(address: str, port: int | None) -> socket.socket:
-    """Return a listening socket, by default on the first free port from 8080. Raises AddressInUse, NetworkError."""
+def listen(address: str, port: int | None, preferred: int = 0) -> socket.socket:
+    """Return a listening socket, by default on the first free port from 8080. Among these, ``preferred`` is tried
+    first. Raises AddressInUse, NetworkError."""
     if port is not None and not 0 <= port < 65536:
         raise InvalidConfig(f"port is a number from 0 to 65535, not {port}")
-    for candidate in _PORTS if port is None else (port,):
+    usual = sorted(_PORTS, key=lambda candidate: candidate != preferred)
+    for candidate in usual if port is None else (port,):
         # asyncio switches off Nagle's algorithm only if the protocol is named. It would delay frames by 40 ms.
         listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
         try:

@@ -1,39 +1,86 @@
-"""Finds the addresses for the links to a web server."""
+"""Finds the addresses for the links to a web server, also while the computer moves to other networks."""
 
 from __future__ import annotations
 
-import ipaddress
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
 
+from zyre.core.own_addresses import Interface, is_loopback
 from zyre.endpoint import Endpoint
-from zyre.engine.network.interfaces import list_interfaces
+from zyre.engine.network.interfaces import connected_interfaces, selected, selection_words, selects_loopback
+from zyre.errors import NetworkError
 from zyre.node.base import BaseNode
 
-__all__ = ["bind_address", "link_hosts"]
+__all__ = ["SiteAddresses"]
+
+_LOOPBACK: Final = "127.0.0.1"
+_EVERYWHERE: Final = ("0.0.0.0", "::")
 
 
-def bind_address(node: BaseNode) -> str:
-    """Return the address to which the web server of this node is bound: loopback if the node is on loopback, otherwise
-    all addresses of this computer."""
-    return "127.0.0.1" if _is_loopback(_node_host(node)) else "0.0.0.0"
+class SiteAddresses:
+    """The addresses of a server that listens at ``address``. By default, these are all addresses of the computer, or
+    loopback if the node is confined to it. ``given`` are the hosts that the user wants in the links."""
+
+    def __init__(self, node: BaseNode, address: str | None = None, given: Sequence[str] = ()) -> None:
+        self._given, self._fixed, self._is_default = tuple(given), _fixed_host(node), address is None
+        self._selection = selection_words(node._real_host("zyre.web.serve()").transport.selection)
+        is_confined = is_loopback(self._fixed) or (not self._fixed and selects_loopback(self._selection))
+        self.bound = address if address is not None else _LOOPBACK if is_confined else _EVERYWHERE[0]
+        self.is_confined = is_confined or is_loopback(self.bound)
+        """Whether the site is meant only for this computer."""
+        self._connected: tuple[Interface, ...] = ()
+        self.look()
+
+    def look(self) -> None:
+        """Read the present addresses of the computer."""
+        if not is_loopback(self.bound):
+            with suppress(NetworkError):  # for example without free descriptors: the next call tries again
+                self._connected = tuple(one for one in connected_interfaces("*") if not one.is_loopback)
+
+    @property
+    def networks(self) -> list[Interface]:
+        """The interfaces that both the node and the server use, the best one first."""
+        used = selected(self._selection, self._connected)
+        return [one for one in used if self.bound in (*_EVERYWHERE, one.address)]
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the user has selected interfaces, and none of them is connected."""
+        return self._is_default and bool(self._selection) and not self.networks
+
+    @property
+    def hosts(self) -> list[str]:
+        """The hosts for links, the best one first."""
+        if self.bound not in _EVERYWHERE:
+            found = [f"[{self.bound}]" if ":" in self.bound else self.bound]
+        else:
+            found = [self._fixed] if self._fixed and ":" not in self._fixed else []
+            found = found or [next((one.address for one in self.networks), _LOOPBACK)]
+            if not self.is_waiting:
+                found += [one.address for one in self._connected if one.kind != "containers"]
+        return list(dict.fromkeys((*self._given, *found)))
+
+    @property
+    def all_hosts(self) -> list[str]:
+        """The hosts for a certificate: also those that only containers and this computer reach."""
+        others = [*(one.address for one in self._connected), _LOOPBACK] if self.bound in _EVERYWHERE else []
+        return list(dict.fromkeys((*self.hosts, *others)))
+
+    def host_beside(self, client: str, reached: str) -> str:
+        """The host for phones beside a ``client``, which has connected to the address ``reached``."""
+        self.look()
+        hosts = self.hosts
+        is_proven = client != reached and reached in hosts and not self._given and not self._fixed
+        return reached if is_proven else hosts[0]
 
 
-def link_hosts(node: BaseNode, bound: str) -> list[str]:
-    """Return the IP addresses at which phones can probably reach a server that is bound to ``bound``, the best one
-    first. Host names are not used, because many phones cannot resolve ``.local`` names."""
-    if bound not in ("0.0.0.0", "::"):
-        return [f"[{bound}]" if ":" in bound else bound]
-    own = _node_host(node)
-    others = [interface.address for interface in list_interfaces() if not interface.is_ipv6]
-    hosts = [own, *(address for address in others if address != own and not _is_loopback(address))]
-    return [host for host in hosts if ":" not in host] or ["127.0.0.1"]
-
-
-def _node_host(node: BaseNode) -> str:
-    return Endpoint.parse(node.endpoint).host if node.endpoint else ""
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
+def _fixed_host(node: BaseNode) -> str:
+    """The host that the node's settings prescribe. Empty if the node follows the network."""
+    config = node._real_host("zyre.web.serve()").config
+    if config.scope == "host":
+        return _LOOPBACK
+    if (text := config.advertise or config.endpoint) is None:
+        return ""
+    endpoint = Endpoint.parse(text)
+    return Endpoint.parse(node.endpoint).host if endpoint.is_tcp and not endpoint.any_host else ""

@@ -16,6 +16,7 @@ from starlette.responses import Response
 from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute, request_response
 from starlette.types import Receive, Scope, Send
 
+from zyre.engine.network.dns_lookup import without_mapping
 from zyre.node.base import BaseNode
 from zyre.support.disk.textfiles import user_path
 from zyre.valid_names import check_collection
@@ -30,6 +31,7 @@ from zyre.web.files.single_page import SinglePage
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.hosts_and_origins import Guard
 from zyre.web.limits import WebLimits
+from zyre.web.site.addresses import SiteAddresses
 from zyre.web.site.development import Development
 from zyre.web.site.invite_dialog import InviteDialog
 from zyre.web.site.wifi import Wifi
@@ -67,14 +69,13 @@ class WebApp:
         found = [*self.common_routes(""), *(() if shared_folder is None else shared_folder.routes)]
         if folder is not None:
             found += self._page_routes(Path(user_path(folder)), None if files is None else user_path(files), develop)
-        self.host = ""
-        """Address and port that QR codes on pages contain, so that phones can reach them. If it is empty, the codes
-        contain the address that the page itself uses."""
+        self.addresses: SiteAddresses | None = None
+        """The addresses for QR codes on pages. Without them, the codes have the address that the page itself uses."""
         self.wifi: Wifi | None = None
         """The Wi-Fi for which pages show a code."""
         starlette = Starlette(routes=found, middleware=[Middleware(Gate, self.gateway.access)])
         self.routes = starlette.router.routes
-        self._app = Guard(starlette, check_collection("hosts", hosts), lambda: self.gateway.access.site.origins)
+        self.guard = Guard(starlette, check_collection("hosts", hosts), lambda: self.gateway.access.site.origins)
 
     def common_routes(self, prefix: str) -> list[BaseRoute]:
         """Return the routes that lie beside each page. ``prefix`` is the path at which they will be mounted."""
@@ -106,10 +107,16 @@ class WebApp:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
-        await self._app(scope, receive, send)
+        await self.guard(scope, receive, send)
 
     async def _invite(self, request: Request) -> Response:
-        return await self._invite_dialog.answer(request, self.host, self.wifi)
+        host = ""
+        if self.addresses is not None and request.client is not None:
+            reached, port = request.scope["server"]
+            host = (
+                f"{self.addresses.host_beside(without_mapping(request.client.host), without_mapping(reached))}:{port}"
+            )
+        return await self._invite_dialog.answer(request, host, self.wifi)
 
 
 async def _send_shared(files: SiteFiles, name: str, request: Request) -> Response:

@@ -108,7 +108,7 @@ class Page:
         self.link_end = ""
         """A secret behind the key in the link, which the page does not send."""
         self.on_link: Callable[[str], None] = lambda url: None
-        """Called with the link for guests, when the server runs."""
+        """Called with the link for guests, when the server runs, and again when its address has changed."""
         self._ends = ExitStack()
 
     @cached_property

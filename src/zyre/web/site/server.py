@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import socket
+import threading
 from collections.abc import Iterable
 from contextlib import ExitStack
 from dataclasses import replace
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote
+from weakref import WeakValueDictionary
 
 from zyre.errors import InvalidConfig, NodeNotStarted
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
 from zyre.support.disk.textfiles import user_path
+from zyre.support.installation import how_to_install
 from zyre.valid_names import check_collection
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights
 from zyre.web.access.link_history import LinkHistory
@@ -27,8 +33,9 @@ from zyre.web.http.ports import listen
 from zyre.web.http.server_thread import ServerThread
 from zyre.web.http.tls_files import check_certificate
 from zyre.web.limits import WebLimits
-from zyre.web.site.addresses import bind_address, link_hosts
+from zyre.web.site.addresses import SiteAddresses
 from zyre.web.site.app import WebApp
+from zyre.web.site.local_name import LocalName, Naming
 from zyre.web.site.qr import qr_svg, qr_text
 from zyre.web.site.wifi import Wifi
 from zyre.web.stores.gateway_machine import runner_of
@@ -40,6 +47,8 @@ from zyre.web.access.new_links import new_invitation
 
 __all__ = ["Link", "Listening", "Site", "app", "serve", "serve_folder", "folder_ties", "start_site"]
 
+#: Seconds before zeroconf is loaded, so that the link is printed first.
+_NAME_DELAY: Final = 0.2
 
 _log = logging.getLogger("zyre")
 
@@ -72,6 +81,7 @@ class Listening(NamedTuple):
     tls: str | os.PathLike[str] | None = None
     tls_key: str | os.PathLike[str] | None = None
     household: str | os.PathLike[str] | bool = False
+    naming: Naming | None = None
 
 
 class Link:
@@ -96,7 +106,7 @@ class Link:
 
 class Site(Link, Closing):
     """A running web server. Its thread has an event loop of its own, so it works beside threads, asyncio, trio and
-    GUIs. Use it in a ``with`` block, or call ``close``."""
+    GUIs. Use it in a ``with`` block, or call ``close``. Its links follow the address of the computer."""
 
     def __init__(
         self,
@@ -110,35 +120,83 @@ class Site(Link, Closing):
         setup: Setup | None = None,
         ties: Ties | None = None,
         history: LinkHistory | None = None,
+        local_name: LocalName | None = None,
     ) -> None:
-        self._setup = setup
-        self.setup: Link | None = None if setup is None else Link(setup.url)
+        super().__init__("")
+        self._setup, self._local_name = setup, local_name
+        self.setup: Link | None = None if setup is None else Link("")
         """With ``household``: the link to the steps by which a phone comes to trust the household."""
         self.fingerprint = "" if setup is None else setup.fingerprint
         """With ``household``: the SHA-256 hash of its certificate, which people compare with that on the phone."""
-        scheme = "http" if tls is None else "https"
+        self._scheme = "http" if tls is None else "https"
         self.port: int = sockets[0].getsockname()[1]
         self._app, self._key = app, first.key
-        origins = [f"{scheme}://{host}:{self.port}" for host in hosts]
-        self._places = [f"{origin}/" for origin in origins]
+        self._links: WeakValueDictionary[str, Link] = WeakValueDictionary()
+        self._lock = threading.Lock()
+        """Protects the links, which the server's thread changes."""
+        self._answering: asyncio.Task[None] | None = None
         gateway, access, ties = app.gateway, app.gateway.access, ties or ties_of(app.gateway.node)
         ties.private |= private
-        access.site = ServedSite(name, origins, access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
-        app.host = f"{hosts[0]}:{self.port}"
-        self.urls = tuple(f"{place}#{quote(first.key)}" for place in self._places)
-        """The link to the site, once for each address of this computer. ``url`` is the first one."""
-        super().__init__(self.urls[0])
+        access.site = ServedSite(name, (), access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
+        self.urls: tuple[str, ...] = ()
+        """The link to the site, once for each network of this computer. ``url`` is the first one."""
+        self.name_url = ""
+        """With ``name``: the link for bookmarks, which has a name with ``.local`` in the place of the address."""
+        self._move(hosts)
         largest = max(2 * gateway.limits.frame, gateway.limits.edit)
-        self._server = ServerThread(app, sockets[0], tls, largest, self._restore, gateway.farewell)
+        self._server = ServerThread(app, sockets[0], tls, largest, self._begin, self._end, self._follow)
         self._announce()
+
+    def _follow(self) -> None:
+        """Give the certificate and the links the present addresses of the computer."""
+        if (addresses := self._app.addresses) is not None:
+            addresses.look()
+            self._app.guard.is_waiting &= addresses.is_waiting
+            if self._setup is not None:
+                self._setup.renew([*addresses.all_hosts, *_hosts_of(self._local_name)])
+            self._move(addresses.hosts)
+
+    def _move(self, hosts: list[str]) -> None:
+        gateway, names = self._app.gateway, _hosts_of(self._local_name)
+        site, places, named = gateway.access.site, self._places(hosts), self._places(names)
+        if (places, named) == (site.places, site.named_places):
+            return
+        with runner_of(gateway.node).use() as directory:
+            directory.move(site, places, named)
+        if self.setup is not None and self._setup is not None:
+            self.setup.url = f"http://{hosts[0]}:{self._setup.port}/"
+        with self._lock:
+            for key, link in self._links.items():
+                link.url = _url(places[0], key)
+        if names:
+            self._app.guard.local_name, self.name_url = names[0], _url(named[0], self._key)
+        self.url, self.urls = _url(places[0], self._key), tuple(_url(place, self._key) for place in places)
+        gateway.on_gateways()
+
+    def _places(self, hosts: list[str]) -> tuple[str, ...]:
+        return tuple(f"{self._scheme}://{host}:{self.port}" for host in hosts)
 
     def _announce(self) -> None:
         """Send the addresses of this site and its invitations (keys for links) to the other nodes that serve it."""
         with runner_of(self._app.gateway.node).use() as directory:
             directory.open(self._app.gateway.access.site)
 
-    def _restore(self) -> None:
+    def _begin(self) -> None:
         self._app.gateway.stores.restore(tuple(self._app.gateway.access.invitations.values()))
+        if self._local_name is not None and self._app.addresses is not None:
+            self._answering = asyncio.create_task(self._answer_for(self._local_name, self._app.addresses))
+
+    async def _answer_for(self, name: LocalName, addresses: SiteAddresses) -> None:
+        await asyncio.sleep(_NAME_DELAY)
+        await asyncio.to_thread(import_module, "zeroconf")
+        from zyre.web.site.multicast_dns import Responders
+
+        await Responders(name, addresses, self._scheme, self.port).run()
+
+    async def _end(self) -> None:
+        await self._app.gateway.farewell()
+        if self._answering is not None and self._answering.cancel():
+            await asyncio.wait([self._answering])
 
     def invite(
         self,
@@ -182,7 +240,8 @@ class Site(Link, Closing):
 
     def link(self, key: str) -> Link:
         """Return the link that has a key of this site."""
-        return Link(f"{self._places[0]}#{quote(key)}")
+        with self._lock:
+            return self._links.setdefault(key, Link(_url(self._app.gateway.access.site.places[0], key)))
 
     @property
     def guests(self) -> int:
@@ -196,9 +255,20 @@ class Site(Link, Closing):
         self._server.stop()
         if self._setup is not None:
             self._setup.close()
+        if self._local_name is not None:
+            self._local_name.close()
 
     def __repr__(self) -> str:
-        return f"<Site {self._places[0]}, {self.guests} guests>"  # the key is left out, because a repr may be logged
+        place = self.url.partition("#")[0]  # the key is left out, because a repr may be logged
+        return f"<Site {place}, {self.guests} guests>"
+
+
+def _url(place: str, key: str) -> str:
+    return f"{place}/#{quote(key)}"
+
+
+def _hosts_of(name: LocalName | None) -> list[str]:
+    return [] if name is None else [name.host]
 
 
 def serve(
@@ -223,6 +293,7 @@ def serve(
     store: str | os.PathLike[str] | None = None,
     develop: bool = False,
     household: str | os.PathLike[str] | bool = False,
+    name: str | None = None,
 ) -> Site:
     """Serve the pages in a folder, or one HTML file, and let them join the cluster as guests of a running node.
 
@@ -242,7 +313,8 @@ def serve(
 
     ``port`` is by default the first free one from 8080. ``address`` is where the server listens: by default on all
     addresses, or on loopback if the node uses loopback. ``hosts`` are further names of this computer; the link contains
-    the first of them.
+    the first of them. With ``name="kitchen"``, the site also answers at a name such as ``kitchen-k7m2q.local``, which
+    ``site.name_url`` has; see docs/site-names.md.
 
     ``tls`` is a certificate in PEM that browsers trust, followed by its chain, and ``tls_key`` its private key if that
     is in another file. With ``household``, the authority of a household makes the certificate: True for the one in
@@ -261,7 +333,10 @@ def serve(
     invitation = new_invitation(
         groups, read_only=read_only, seconds=seconds, guests=guests, key=key, documents=documents, rights=rights
     )
-    listening = Listening(port, address, tuple(check_collection("hosts", hosts)), tls, tls_key, household)
+    if not isinstance(name, str | None):
+        raise InvalidConfig(f"the name of a site is a text, such as name='kitchen', not {name!r}")
+    naming = None if name is None else Naming(name, "", store)
+    listening = Listening(port, address, tuple(check_collection("hosts", hosts)), tls, tls_key, household, naming)
     ties, history = folder_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
     options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
     return serve_folder(node, folder, invitation, listening, ties, history, **options)
@@ -296,10 +371,10 @@ def start_site(
 ) -> Site:
     """Start the server of an application. Nodes with a site of the same ``name`` take over from each other, as far as
     the ``ties`` permit. Raises InvalidConfig, AddressInUse, NetworkError."""
-    node, (port, address, names, tls, tls_key, household) = application.gateway.node, listening
+    node, (port, address, names, tls, tls_key, household, naming) = application.gateway.node, listening
     node._open_clock()  # it needs two seconds to settle, which the first page would otherwise wait
-    bound = bind_address(node) if address is None else address
-    places = list(dict.fromkeys((*names, *link_hosts(node, bound))))
+    addresses = application.addresses = SiteAddresses(node, address, names)
+    application.guard.is_waiting = addresses.is_waiting and not addresses.is_confined
     with ExitStack() as stack:
         keys = setup = None
         if tls is not None and household:
@@ -308,17 +383,34 @@ def start_site(
             )
         if tls is not None:
             check_certificate(*(keys := (user_path(tls), user_path(tls_key or tls))))
-        listener = stack.enter_context(listen(bound, port))
+        local_name = None
+        # The user's own certificate does not cover the name.
+        if naming is not None and tls is None and not addresses.is_confined and _has_zeroconf():
+            local_name = stack.enter_context(LocalName(naming))
+        listener = stack.enter_context(listen(addresses.bound, port, local_name.port if local_name else 0))
+        if local_name is not None and port is None:
+            local_name.note_port(listener.getsockname()[1])
         if household:
             from zyre.web.site.household.authority import Authority
             from zyre.web.site.household.setup import Setup
 
             ties.secrets.append(digest_of(Authority(household).secret))
-            setup = stack.enter_context(Setup(household, bound, places, listener.getsockname()[1]))
+            covered = [*addresses.all_hosts, *_hosts_of(local_name)]
+            setup = stack.enter_context(Setup(household, addresses.bound, covered, listener.getsockname()[1]))
             keys = setup.tls
-        site = Site(application, [listener], places, first, name, keys, setup=setup, ties=ties, history=history)
+        site = Site(
+            application, [listener], addresses.hosts, first, name, keys, frozenset(), setup, ties, history, local_name
+        )
         stack.pop_all()
     return site
+
+
+def _has_zeroconf() -> bool:
+    """An installation of an earlier version lacks the package, and must still serve its sites."""
+    if find_spec("zeroconf") is None:
+        _log.warning("the site has no name for bookmarks, which needs zeroconf; %s", how_to_install("web"))
+        return False
+    return True
 
 
 def app(

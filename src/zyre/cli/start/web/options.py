@@ -18,6 +18,7 @@ from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, n
 from zyre.support.garbage_collection import without_collections
 
 if TYPE_CHECKING:  # help and completion work without the extra
+    from zyre.web.site.local_name import Naming
     from zyre.web.site.server import Listening
     from zyre.web.site.wifi import Wifi
 
@@ -43,6 +44,7 @@ _OPTIONS: Final = (
     click.option("--key", metavar="TEXT", help="Secret text in the link. It outlives a restart, and ties computers."),
     click.option("--keep-link/--new-link", default=None, help="Use the link of the last start, or make it invalid."),
     click.option("--host", "hosts", multiple=True, metavar="NAME", help="Name of this computer for the link."),
+    click.option("--no-local-name", is_flag=True, help="Announce no name with .local for bookmarks."),
     click.option("--tls", type=_FILE, metavar="PEM", help="Certificate that browsers trust, to encrypt the pages."),
     click.option("--tls-key", type=_FILE, metavar="PEM", help="Its private key.  [default: in the same file]"),
     click.option("--events", is_flag=True, help="Print the events of the cluster below the code."),
@@ -66,6 +68,7 @@ class SiteSettings:
     key: str | None
     keep_link: bool | None
     hosts: tuple[str, ...]
+    no_local_name: bool
     tls: str | None
     tls_key: str | None
     events: bool
@@ -94,12 +97,13 @@ class SiteSettings:
             found = (found if found and found.name == name else Wifi(name, password))._replace(is_for_guests=True)
         yield found
 
-    def listening(self, wifi: Wifi | None) -> Listening:
+    def listening(self, wifi: Wifi | None, naming: Naming) -> Listening:
         """Return the arguments for the server. With a hotspot, the link has the address in it."""
         from zyre.web.site.server import Listening
 
         hosts = (*self.hosts, *([wifi.address] if wifi and wifi.address else []))
-        return Listening(self.http, None, hosts, self.tls, self.tls_key, self.encrypt)
+        named = None if self.no_local_name else naming._replace(title=self.settings.name or naming.title)
+        return Listening(self.http, None, hosts, self.tls, self.tls_key, self.encrypt, named)
 
     def node(self, name: str, groups: Iterable[str], store: str | None) -> zyre.Node:
         """Create the node. With ``--encrypt``, it has the secret of the household, unless it is secured in another way:

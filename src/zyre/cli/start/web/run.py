@@ -7,7 +7,7 @@ import math
 import shutil
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -23,10 +23,11 @@ from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
 from zyre.web.access.ties import ties_of
 from zyre.web.files.page_sources import PAGE_TYPES
+from zyre.web.site.local_name import Naming
 from zyre.web.site.page import Page, Surroundings
 from zyre.web.site.page_loading import own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
-from zyre.web.site.server import Site, folder_ties, serve_folder
+from zyre.web.site.server import Link, Site, folder_ties, serve_folder
 from zyre.web.site.wifi import Wifi
 
 __all__ = ["run_folder", "run_pages"]
@@ -51,7 +52,7 @@ class HostLink(NamedTuple):
     """The link for the host, with the words before it. With a ``caption``, it has a code, too."""
 
     words: str
-    url: str
+    link: Link
     caption: str = ""
 
 
@@ -63,15 +64,17 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
         screen.hint("Not encrypted: others in this network can read along. --encrypt prevents it.")
     if "://127.0.0.1:" in site.url:
         screen.hint("Phones cannot open this link: it works only on this computer.")
-    for url in urls[1:]:
-        screen.hint(f"In another network of this computer: {url}")
     steps = [Code(f"Join the Wi-Fi {wifi.name}", wifi.code)] if wifi else []
     steps += [Code("Only once for each phone", site.setup.url)] if site.setup else []
     steps += [Code("Open the page" if steps else "Scan this in the same Wi-Fi", urls[0])]
     codes = [Code(f"{number}. {words}" if steps[1:] else words, text) for number, (words, text) in enumerate(steps, 1)]
-    codes += [Code(host.caption, host.url)] if host and host.caption else []
+    codes += [Code(host.caption, host.link.url)] if host and host.caption else []
     lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
     fields: dict[str, Any] = {"url": urls[0], "urls": urls}
+    if site.name_url:
+        lines += [f"For bookmarks: {site.name_url}{end}"]
+        fields["name_url"] = site.name_url + end
+    lines += [f"In another network of this computer: {url}" for url in urls[1:]]
     if wifi:
         lines += [f"Wi-Fi {wifi.name}, password {wifi.password}"] * bool(wifi.address)
         fields["wifi"] = wifi.name
@@ -80,11 +83,21 @@ def show_codes(screen: Screen, site: Site, wifi: Wifi | None, host: HostLink | N
         fields |= {"setup": site.setup.url, "fingerprint": site.fingerprint}
     screen.result("serving", safe_join(lines), **fields)
     if host:
-        screen.result("host", f"{host.words}: {host.url}", url=host.url)
+        screen.result("host", f"{host.words}: {host.link.url}", url=host.link.url)
 
 
-def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, pages: Sequence[Page] = ()) -> None:
-    """Pass the events of the node to the pages, and keep the live line up to date. Closes the site at the end."""
+def follow(
+    node: zyre.Node,
+    site: Site,
+    screen: Screen,
+    show: Callable[[], None],
+    seconds: float | None,
+    pages: Sequence[Page] = (),
+) -> None:
+    """Pass the events of the node to the pages, and keep the live line up to date. ``show`` prints the links, at first
+    and after each change. Closes the site at the end."""
+    shown = site.urls, site.name_url
+    show()
     deadline = deadline_after(seconds)
 
     def on_event(event: zyre.Event) -> None:
@@ -94,6 +107,10 @@ def follow(node: zyre.Node, site: Site, screen: Screen, seconds: float | None, p
     try:
         with site:
             while deadline is None or time.monotonic() < deadline:
+                if shown != (present := (site.urls, site.name_url)):
+                    shown = present
+                    screen.hint("The network has changed. These links are valid now:")
+                    show()
                 screen.show_notices()
                 phones = counted(site.guests, "phone") if site.guests else "No phone yet"
                 screen.live(", ".join(filter(None, (phones, pages[0].status() if pages else ""))) + ". Ctrl-C ends it.")
@@ -145,7 +162,8 @@ def run_folder(
         ties = folder_ties(node, invitation, settings.key is not None)
         ties.report = screen.notice
         more = {"files": files, "store": kept.data, "develop": develop}
-        site = serve_folder(node, folder, invitation, settings.listening(wifi), ties, history, **more)
+        naming = Naming(path.stem, "" if store else "\0".join([str(path), *sorted(groups)]), store)
+        site = serve_folder(node, folder, invitation, settings.listening(wifi, naming), ties, history, **more)
         stack.callback(site.close)
         site.show_wifi(shown := None if settings.no_wifi else wifi)
         host = None
@@ -153,11 +171,10 @@ def run_folder(
             link = site.invite(
                 groups, seconds=settings.seconds, documents=options["documents"], key=host_key, private=True
             )
-            host = HostLink("Only for you, with all rights", link.url)
+            host = HostLink("Only for you, with all rights", link)
         if develop:
             screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
-        show_codes(screen, site, shown, host)
-        follow(node, site, screen, settings.seconds)
+        follow(node, site, screen, lambda: show_codes(screen, site, shown, host), settings.seconds)
 
 
 def run_pages(
@@ -197,15 +214,19 @@ def run_pages(
         surroundings = Surroundings(node, data, key, screen.result, is_direct, is_encrypted, ties, former_key)
         pages = _start_programs(stack, surroundings, ready, own)
         invitation = new_invitation(seconds=settings.seconds, guests=settings.guests, key=key)
-        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi), history)
+        naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))
+        site, link = serve_pages(pages, invitation, host_key, settings.listening(wifi, naming), history)
         site.show_wifi(wifi := None if settings.no_wifi else wifi)
         stack.callback(site.close)
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
-        host = HostLink(words, link.url, "Only for the speaker" * (name == "talk")) if words else None
-        show_codes(screen, site, wifi, host, pages[0].link_end)
-        for page in pages:
-            page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))
-        follow(node, site, screen, settings.seconds, pages)
+        host = HostLink(words, link, "Only for the speaker" * (name == "talk")) if words else None
+
+        def show() -> None:
+            show_codes(screen, site, wifi, host, pages[0].link_end)
+            for page in pages:
+                page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))
+
+        follow(node, site, screen, show, settings.seconds, pages)
 
 
 def _start_programs(

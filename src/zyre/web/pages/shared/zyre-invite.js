@@ -4,8 +4,11 @@ import { make } from "./page.js";
 let room;
 const shown = new Set(); // elements with the codes
 
-/** Asks the gateway of a room from now on, so that the codes lead to another computer when the first has died. */
-export const useRoom = (joined) => (room = joined).on("welcome", () => shown.forEach(showCodes));
+/** Asks the gateway of a room from now on, so that the codes lead to another computer when the first has died, and follow a new address. */
+export function useRoom(joined) {
+  room = joined;
+  for (const type of ["welcome", "gateways"]) room.on(type, () => shown.forEach(showCodes));
+}
 
 const ownLink = () => (room ? `${location.href.split("#")[0]}#${room.places.key}` : location.href); // no other gateway gets the key
 const ask = async () => (await fetch(room?.places.code ?? "zyre.qr", { method: "POST", body: ownLink() })).json();

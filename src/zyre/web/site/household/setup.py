@@ -41,8 +41,8 @@ class Setup(Closing):
         self.fingerprint = self._authority.fingerprint
         with ExitStack() as stack:
             path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="zyre-")), "site.pem")
-            self._path, self._hosts = path, hosts
-            self._issue()
+            self._path = path
+            self._issue(hosts)
             self.tls = (str(path), str(path))
             """The files with the certificate of the site and with its key."""
             routes = [
@@ -51,21 +51,22 @@ class Setup(Closing):
                 Route("/household.crt", self._send_certificate),
                 Mount("/", SiteFiles(PAGES / "shared")),
             ]
-            listener = stack.enter_context(listen(address, None))
-            self.url = f"http://{hosts[0]}:{listener.getsockname()[1]}/"
-            stack.callback(ServerThread(Starlette(routes=routes), listener, tick=self._renew).stop)
+            listener = stack.enter_context(listen(address, None, port + 1))  # a lower one may be in bookmarks
+            self.port: int = listener.getsockname()[1]
+            stack.callback(ServerThread(Starlette(routes=routes), listener).stop)
             self._stack = stack.pop_all()
 
-    def _issue(self) -> None:
+    def _issue(self, hosts: list[str]) -> None:
         now = time.time()
         self._path.parent.mkdir(mode=0o700, exist_ok=True)  # systems delete old temporary files
-        write_file(self._path, self._authority.issue(self._hosts))
-        self._issued_at = now
+        write_file(self._path, self._authority.issue(hosts))
+        self._issued_at, self._hosts = now, set(hosts)
 
-    def _renew(self) -> None:
-        if abs(time.time() - self._issued_at) > _RENEWAL:
+    def renew(self, hosts: list[str]) -> None:
+        """Make a new certificate if the site has new ``hosts``, or the date has moved."""
+        if not self._hosts.issuperset(hosts) or abs(time.time() - self._issued_at) > _RENEWAL:
             with suppress(OSError):  # such as a full disk: the next call tries again
-                self._issue()
+                self._issue(["localhost", *hosts])  # at a public address, the name of the site still works
 
     def _send_about(self, request: Request) -> Response:
         return JSONResponse({"name": self._authority.name, "fingerprint": self.fingerprint, "port": self._port})
