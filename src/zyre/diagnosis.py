@@ -6,15 +6,15 @@ The sentences are for people.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from shlex import quote
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple, TypeAlias, get_args
 
 from zyre.refusals import EXPLANATIONS, RefusalCode
 from zyre.support.plain_text import safe
 
-__all__ = ["COMPLAINTS", "Complaint", "Diagnosis", "Finding", "Severity"]
+__all__ = ["COMPLAINTS", "Complaint", "Diagnosis", "Finding", "Severity", "worst_first"]
 
 #: ``error``: nodes cannot find each other or communicate. ``warning``: such a failure is possible. ``note``: good to
 #: know.
@@ -136,6 +136,7 @@ COMPLAINTS: Final[Mapping[str, Complaint]] = {
         "direction. The cause is a firewall or, in a secured cluster, a node without the extra 'security'.",
         "zyre ports    # prints the commands that admit TCP here",
     ),
+    "no-security-extra": Complaint("note", "The extra '{subject}' is missing or too old: {detail}."),
     "address-mismatch": Complaint(
         "warning",
         "{subject} is connected at {address}, but its beacons come from {detail}: there is a NAT in between, "
@@ -256,6 +257,11 @@ class Finding:
         complaint = COMPLAINTS[code]
         sentence, remedy = complaint.fill({"subject": subject, **details})
         return cls(code, complaint.severity, sentence, remedy, subject)
+
+
+def worst_first(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Sort findings by severity."""
+    return tuple(sorted(findings, key=lambda finding: get_args(Severity).index(finding.severity)))
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,7 +26,7 @@ class Path:
         self.now, self.ways, self.duration, self.dialled, self.replies = 100.0, ways, duration, set(), []
         self.report = replace(BOB, uuid=UUID, security="secret" if secret else "")
         security = {"secured": bool(secret), "prove": prover(secret)}
-        self.bob = DiagnosisMachine(UUID, "bob", b"key", {}.get, lambda: self.report, **security)
+        self.bob = DiagnosisMachine(UUID, "bob", b"key", {}.get, lambda: self.report, None, **security)
         self.bob.answers[bytes(8)] = []  # bob runs `zyre doctor`, too
 
     def select(self, seconds):
@@ -75,12 +75,12 @@ def examine(port, monkeypatch):
         fakes = {"new_socket": system.socket, "reach": path.reach, "look_up": lambda name: ()}
         for name, fake in (fakes | dict.fromkeys(("time", "socket", "selectors"), system)).items():
             monkeypatch.setattr(inquiry, name, fake)
-        monkeypatch.setattr("zyre.remote_diagnosis.service.examine", lambda host, seconds: local)
+        monkeypatch.setattr("zyre.remote_diagnosis.consultation.examine", lambda host, seconds: local)
         mine = replace(ANN, security="secret" if own else "")
         deaf = replace(mine, heard=frozenset())
         service.port, service.prove, service.describe = 5670, prover(own), lambda: deaf
         path.begin = Mock(side_effect=lambda _, seconds, keep: keep(mine if path.is_heard() else deaf))
-        service.station = Mock(error="", begin=path.begin)
+        service.station = Mock(error="", begin=path.begin, take_forwarded=dict)
         service._machine.results += results
         return ann.diagnose(1.0, peer=peer).findings, path
 

@@ -21,6 +21,7 @@ from zyre.remote_diagnosis.messages import (
     read_json,
 )
 from zyre.remote_diagnosis.report import EndReport, HostAddress
+from zyre.remote_diagnosis.views import GUARDED, Link, View
 from zyre.wire.discovery.knock import KNOCK_SIZE
 
 ANN, BOB, CID = (PeerId.parse(letter * 32) for letter in "ABC")
@@ -31,7 +32,9 @@ REPORT = EndReport(name="x" * 64, port=5670, addresses=(HostAddress("eth0", "10.
 
 
 def machine(name, **settings):
-    made = DiagnosisMachine(NAMES[name], name, b"key", NAMES.get, lambda: replace(REPORT, name=name), **settings)
+    end = replace(REPORT, name=name)
+    view = View(end, {str(CID): Link(str(CID))})
+    made = DiagnosisMachine(NAMES[name], name, b"key", NAMES.get, lambda: end, lambda _: view, **settings)
     made.follow(NAMES[other] for other in ({"ann", "bob"} if name == "cid" else {"cid"}))  # ann and bob see only cid
     return made
 
@@ -73,6 +76,46 @@ def test_a_third_node_passes_on_questions_and_answers():
     ann.answers.clear()
     deliver(machines, 4.0)
     assert ann.answers == {}, "late answers are dropped"
+
+
+def answers_along(route, message, **abstentions):
+    machines = {name: machine(name) for name in NAMES}
+    for name, abstention in abstentions.items():
+        machines[name].abstention = abstention
+    answers = machines["ann"].answers[ID] = []
+    machines["ann"].send_along([str(uuid) for uuid in route], message)
+    deliver(machines)
+    return answers
+
+
+@pytest.mark.parametrize("message", [{"survey": ID.hex()}, question()])
+def test_a_question_follows_a_route_of_limited_length(message):
+    (answer,) = answers_along([CID, BOB] * 3, message)
+    assert answer["end"]["name"] == "bob"
+    assert answers_along([CID, BOB] * 3 + [CID], message) == []
+
+
+@pytest.mark.parametrize("guard", GUARDED)
+def test_no_question_bypasses_address_rules_or_a_scope(guard):
+    survey = {"survey": ID.hex()}
+    (answer,) = answers_along([CID, BOB], survey, bob=guard)
+    assert (answer["end"], answer["links"]) == ({"abstention": guard}, [])
+    assert answers_along([CID, BOB], question(), bob=guard) == []
+    assert answers_along([CID, BOB], survey, cid=guard) == []
+    assert View.parse(answers_along([CID], survey, cid=guard)[0]).end.name == "cid"
+    bob = machine("bob")
+    bob.abstention = guard
+    bob.receive(CID, (json.dumps(question(**{"from": str(ANN)})).encode(),), 0.0)
+    assert (bob.outbox, bob.tasks) == ([], [])
+
+
+@pytest.mark.parametrize("odd", [None, 7, "text", {}, [7], ["text"], [[]], [["no uuid"]]])
+def test_odd_routes_and_views_are_refused(odd):
+    bob = machine("bob")
+    bob.receive(CID, (json.dumps({"survey": ID.hex(), "route": odd}).encode(),), 0.0)
+    assert bob.outbox == []
+    with pytest.raises(DecodeError):
+        View.parse({"end": {}, "links": odd})
 
 
 def knock_at(bob, knock, now=0.0):

@@ -97,7 +97,7 @@ def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann
 def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     """Regression test: the doctor blamed the other computer if any interface, such as docker0, still had a carrier."""
     monkeypatch.setattr("zyre.remote_diagnosis.inquiry._CONTACT", 0.0)  # the other end never answers
-    monkeypatch.setattr("zyre.remote_diagnosis.service._ALONE", 0.1)
+    monkeypatch.setattr("zyre.remote_diagnosis.consultation._ALONE", 0.1)
     for module in ("engine.doctor.examination", "remote_diagnosis.service"):
         monkeypatch.setattr(f"zyre.{module}.has_carrier", lambda name: name != "va")
     first, *_ = ann.diagnose(0.5, peer="10.77.0.9")

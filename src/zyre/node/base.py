@@ -388,12 +388,7 @@ class BaseNode(Offering, Registering, Sends, Services):
             seconds, peer = 2.0, seconds
         seconds = _duration(seconds)
         require_own_process(self._host, "diagnose")
-        if peer is not None:
-            return self._diagnose_with(peer, seconds)
-        # imported only here, because most programs do not use it
-        from zyre.engine.doctor.examination import examine
-
-        return examine(self._host, seconds)
+        return self._diagnose_with(peer, seconds)
 
     # -- events ---------------------------------------------------------------------------------------------------
 

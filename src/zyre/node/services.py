@@ -95,8 +95,10 @@ class Services:
         return self._service("remote_diagnosis", RemoteDiagnosis)
 
     def _diagnose_with(self, peer: object, seconds: float) -> Diagnosis:
-        from zyre.remote_diagnosis.service import examine_with
+        from zyre.remote_diagnosis.consultation import examine_cluster, examine_with
 
+        if peer is None:
+            return examine_cluster(self._remote_diagnosis, seconds)
         return examine_with(self._remote_diagnosis, str(getattr(peer, "uuid", peer)), seconds)
 
     @replaceable

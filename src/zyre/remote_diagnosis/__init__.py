@@ -1,16 +1,21 @@
-"""Finds out, together with another node, why the two nodes do not see each other. Used by ``zyre doctor PEER``.
+"""Finds out, together with another node, why the two nodes do not see each other. Used by ``zyre doctor``.
 
 In an examination, both nodes (the two ends) examine the path between them at the same time. The end that asked compares
 the two reports:
 
     report.py        what one end knows about itself, and has observed
     judgement.py     compares both reports, and names the culprit; a pure function
+    walls.py         causes in the shape of the network: NATs, missing routes, radio range, VPNs
+    views.py         the peers of each node, and the paths that follow from them
+    survey.py        collects these views
+    computer.py      whether this computer routes, or seems to be behind a NAT
     machine.py       the protocol: questions, answers, and messages that a third node passes on; a state machine
     messages.py      the encoding of these messages
     examination.py   which test datagrams an end sends, and what those that arrive mean
     capture.py       packets on their way through the packet filter, where the system allows to see them
     probe_sockets.py the sockets of an examination
     service.py       connects all of this with a node
+    consultation.py  the course of ``zyre doctor``, with and without a peer
 
 Every node with extensions takes part when another one asks. It loads the code for that with the first question.
 """

@@ -71,7 +71,7 @@ class Examination:
         """The test datagrams of one round."""
         self._large_rounds += not self._proven.isdisjoint(self.targets)
         for source in self.mine.addresses:
-            if source.used:
+            if source.used and source.broadcast != source.address:
                 yield Shot(BROADCAST, self._probe(BROADCAST), source)
                 yield Shot(MULTICAST, self._probe(MULTICAST), source)
         for target in self.targets:
@@ -97,7 +97,7 @@ class Examination:
         """Note the result of sending a test datagram: the reason of a failure, or an empty text."""
         if kind == BROADCAST:
             self._has_broadcast |= not error
-        if error and kind in (BROADCAST, UNICAST):
+        if error and kind in (BROADCAST, UNICAST) and self.send_error != "firewall":
             self.send_error = error
 
     def on_probe(self, probe: Probe, source: str) -> None:
@@ -127,6 +127,7 @@ class Examination:
         return replace(
             self.mine,
             heard=frozenset(self._heard),
+            sources=tuple(sorted(self._proven)),
             hears_itself=self._heard_itself if self._has_broadcast else None,
             send_error=self.send_error,
             tcp=self.tcp,

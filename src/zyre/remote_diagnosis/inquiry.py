@@ -13,7 +13,7 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from types import TracebackType
@@ -71,10 +71,12 @@ _BATCH: Final = 16
 
 class Inquiry:
     """Examines the path to the node ``peer``, together with that node. ``peer`` is a name, an identity, a host name or
-    an address.
+    an address. ``route`` has the uuids of nodes that lead to it, and ``hosts`` are computers on which it may run.
     """
 
-    def __init__(self, service: RemoteDiagnosis, peer: str, seconds: float) -> None:
+    def __init__(
+        self, service: RemoteDiagnosis, peer: str, seconds: float, route: Iterable[str] = (), hosts: Iterable[str] = ()
+    ) -> None:
         self.mine = service.describe()
         self.theirs: EndReport | None = None
         """The latest report of the other end."""
@@ -83,6 +85,7 @@ class Inquiry:
         self.has_result = False
         """Whether the other end has finished its examination."""
         self._service, self._peer, self._seconds = service, peer, seconds
+        self._route, self._hosts = tuple(route), tuple(filter(is_address, hosts))[:_MOST_ADDRESSES]
         self._id = os.urandom(8)
         self._addresses: dict[str, int] = {}
         """Addresses of the other end, each with the TCP port of its node, or 0."""
@@ -272,6 +275,9 @@ class Inquiry:
             if endpoint.is_tcp and is_address(endpoint.host):
                 self._addresses[endpoint.host] = endpoint.port
         with service.use() as machine:
+            if self._route:
+                machine.send_along(self._route, question)
+                return
             machine.ask(question, self._peer)
         tag = self._tag
         question["tag"] = tag.hex()
@@ -313,7 +319,7 @@ class Inquiry:
         """Ask the other end for a cookie. If it has already sent one, return this cookie, so that it accepts questions.
         A broadcast reaches all nodes on a computer, a single datagram only one.
         """
-        for address in tuple(self._addresses):
+        for address in {*self._addresses, *self._hosts}:
             if ":" not in address:
                 self._send(encode_knock(Knock(self._id, tag, self._cookies.get(address, bytes(8)))), address)
         if tag != ANYONE:

@@ -8,7 +8,7 @@ both ends, the finding names both.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from zyre.diagnosis import Finding
@@ -22,7 +22,9 @@ from zyre.remote_diagnosis.report import (
     Packet,
     Reply,
 )
-from zyre.remote_diagnosis.sentences import BETWEEN, HERE, THERE, cause_of, finding_of
+from zyre.remote_diagnosis.sentences import BETWEEN, HERE, THERE, WALLS, cause_of, finding_of
+from zyre.remote_diagnosis.views import Path
+from zyre.remote_diagnosis.walls import find_wall, with_obstacles
 
 __all__ = ["Contact", "judge", "judge_alone"]
 
@@ -54,6 +56,7 @@ class Contact:
     secured: bool = False
     """Whether the other end has said that it is secured. It tells strangers nothing else."""
     same_secret: bool = False
+    path: Path = field(default_factory=Path)
 
 
 class _End(NamedTuple):
@@ -77,7 +80,9 @@ def judge(mine: EndReport, theirs: EndReport, contact: Contact) -> tuple[Finding
         return (finding_of("same-computer", (), there.label, peer=there.label),)
     found = list(_settings(here, there))
     fits, has_ipv6 = not found, bool(mine.links and theirs.links)
-    if has_ipv6 and not (mine.addresses and theirs.addresses):
+    if fits and (wall := find_wall(mine, theirs, contact.path.via, there.label)):
+        found.append(wall)
+    elif has_ipv6 and not (mine.addresses and theirs.addresses):
         found += _ipv6_path(here, there)
         has_ipv6 = False
     else:
@@ -89,10 +94,31 @@ def judge(mine: EndReport, theirs: EndReport, contact: Contact) -> tuple[Finding
         state = "are connected" if is_connected else "should meet within seconds"
         found.append(finding_of("paths-open", (), there.label, peer=there.label, state=state))
     elif is_connected:
-        found = _softened(found, "The nodes are connected all the same.")
+        found = _overcome(found)
     elif fits and has_ipv6 and not any(_ipv6_path(here, there)):
         found = _softened(found, "The nodes can meet over IPv6 all the same.")
+    else:
+        found = [_with_way_out(one, here, there, contact.path) for one in found]
+    if is_connected and contact.path.relay:
+        found.append(finding_of("relayed", (), there.label, peer=there.label, relay=contact.path.relay))
     return tuple(found)
+
+
+def _overcome(found: list[Finding]) -> list[Finding]:
+    """The findings about connected nodes. A wall is no problem then, and only explains how they are connected."""
+    found = _softened(found, "The nodes are connected all the same.")
+    return [replace(one, severity="note", remedy="") if one.code in WALLS else one for one in found]
+
+
+def _with_way_out(finding: Finding, here: _End, there: _End, path: Path) -> Finding:
+    """Give a wall the remedy that fits the nodes around it."""
+    if finding.code not in WALLS or finding.code in ("other-network", "only-vpn"):  # there, joining is enough
+        return finding
+    finding = with_obstacles(finding, path.obstacles)
+    if finding.code != "behind-nat" or path.via or any(reason != "off" for reason, _ in path.obstacles):
+        return finding
+    outside = there if there.report.sources else here
+    return replace(finding, remedy=finding_of("alone", (), "", me=outside.report.addresses[0].address).remedy)
 
 
 def _softened(found: list[Finding], addition: str) -> list[Finding]:
@@ -105,6 +131,8 @@ def _softened(found: list[Finding], addition: str) -> list[Finding]:
 
 def _is_one_computer(mine: EndReport, theirs: EndReport) -> bool:
     """Whether both nodes run on one computer. Both then have the same addresses, or none if the computer is offline."""
+    if mine.computer and theirs.computer:
+        return mine.computer == theirs.computer
     own, others = ({one.address for one in end.addresses} for end in (mine, theirs))
     return own == others and (bool(own) or mine.links == theirs.links or not (mine.links and theirs.links))
 
@@ -169,7 +197,9 @@ def _addresses(here: _End, there: _End) -> Iterator[Finding]:
     mine, theirs = pair
     details = {"mine": f"{mine.address}/{mine.prefix}", "theirs": f"{theirs.address}/{theirs.prefix}"}
     peer = there.label
-    if mine.prefix != theirs.prefix and (mine.covers(theirs.address) or theirs.covers(mine.address)):
+    if mine.interface in here.report.tunnels and theirs.interface in there.report.tunnels:
+        yield finding_of("only-vpn", (BETWEEN,), peer, peer=peer, address=theirs.address)
+    elif mine.prefix != theirs.prefix and (mine.covers(theirs.address) or theirs.covers(mine.address)):
         yield finding_of("netmasks-differ", (HERE, THERE), peer, peer=peer, **details)
     elif not mine.covers(theirs.address) and not _hears_neighbour(here, there):
         yield finding_of("other-network", (BETWEEN,), peer, peer=peer, address=theirs.address, **details)
@@ -180,12 +210,13 @@ def _hears_neighbour(here: _End, there: _End) -> bool:
 
 
 def _nearest(mine: EndReport, theirs: EndReport) -> tuple[HostAddress, HostAddress] | None:
-    """One address of each end. If possible, both are in the same network; otherwise, they are the first ones."""
+    """One address of each end. Prefers those from which datagrams have arrived, then those in one network."""
     pairs = [(one, other) for one in mine.distinct_addresses(theirs) for other in theirs.distinct_addresses(mine)]
 
-    def distance(pair: tuple[HostAddress, HostAddress]) -> int:
+    def distance(pair: tuple[HostAddress, HostAddress]) -> tuple[int, int]:
         one, other = pair
-        return -(one.covers(other.address) + other.covers(one.address))
+        working = (one.address in theirs.sources) + (other.address in mine.sources)
+        return -working, -(one.covers(other.address) + other.covers(one.address))
 
     return min(pairs, key=distance, default=None)
 
@@ -249,13 +280,13 @@ def _ipv6_path(here: _End, there: _End) -> Iterator[Finding]:
 
 def _own_trouble(ways: tuple[_Way, ...]) -> bool:
     """Whether the reports show that an end's own firewall drops datagrams."""
-    return any(way.source.report.send_error or way.target.report.hears_itself is False for way in ways)
+    return any(way.source.report.send_error == _FIREWALL or way.target.report.hears_itself is False for way in ways)
 
 
 def _isolation(ways: tuple[_Way, ...], contact: Contact) -> Finding:
     culprits = frozenset().union(*(_who_drops_datagrams(way) for way in ways))
     here, there = ways[0].target, ways[0].source
-    third = contact.seen_by or "another node"
+    third = next((one.name for one in contact.path.via), contact.seen_by) or "another node"
     cause = "the network keeps them apart"
     if culprits != {BETWEEN}:
         cause += ", or the firewalls of both drop everything"
@@ -342,6 +373,8 @@ def _lost_broadcasts(ways: tuple[_Way, ...]) -> Iterator[Finding]:
     pair = _nearest(here.report, there.report)
     if not lost or pair is None or pair[0].prefix != pair[1].prefix or not pair[0].covers(pair[1].address):
         return  # nothing is lost, or ``_addresses`` has found the reason
+    if pair[0].interface in here.report.tunnels:
+        return
     culprits = {BETWEEN}
     if len(lost) == 1:
         target = lost[0].target

@@ -10,13 +10,21 @@ asking end, and each answer tells how far the other end is:
 If the two ends are not connected, a third node can help. It passes on questions with the field ``to`` (the name,
 identity or address of the other end), and answers with the field ``back`` (the identity of the asking end). The numbers
 of messages and examinations are limited, because questions may come from strangers.
+
+A survey asks a connected node for its peers; see ``views``:
+
+    {"survey": id}
+    {"answer": id, "end": report, "links": [link, ...]}
+
+Each of these messages can cross several nodes. ``route`` then lists the nodes that are still ahead, and ``trail`` those
+behind, for the answer. A node with address rules or a scope passes nothing on, and tells such a sender only that.
 """
 
 from __future__ import annotations
 
 import hashlib
 import hmac
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
@@ -35,11 +43,12 @@ from zyre.remote_diagnosis.messages import (
     name_tag,
     read_json,
 )
-from zyre.remote_diagnosis.report import EndReport
+from zyre.remote_diagnosis.report import EndReport, read_texts
+from zyre.remote_diagnosis.views import GUARDED, View
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.wire.services import DIAGNOSIS
 
-__all__ = ["DiagnosisMachine", "Prover", "Task"]
+__all__ = ["LONGEST_ROUTE", "DiagnosisMachine", "Prover", "Task"]
 
 #: Computes from some bytes a proof that this node has the secret of its cluster. Nodes without a secret have no prover.
 Prover = Callable[[bytes], bytes]
@@ -58,6 +67,10 @@ _MOST_RESULTS: Final = 8
 _SHORTEST, _LONGEST = 0.5, 6.0
 #: A cookie is valid for at least this number of seconds, and for at most twice this number.
 _COOKIE_PERIOD: Final = 30.0
+#: Largest number of nodes that a message visits: enough to see that a row of relays is too long.
+LONGEST_ROUTE: Final = 6
+#: Largest message of a peer in bytes, with room for the largest view.
+_LONGEST_MESSAGE: Final = 64_000
 
 Source = tuple[str, int]
 
@@ -96,7 +109,8 @@ class DiagnosisMachine(ServiceMachine):
     """Answers questions of other nodes, and collects the answers to this node's own questions.
 
     ``find`` returns a connected peer by its name, identity or address. ``describe`` returns what this end knows about
-    itself now. ``key`` contains random bytes from which the cookies are computed.
+    itself now. ``key`` contains random bytes from which the cookies are computed. ``view`` returns this node's
+    peers, for the neighbour from which a survey came.
     """
 
     service = DIAGNOSIS
@@ -108,6 +122,7 @@ class DiagnosisMachine(ServiceMachine):
         key: bytes,
         find: Callable[[str], PeerId | None],
         describe: Callable[[], EndReport],
+        view: Callable[[PeerId], View],
         *,
         secured: bool = False,
         prove: Prover | None = None,
@@ -126,6 +141,9 @@ class DiagnosisMachine(ServiceMachine):
         of this one.
         """
         self._name, self._key, self._find, self._describe = name, key, find, describe
+        self._view = view
+        self.abstention = ""
+        """The present value of ``EndReport.abstention``."""
         self._tags = (ANYONE, name_tag(name), name_tag(str(identity)))
         self._secured, self._prove = secured, prove
         self._peers: set[PeerId] = set()
@@ -148,12 +166,21 @@ class DiagnosisMachine(ServiceMachine):
         for third in sorted(self._peers)[:8]:
             self.send(third, encode_json({**question, "to": target}))
 
+    def send_along(self, route: Sequence[str], message: dict[str, Any]) -> None:
+        """Send a message to the last node of a route, through the others."""
+        self._pass_on(PeerId.parse(route[0]), {**message, "route": route[1:]})
+
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
-        if not self._messages.take(now):
+        is_allowed = self._messages.take(now)
+        if not is_allowed and not self.answers:
             return
         try:
-            message = read_json(bytes(frames[0]))
-            if "ask" in message:
+            message = read_json(bytes(frames[0]), _LONGEST_MESSAGE)
+            if not is_allowed:  # in a survey, all peers answer at once
+                self.on_answer(message)
+            elif "route" in message:
+                self._on_routed(peer, message, now)
+            elif "ask" in message:
                 self._on_question(peer, message, now)
             elif isinstance(back := message.pop("back", None), str):
                 self._pass_on(PeerId.parse(back), {**message, "through": True})
@@ -162,8 +189,28 @@ class DiagnosisMachine(ServiceMachine):
         except (DecodeError, InvalidPeer):
             pass  # an invalid message, perhaps from a later version
 
+    def _on_routed(self, peer: PeerId, message: dict[str, Any], now: float) -> None:
+        route, trail = read_texts(message["route"]), (str(peer), *read_texts(message.get("trail", [])))
+        is_guarded = self.abstention in GUARDED
+        if len(route) + len(trail) > LONGEST_ROUTE:
+            return
+        if route:
+            if not is_guarded:
+                self.send_along(route, {**message, "trail": trail})
+        elif "survey" in message:
+            view = self._view(peer)
+            if is_guarded and len(trail) > 1:
+                view = View(EndReport(local=view.end.local, abstention=self.abstention), {})
+            self.send_along(trail, {"answer": _examination(message["survey"]).hex(), **view.record()})
+        elif "ask" not in message:
+            self.on_answer(message)
+        elif not is_guarded or len(trail) == 1:
+            self.send_along(trail, self.answer(message, now))
+
     def _on_question(self, peer: PeerId, question: dict[str, Any], now: float) -> None:
         target, asker = question.pop("to", None), question.pop("from", None)
+        if self.abstention in GUARDED and (target, asker) != (None, None):
+            return
         if isinstance(target, str):
             wanted = self._find(target)
             if wanted in self._peers and wanted != peer:
@@ -267,7 +314,7 @@ class DiagnosisMachine(ServiceMachine):
         if not self._is_proven(question, examination):
             return {"answer": examination.hex(), "state": "closed"}
         answer = self.answer(question, now)
-        for name in ("name", "uuid") if self._secured else ():
+        for name in ("name", "uuid", "computer") if self._secured else ():
             answer.get("end", {}).pop(name, None)
         return answer
 

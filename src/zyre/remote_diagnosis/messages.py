@@ -120,8 +120,8 @@ def decode_letter(data: bytes) -> dict[str, Any] | None:
     return read_json(data[4:]) if data[:4] == _LETTER else None
 
 
-def read_json(data: bytes) -> dict[str, Any]:
+def read_json(data: bytes, longest: int = LONGEST_LETTER) -> dict[str, Any]:
     """Decode a question or an answer. Raises DecodeError."""
-    if len(data) > LONGEST_LETTER:
+    if len(data) > longest:
         raise DecodeError("the message is too long")
     return json_object(data)

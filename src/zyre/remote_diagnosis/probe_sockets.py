@@ -27,10 +27,14 @@ from zyre.engine.discovery.udp import open_udp
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import list_interfaces
 from zyre.errors import DecodeError, NetworkError
+from zyre.identity import PeerId
 from zyre.remote_diagnosis.capture import Capture, OwnerSearch, own_hardware, retransmission_failures
 from zyre.remote_diagnosis.examination import ROUNDS, Examination, Shot
 from zyre.remote_diagnosis.messages import Probe, decode_small
 from zyre.remote_diagnosis.report import LARGE, MULTICAST, EndReport, Reply
+from zyre.wire.discovery.beacon import decode_beacon
+from zyre.wire.discovery.envelope import open_envelope
+from zyre.wire.discovery.sealed_beacon import sealed_uuid
 
 __all__ = ["Station", "mtu_of"]
 
@@ -45,6 +49,12 @@ _USUAL_MTU: Final = 1500
 _BATCH: Final = 64
 #: ioctl and socket options of Linux, which Python's socket module does not name.
 _SIOCGIFMTU, _IP_MTU_DISCOVER, _IP_PMTUDISC_PROBE = 0x8921, 10, 3
+
+_IP_RECVTTL: Final = 12
+#: The hop limits (TTL) with which systems send. A datagram with another one has passed a router.
+_FIRST_TTLS: Final = (64, 128, 255)
+#: Largest number of senders of such beacons to remember.
+_MOST_FORWARDED: Final = 16
 
 _FORBIDDEN: Final = (errno.EPERM, errno.EACCES)
 
@@ -90,6 +100,7 @@ class Station:
         self._lock = threading.Lock()
         self._new: list[_Run] = []
         self._runs: list[_Run] = []
+        self._forwarded: dict[str, str] = {}
         self._open_until = 0.0
         self._is_running = False
         self._port_taken = False
@@ -102,6 +113,11 @@ class Station:
     def keep_open(self, seconds: float) -> None:
         """Receive questions for this number of seconds."""
         self._start(None, time.monotonic() + seconds)
+
+    def take_forwarded(self) -> dict[str, str]:
+        """The beacons that have come through a router since the last call: the source address for each uuid."""
+        forwarded, self._forwarded = self._forwarded, {}
+        return dict(forwarded)
 
     def reply(self, data: bytes, source: tuple[str, int]) -> bool:
         """Answer a question through the socket on which it arrived. Returns False if that socket is not known."""
@@ -197,6 +213,8 @@ class Station:
             self._selector.register(receiver, selectors.EVENT_READ, lambda receiver=receiver: self._read(receiver))
             if not address:
                 self._join_groups(receiver, own)
+            elif sys.platform == "linux":
+                receiver.setsockopt(socket.IPPROTO_IP, _IP_RECVTTL, 1)
         return opened + self._open_ipv6_sockets()
 
     def _open_ipv6_sockets(self) -> list[socket.socket]:
@@ -227,12 +245,14 @@ class Station:
     def _read(self, receiver: socket.socket) -> None:
         for _ in range(_BATCH):
             try:
-                data, source = receiver.recvfrom(_MOST_BYTES)
+                data, source, is_forwarded = _receive(receiver)
             except OSError:
                 return
             if data[:3] != b"ZYD":
                 if receiver.getsockname()[0] != "0.0.0.0":  # the node has its own socket for broadcasts
                     self._on_beacon((data, source))
+                if is_forwarded and len(self._forwarded) < _MOST_FORWARDED and (uuid := _sender_of(data)):
+                    self._forwarded[str(PeerId.parse(uuid))] = source[0]
                 continue
             try:
                 probe = decode_small(data)
@@ -345,6 +365,24 @@ class Station:
                 if one.fileno() in self._selector.get_map():
                     self._selector.unregister(one)
                 one.close()
+
+
+def _receive(receiver: socket.socket) -> tuple[bytes, tuple[str, int], bool]:
+    """Read a datagram, its source, and whether it is known to have passed a router."""
+    if sys.platform != "linux":
+        return *receiver.recvfrom(_MOST_BYTES), False
+    data, extras, _, source = receiver.recvmsg(_MOST_BYTES, socket.CMSG_SPACE(4))
+    ttls = [int.from_bytes(value, sys.byteorder) for _, kind, value in extras if kind == socket.IP_TTL]
+    return data, source, any(ttl not in _FIRST_TTLS for ttl in ttls)
+
+
+def _sender_of(datagram: bytes) -> bytes:
+    """The uuid in a beacon. Empty for other datagrams."""
+    _, beacon = open_envelope(datagram)
+    try:
+        return sealed_uuid(beacon) or decode_beacon(beacon).uuid
+    except DecodeError:
+        return b""
 
 
 def _send(shot: Shot, port: int) -> str:

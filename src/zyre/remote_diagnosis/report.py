@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError
 
-__all__ = ["BROADCAST", "LARGE", "MULTICAST", "UNICAST", "EndReport", "HostAddress", "Packet", "Reply"]
+__all__ = ["BROADCAST", "LARGE", "MULTICAST", "UNICAST", "EndReport", "HostAddress", "Packet", "Reply", "read_texts"]
 
 #: The kinds of test datagrams. A large one fills the interface's largest packet (MTU).
 BROADCAST: Final = "broadcast"
@@ -63,6 +63,11 @@ class HostAddress(NamedTuple):
         """The broadcast address of the network."""
         return str(ipaddress.ip_network(f"{self.address}/{self.prefix}", strict=False)[-1])
 
+    @property
+    def network(self) -> str:
+        """The network, such as 10.0.0.0/24."""
+        return str(ipaddress.ip_network(f"{self.address}/{self.prefix}", strict=False))
+
     def covers(self, address: str) -> bool:
         """Whether another address is in the network that this address and its prefix describe."""
         network = ipaddress.ip_network(f"{self.address}/{self.prefix}", strict=False)
@@ -89,6 +94,22 @@ class EndReport:
     addresses: tuple[HostAddress, ...] = ()
     links: tuple[str, ...] = ()
     """The link-local IPv6 addresses that the node uses, such as "fe80::1%eth0"."""
+    computer: str = ""
+    """Equal for all nodes on one computer; see ``computer_id``."""
+    tunnels: tuple[str, ...] = ()
+    """The interfaces that lead into a VPN."""
+    forwards: bool | None = None
+    """Whether the computer is a router. None if it cannot tell."""
+    nat: str = ""
+    """The default gateway, if it is typical of a NAT."""
+    joins: tuple[str, ...] = ()
+    """The hosts of ``join=``. Only a view has them."""
+    hidden: tuple[str, ...] = ()
+    """The NATs from behind which nodes have said HELLO, without a way back. Only a view has them."""
+    abstention: str = ""
+    """Why the node neither relays nor uses relays: "off", "rules", "scope" or "large"."""
+    confined: bool = False
+    """Whether the node accepts relayed peers only from the networks of its selected interfaces."""
     connected: bool = False
     """Whether the other end is a present peer of the node."""
     port_taken: bool = False
@@ -101,6 +122,8 @@ class EndReport:
     """Whether this end received its own broadcasts. None if it sent none."""
     heard: frozenset[str] = frozenset()
     """The kinds of the other end's test datagrams that arrived."""
+    sources: tuple[str, ...] = ()
+    """The addresses from which these datagrams came."""
     tcp: str = ""
     """The result of the attempts to connect to the other end: a value of ``Reply``."""
     heard_ipv6: bool = False
@@ -134,6 +157,11 @@ class EndReport:
         taken = {one.address for one in other.addresses}
         return tuple(one for one in self.addresses if one.address not in taken) or self.addresses
 
+    def shuts_out(self, other: EndReport) -> bool:
+        """Whether ``confined`` applies to the other end."""
+        near = (one.covers(far.address) for one in self.addresses if one.used for far in other.addresses)
+        return self.confined and not any(near)
+
     def stolen(self, owners: Iterable[str]) -> tuple[str, ...]:
         """This end's addresses that another computer uses, too. Answers from this end's own interfaces are ignored: a
         computer with two interfaces in one network answers with both hardware addresses.
@@ -158,7 +186,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, frozenset):
         return sorted(value)
     if isinstance(value, tuple):
-        return [list(item) if isinstance(item, tuple) else item for item in value[:_MOST_ITEMS]]
+        return [_plain(item) for item in value[:_MOST_ITEMS]]
     return value
 
 
@@ -186,6 +214,11 @@ def _each(read: Callable[[object], Any], value: object) -> tuple[Any, ...]:
     return tuple(map(read, value))
 
 
+def read_texts(value: object) -> tuple[str, ...]:
+    """Read a short list of short texts. Raises DecodeError."""
+    return _each(_text, value)
+
+
 def _address(value: Any) -> HostAddress:
     try:
         interface, address, prefix, used = value
@@ -203,7 +236,9 @@ _READERS: Final[dict[str, Callable[[object], Any]]] = {
     **dict.fromkeys(
         ("local", "connected", "port_taken", "hears_itself", "large_sent", "heard_ipv6", "tcp_unsent"), _flag
     ),
-    **dict.fromkeys(("heard", "packets"), lambda value: frozenset(_each(_text, value))),
-    **dict.fromkeys(("hardware", "links", "owners"), partial(_each, _text)),
+    **dict.fromkeys(("heard", "packets"), lambda value: frozenset(read_texts(value))),
+    **dict.fromkeys(("hardware", "links", "owners", "tunnels", "joins", "hidden", "sources"), read_texts),
+    **dict.fromkeys(("computer", "nat", "abstention"), _text),
+    **dict.fromkeys(("forwards", "confined"), _flag),
     "addresses": partial(_each, _address),
 }

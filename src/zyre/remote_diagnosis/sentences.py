@@ -6,12 +6,12 @@ packets end with a cause that names every possible culprit; see ``cause_of``.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from zyre.diagnosis import Complaint, Finding
 
-__all__ = ["BETWEEN", "HERE", "SENTENCES", "THERE", "cause_of", "finding_of"]
+__all__ = ["BETWEEN", "HERE", "OBSTACLES", "SENTENCES", "THERE", "WALLS", "cause_of", "finding_of", "listed"]
 
 #: The possible culprits of a finding: this computer, the other one, or the network between them.
 HERE: Final = "here"
@@ -20,6 +20,52 @@ BETWEEN: Final = "between"
 
 _OPEN_PORTS: Final = "zyre ports    # run it {where}: it prints the commands that open the ports"
 _RUN_THERE: Final = "zyre doctor {me}    # run it on the other computer, too"
+_JOIN: Final = "export ZYRE_JOIN={address}    # here; then restart the nodes"
+_JOIN_ME: Final = "export ZYRE_JOIN={me} ZYRE_RELAY=auto    # on both computers; then restart the nodes"
+_OPEN_RELAY: Final = "zyre ports    # run it on the nodes in between: a relay needs one more of these ports"
+_RELAY_ON: Final = "export ZYRE_RELAY=on    # on {names}; then restart the nodes"
+_BRIDGE: Final = "zyre bridge --help    # a bridge connects groups without relays"
+
+#: Codes of findings about the shape of a network, which no computer is to blame for.
+WALLS: Final = (
+    *("not-routed", "no-route", "isolated", "out-of-range", "behind-nat", "same-private-address", "vpn-between"),
+    *("other-network", "only-vpn"),
+)
+
+#: The reasons why no node relays across a wall. Of several, the first one here gives the remedy.
+OBSTACLES: Final[Mapping[str, Complaint]] = {
+    "rules": Complaint("note", "Address rules forbid relays on {names}: see allow= and deny= there.", _BRIDGE),
+    "scope": Complaint(
+        "note",
+        "A scope forbids relays on {names}.",
+        "unset ZYRE_SCOPE ZYRE_RELAY    # on {names}; then restart the nodes",
+    ),
+    "large": Complaint("note", "The cluster of {names} is too large for relays.", _BRIDGE),
+    "hops": Complaint(
+        "note", "More than three relays would be needed for {names}: run a router such as babeld.", _BRIDGE
+    ),
+    "plain": Complaint(
+        "note", "There is no answer from {names}: other implementations and earlier versions use no relays.", _BRIDGE
+    ),
+    "limit": Complaint(
+        "note",
+        "The limit of relayed pairs is reached on {names}: raise Limits.relayed_pairs, or add a relay.",
+        "zyre listen RELAY    # on {names}: each further node is a relay, too",
+    ),
+    "vpn": Complaint(
+        "note",
+        "The cluster is open, so {names} will not relay into a VPN, or across a router, unless told to.",
+        _RELAY_ON,
+    ),
+    "interface": Complaint(
+        "note", "By interface= or ZYRE_INTERFACE, relayed peers of other networks are refused on {names}.", _RELAY_ON
+    ),
+    "off": Complaint(
+        "note",
+        "Relaying is off on {names}, by ZYRE_RELAY or relay=False.",
+        "export ZYRE_RELAY=auto    # on {names}; then restart the nodes",
+    ),
+}
 
 SENTENCES: Final[Mapping[str, Complaint]] = {
     "paths-open": Complaint(
@@ -47,12 +93,75 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "isolated": Complaint(
         "error",
         "Nothing passes between this computer and {peer}, although both reach {third}: {cause}. Wi-Fi routers call "
-        "this client isolation.",
+        "this client isolation; in a radio mesh, the two are out of range.",
+        _OPEN_RELAY,
     ),
+    "out-of-range": Complaint(
+        "error",
+        "{peer} is out of range: only a row of hops over {via} leads there, as in a radio mesh without routing.",
+        _OPEN_RELAY,
+    ),
+    "not-routed": Complaint(
+        "error",
+        "{peer} is in another network ({theirs}) than this computer ({mine}). The way leads over {closed}, where two "
+        "networks meet, but packets are not routed.",
+        _OPEN_RELAY,
+    ),
+    "no-route": Complaint(
+        "error",
+        "{peer} is in another network ({theirs}) than this computer ({mine}), and no packet passes {via}: a route is "
+        "missing, or the router keeps the networks apart.",
+        _OPEN_RELAY,
+    ),
+    "behind-nat": Complaint(
+        "error",
+        "{end} ({address}) is behind a NAT, as in a container or a virtual machine: no broadcast gets out, and no "
+        "connection gets in.",
+        _OPEN_RELAY,
+    ),
+    "same-private-address": Complaint(
+        "error",
+        "This computer ({mine}) and {peer} ({theirs}) are in two private networks with the same addresses, as "
+        "containers behind the NATs of two computers are. The way leads over {via}.",
+        _OPEN_RELAY,
+    ),
+    "vpn-between": Complaint(
+        "error", "The way to {peer} leads over {via} and a VPN, and no packet is routed along it.", _OPEN_RELAY
+    ),
+    "only-vpn": Complaint("error", "{peer} ({address}) is reached through a VPN, which carries no broadcasts.", _JOIN),
+    "peer-beyond": Complaint("error", "This computer has not met {peer}, which is a peer of {via}."),
+    "peers-apart": Complaint(
+        "warning", "{end} and {other} both reach this computer, but not each other. The doctor there finds the cause."
+    ),
+    "hidden-node": Complaint(
+        "error",
+        "A node behind a NAT at {address}, as in a container, tries to join this computer. No connection gets in "
+        "there, so both nodes need relaying, and the same cluster and secret.",
+        "export ZYRE_RELAY=auto    # on both computers; then restart the nodes",
+    ),
+    "inside-nat": Complaint(
+        "warning",
+        "No node on another computer was found. The gateway {gateway} is typical of a container or a virtual machine "
+        "behind a NAT, which no broadcast leaves: this node must join a computer outside.",
+        "export ZYRE_JOIN={address} ZYRE_RELAY=auto    # on both computers; then restart the nodes",
+    ),
+    "alone": Complaint(
+        "note",
+        "No node on another computer was found. A node in a container, behind a NAT or in another subnet must be told "
+        "this address. A Wi-Fi with client isolation needs a node on a cable.",
+        _JOIN_ME,
+    ),
+    "alone-in-vpn": Complaint(
+        "note",
+        "No node on another computer was found. {name} leads into a VPN, and most VPNs carry no broadcasts: a node "
+        "there must be told this address.",
+        _JOIN_ME,
+    ),
+    "relayed": Complaint("note", "Messages to {peer} are relayed by {relay}."),
     "broadcasts-lost": Complaint(
         "error",
         "No broadcast passes {direction}, but single datagrams do: {cause}.",
-        "zyre peers --join {address}    # or Node(join=['{address}'])",
+        _JOIN,
     ),
     "large-lost": Complaint(
         "error",
@@ -74,7 +183,7 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "other-network": Complaint(
         "error",
         "{peer} is in another network ({theirs}) than this computer ({mine}), and broadcasts do not pass routers.",
-        "zyre peers --join {address}    # or Node(join=['{address}'])",
+        _JOIN,
     ),
     "address-twice": Complaint(
         "error",
@@ -186,6 +295,12 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
         "zyre, a node without extensions, or a program that is stopped or hangs. So only this end was examined.",
     ),
 }
+
+
+def listed(names: Iterable[str]) -> str:
+    """Names as a part of a sentence: "a, b and c"."""
+    *others, last = tuple(dict.fromkeys(names)) or ("",)
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def cause_of(culprits: Collection[str], label: str) -> str:

@@ -13,32 +13,32 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import zyre
-from zyre.core.host import Life, why_not
+from zyre.core.node import NodeMachine
 from zyre.core.own_addresses import is_loopback, without_scope
-from zyre.diagnosis import Diagnosis, Finding
+from zyre.core.states import PENDING
 from zyre.endpoint import Endpoint
 from zyre.engine.discovery.beacon_sockets import Datagram
-from zyre.engine.doctor.examination import examine
-from zyre.engine.network.interfaces import ChoiceReason, consider_interfaces, has_carrier, is_internal
+from zyre.engine.doctor.join_check import host_to_join
+from zyre.engine.network.interfaces import ChoiceReason, consider_interfaces, has_carrier, is_internal, selection_words
 from zyre.engine.network.routes import own_address_toward
 from zyre.engine.node_host import NodeHost
 from zyre.errors import DecodeError, InvalidPeer, UsageError
 from zyre.identity import PeerId
+from zyre.remote_diagnosis.computer import boot_id, computer_id, forwards_packets, usual_nat
 from zyre.remote_diagnosis.examination import Examination
-from zyre.remote_diagnosis.inquiry import Inquiry
-from zyre.remote_diagnosis.judgement import judge, judge_alone
 from zyre.remote_diagnosis.machine import DiagnosisMachine
-from zyre.remote_diagnosis.messages import encode_json, read_json
+from zyre.remote_diagnosis.messages import encode_json, name_tag, read_json
 from zyre.remote_diagnosis.probe_sockets import Station
 from zyre.remote_diagnosis.report import EndReport, HostAddress
-from zyre.remote_diagnosis.sentences import HERE, finding_of
+from zyre.remote_diagnosis.views import MOST_LINKS, Link, View
+from zyre.roster import Peer
 from zyre.services.machine import Frames
 from zyre.services.sending import EXTENSION, send_outbox
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
 
-__all__ = ["RemoteDiagnosis", "examine_with"]
+__all__ = ["RemoteDiagnosis"]
 
 #: Largest number of messages that wait to be processed. Beyond it, a new message replaces the oldest.
 _MOST_WAITING: Final = 256
@@ -47,13 +47,6 @@ _MOST_WAITING: Final = 256
 _MOST_KNOCKS: Final = 8
 _MOST_ADDRESSES: Final = 8
 _LONGEST_NAME: Final = 64
-_SHORTEST, _LONGEST = 0.5, 6.0
-#: Duration in seconds of the examination of this computer alone, if the other end does not answer.
-_ALONE: Final = 1.0
-#: Codes of findings that say that this computer has no network. Nothing else can be found then.
-_NO_NETWORK: Final = ("no-network", "interface-alone")
-#: Codes of findings that say that no other node accepts this one.
-_NO_CERTIFICATE: Final = ("certificate-invalid", "certificate-refused")
 
 
 class RemoteDiagnosis:
@@ -72,8 +65,9 @@ class RemoteDiagnosis:
         self.prove = prove
         self.port = host.transport.beacon_port
         self.station = Station(self.port, self._on_datagram, host.pass_on_beacon, lambda: host.life.over)
+        cookie_key = boot_id() or os.urandom(16)  # all nodes on this computer share the port, and so need one key
         self._machine = DiagnosisMachine(
-            *(node.uuid, node.name, _cookie_key(), self.find, self.describe),
+            *(node.uuid, node.name, cookie_key, self.find, self.describe, self.view),
             secured=bool(self._security),
             prove=prove,
         )
@@ -110,7 +104,28 @@ class RemoteDiagnosis:
             local=self._is_local,
             addresses=tuple(addresses[:_MOST_ADDRESSES]),
             links=tuple(links[:_MOST_ADDRESSES]),
+            computer=computer_id(),
+            tunnels=tuple(one.interface.name for one in lan if one.interface.kind == "vpn"),
+            forwards=forwards_packets(),
+            nat=usual_nat(),
+            abstention=self._abstention(),
+            confined=bool(selection_words(host.transport.selection)) and not host.config.relay,
         )
+
+    def _abstention(self) -> str:
+        return self.host.ask(lambda machine: machine.circuits.rules.abstention())
+
+    def view(self, neighbour: PeerId) -> View:
+        """This node and its peers, as told to ``neighbour`` and the nodes behind it."""
+        end, peers = self.describe(), tuple(self.host.roster.nodes)[:MOST_LINKS]
+        refusals = self.host.ask(lambda machine: [machine.circuits.refusal(neighbour, peer.uuid) for peer in peers])
+        links = {str(peer.uuid): _link(peer, refusal) for peer, refusal in zip(peers, refusals, strict=True)}
+        joins = tuple(map(host_to_join, self.host.seed_addresses))
+        return View(replace(end, joins=joins, hidden=self.host.ask(_nats_of_hidden_nodes)), links)
+
+    def able_peers(self) -> Iterator[PeerId]:
+        """The peers that understand messages of services."""
+        return (peer.uuid for peer in self.host.roster.nodes if EXTENSION in peer.extensions)
 
     def has_network(self, addresses: Iterable[str]) -> bool:
         """Whether this computer is connected to a network in which the other end can be. ``addresses`` are the known
@@ -165,8 +180,9 @@ class RemoteDiagnosis:
         """
         machine = self._machine
         with self._lock:
-            machine.follow(peer.uuid for peer in self.host.roster.nodes if EXTENSION in peer.extensions)
+            machine.follow(self.able_peers())
             while self._arrived:
+                machine.abstention = self._abstention()
                 now, sender, frames = self._arrived.popleft()
                 machine.receive(sender, frames, now)
             yield machine
@@ -216,50 +232,10 @@ class RemoteDiagnosis:
         return finish
 
 
-def _cookie_key() -> bytes:
-    """A key that all nodes on this computer have, because they share the port. Other computers cannot know it."""
-    try:
-        with open("/proc/sys/kernel/random/boot_id", "rb") as file:
-            return file.read().strip()
-    except OSError:
-        return os.urandom(16)
+def _nats_of_hidden_nodes(machine: NodeMachine) -> tuple[str, ...]:
+    return tuple({one.translated_from for one in machine.directory if one.state is PENDING and one.translated_from})
 
 
-def _with_own_trouble(findings: tuple[Finding, ...], own: Diagnosis, has_network: bool) -> tuple[Finding, ...]:
-    """Add ``own``, the findings of an examination of this computer alone. If this computer has no network, or no other
-    node accepts its certificate, that is the cause, and the findings about the other end are left out.
-    """
-    decisive = _NO_CERTIFICATE if has_network else (*_NO_NETWORK, *_NO_CERTIFICATE)
-    codes = {finding.code for finding in findings}
-    others = [one for one in own if one.severity != "note" and one.code not in codes]
-    causes = [replace(one, culprits=(HERE,)) for one in others if one.code in decisive]
-    return (*causes, *(() if causes else findings), *(one for one in others if one.code not in decisive))
-
-
-def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnosis:
-    """Examine the path to another node, together with it. The calling thread waits.
-
-    Raises NodeNotStarted, NodeStopped.
-    """
-    host = service.host
-    if host.life is not Life.RUNNING:
-        raise why_not(host.life, "diagnose")
-    if not peer.strip():
-        raise UsageError("name the other node: by its name, its uuid, or the name or address of its computer")
-    if not _SHORTEST <= seconds <= _LONGEST:
-        raise UsageError(f"an examination with another node takes {_SHORTEST} to {_LONGEST} seconds, not {seconds:g}")
-    with Inquiry(service, peer, seconds) as inquiry:
-        inquiry.run()
-        mine = inquiry.mine
-        if inquiry.theirs is not None and inquiry.has_result:
-            findings = judge(mine, inquiry.theirs, inquiry.contact)
-        elif inquiry.theirs is not None:
-            findings = (finding_of("peer-left", (), peer, peer=peer),)
-        elif inquiry.is_busy:
-            findings = (finding_of("peer-busy", (), peer, peer=peer),)
-        else:
-            contact, own = inquiry.contact, examine(host, _ALONE)
-            findings = _with_own_trouble(judge_alone(mine, contact), own, service.has_network(contact.addresses))
-    interfaces = [(one.interface, one.address, "used" if one.used else "not-chosen") for one in mine.addresses]
-    interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
-    return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(host.roster))
+def _link(peer: Peer, refusal: str) -> Link:
+    host = Endpoint.parse(peer.address).host[:_LONGEST_NAME]
+    return Link(str(peer.uuid), name_tag(peer.name).hex(), host, str(peer.relay or ""), refusal)

@@ -11,7 +11,7 @@ from typing import Any
 
 from zyre.support.plain_text import command_below
 
-__all__ = ["how_to_install", "is_one_file"]
+__all__ = ["how_to_install", "install_command", "is_one_file"]
 
 
 def is_one_file() -> bool:
@@ -23,9 +23,12 @@ def how_to_install(extra: str) -> str:
     """The end of a message such as "X needs Y; ...". The command has an indented line of its own, for copying."""
     if is_one_file():
         return f"this one-file program lacks the extra '{extra}': build it again with 'make program'"
-    return (
-        f"it comes with the extra '{extra}'. Run:{command_below(_command_line([*_installer(), *_requirement(extra)]))}"
-    )
+    return f"it comes with the extra '{extra}'. Run:{command_below(install_command(extra))}"
+
+
+def install_command(extra: str) -> str:
+    """The shell command that adds an extra."""
+    return "make program" if is_one_file() else _command_line([*_installer(), *_requirement(extra)])
 
 
 def _installer() -> list[str]:

@@ -47,7 +47,8 @@ def _firewalld(one: Opening) -> str:
 
 
 def _nft(one: Opening) -> str:
-    return f"nft add rule inet filter input {one.protocol} dport {one.span('-')} accept"
+    # "add" would put the rule after one that drops everything
+    return f"nft insert rule inet filter input {one.protocol} dport {one.span('-')} accept"
 
 
 def _netsh(one: Opening) -> str:

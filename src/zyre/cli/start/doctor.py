@@ -18,6 +18,8 @@ from zyre.support.event_json import timestamp
 __all__ = ["doctor"]
 
 _COLOURS = {"error": "red", "warning": "yellow", "note": "dim"}
+#: Notes which mean that nodes may be missing.
+_NO_ALL_CLEAR = {"loopback-only", "scope-host", "alone", "alone-in-vpn", "peer-beyond"}
 
 
 @click.command()
@@ -28,6 +30,8 @@ _COLOURS = {"error": "red", "warning": "yellow", "note": "dim"}
 def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str | None, as_json: bool) -> None:
     """Examine this computer's network as a node sees it: interfaces, beacons, ports and peers.
 
+    The peers are asked for nodes that this computer has not met.
+
     With PEER, the name or address of another node, both ends test the path between them, and the first finding names
     the culprit. If the other end does not answer, run 'zyre doctor' there, too, at the same time.
 
@@ -35,7 +39,7 @@ def doctor(settings: NodeSettings, peer: str | None, seconds: float, bridge: str
     errors or warnings.
     """
     if peer is not None and sys.stderr.isatty():
-        warn(f"Examining the path to {peer}; this can take ten seconds.")
+        warn(f"Examining the path to {peer}; this can take half a minute.")
     try:
         with settings.node("doctor") as node:
             diagnosis = node.diagnose(seconds, peer=peer)
@@ -93,5 +97,5 @@ def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
         say(f"    {finding.sentence}")
         if finding.remedy:
             say(f"    try:  {finding.remedy}")
-    if diagnosis.healthy and not diagnosis.codes & {"loopback-only", "scope-host"}:
+    if diagnosis.healthy and not diagnosis.codes & _NO_ALL_CLEAR:
         console.print("", "No problems found.", sep="\n")

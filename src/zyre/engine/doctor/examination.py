@@ -5,13 +5,13 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from zyre.core.host import Host, Life
 from zyre.core.own_addresses import without_scope
 from zyre.core.states import PENDING
 from zyre.diagnosis import Diagnosis
 from zyre.engine import clock
 from zyre.engine.doctor.certificate_check import find_refusing
 from zyre.engine.doctor.doctor import NetworkFacts, Reach, listen, reach, used
+from zyre.engine.doctor.extra_check import check_extra
 from zyre.engine.doctor.findings import NodeFacts, PeerFacts, judge
 from zyre.engine.doctor.join_check import SeedLookUp, judge_seeds
 from zyre.engine.network.interfaces import (
@@ -24,7 +24,6 @@ from zyre.engine.network.interfaces import (
 )
 from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.descriptor_budget import open_limit
-from zyre.errors import NodeNotStarted, NodeStopped, UsageError
 from zyre.wire.discovery.envelope import envelope_of
 
 __all__ = ["examine", "survey"]
@@ -59,12 +58,8 @@ def _gather_facts(selection: Selection, port: int, seconds: float, cluster: str)
     return facts
 
 
-def examine(host: Host, seconds: float) -> Diagnosis:
+def examine(host: NodeHost, seconds: float) -> Diagnosis:
     """Examine a running node for ``seconds`` seconds. The calling thread waits, while the node continues to run."""
-    if not isinstance(host, NodeHost):
-        raise UsageError("only a node on a real network can be examined; a simulated one has World.trace and checkers")
-    if host.life is not Life.RUNNING:
-        raise (NodeNotStarted if host.life is Life.NEW else NodeStopped)("diagnose")
     transport = host.transport
     look_up = SeedLookUp(host.seed_addresses)
     facts = _gather_facts(transport.selection, transport.beacon_port, seconds, host.machine.cluster)
@@ -87,7 +82,10 @@ def examine(host: Host, seconds: float) -> Diagnosis:
             certificate_fault=fault,
             refused_by=refused_by,
         ),
-        judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),
+        (
+            *judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),
+            *check_extra(is_secured=host.protection is not None),
+        ),
     )
 
 
@@ -106,7 +104,9 @@ def _peers_of(host: NodeHost, facts: NetworkFacts) -> tuple[PeerFacts, ...]:
 
 
 def _known_to(host: NodeHost) -> dict[bytes, PeerFacts]:
-    return {one[0]: PeerFacts(*one) for one in host.ask(lambda machine: machine.directory.acquaintances())}
+    known = host.ask(lambda machine: machine.directory.acquaintances())
+    circuits = host.ask(lambda machine: {one.peer.octets for one in machine.directory if one.circuit is not None})
+    return {one[0]: PeerFacts(*one, has_circuit=one[0] in circuits) for one in known}
 
 
 def _examine_certificate(host: NodeHost, facts: NetworkFacts) -> tuple[str, str]:

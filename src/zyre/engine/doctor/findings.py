@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zyre.core.admission.access import FAILURES, VIOLATIONS
 from zyre.core.own_addresses import is_address, without_scope
-from zyre.diagnosis import Diagnosis, Finding
+from zyre.diagnosis import Diagnosis, Finding, worst_first
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import NetworkFacts, Reach, is_off, used
 from zyre.engine.network.interfaces import ChoiceReason
@@ -28,7 +28,6 @@ _SMALL_CLUSTER: Final = 100
 
 _UNREACHED: Final = {Reach.NOTHING: "peer-unreachable", Reach.REFUSES: "peer-refuses"}
 _QUIET: Final = {Reach.NOTHING: "peer-lost", Reach.ANSWERS: "peer-frozen"}
-_ORDER: Final = {"error": 0, "warning": 1, "note": 2}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +44,8 @@ class PeerFacts:
 
     is_quiet: bool = False
     """Whether the peer has shown no sign of life for some seconds."""
+    has_circuit: bool = False
+    """Whether the peer is relayed or has connected back, so that it need not answer at its address."""
 
     @property
     def label(self) -> str:
@@ -89,7 +90,7 @@ def judge(facts: NetworkFacts, knowledge: NodeFacts, others_found: Iterable[Find
     ]
     others = {one.uuid for one in facts.heard} - {knowledge.uuid}
     return Diagnosis(
-        findings=tuple(sorted(found, key=lambda finding: _ORDER[finding.severity])),
+        findings=worst_first(found),
         interfaces=tuple((one.interface.name, one.interface.address, str(one.why)) for one in facts.considered),
         heard=len(others),
         peers=sum(peer.ready for peer in knowledge.peers),
@@ -119,7 +120,7 @@ def _sockets(facts: NetworkFacts) -> Iterator[Finding]:
         yield Finding.of("port-taken", port=facts.port)
     for echo in facts.echoes:
         interface = echo.interface
-        if not facts.carriers.get(interface.name, True):
+        if not facts.carriers.get(interface.name, True) or interface.kind == "vpn":  # most VPNs refuse broadcasts
             continue
         if echo.error:
             yield Finding.of("beacon-not-sent", interface.name, address=interface.address, detail=echo.error)
@@ -128,13 +129,19 @@ def _sockets(facts: NetworkFacts) -> Iterator[Finding]:
 
 
 def _peers(facts: NetworkFacts, knowledge: NodeFacts) -> Iterator[Finding]:
-    echoes = [echo for echo in facts.echoes if echo.interface.name not in facts.empty_bridges]
+    echoes = [
+        echo for echo in facts.echoes if echo.interface.name not in facts.empty_bridges and echo.interface.kind != "vpn"
+    ]
     receives_nothing = bool(facts.port_error) or any(echo.error or not echo.heard for echo in echoes)
     growth = min(2.0, max(1.0, len(knowledge.peers) / _SMALL_CLUSTER))
     is_long = facts.seconds >= _BEACON_INTERVAL * growth
     for peer in knowledge.peers:
         sources = {one.address for one in facts.heard if one.uuid == peer.uuid}
         reached = facts.reached.get(peer.endpoint, "")
+        if peer.ready and peer.has_circuit:
+            if reached in _UNREACHED and any(_is_at(peer.endpoint, source) for source in sources):
+                yield _bypassed(Finding.of(_UNREACHED[reached], peer.label, address=peer.endpoint))
+            continue
         if peer.only_zeromq and reached not in _UNREACHED:
             yield Finding.of("no-direct-link", peer.label)
         if peer.ready and peer.is_quiet and reached in _QUIET and not sources:
@@ -154,13 +161,17 @@ def _peers(facts: NetworkFacts, knowledge: NodeFacts) -> Iterator[Finding]:
             yield Finding.of("address-mismatch", peer.label, address=peer.endpoint, detail=detail)
 
 
+def _bypassed(firewall: Finding) -> Finding:
+    return replace(firewall, severity="warning", sentence=f"{firewall.sentence} The nodes are connected all the same.")
+
+
 def _is_near(facts: NetworkFacts, peer: PeerFacts) -> bool:
     """Whether the examination should receive a peer's broadcasts. It cannot if a router is in between, or if the peer
     sends them by IPv6, as a peer at an IPv6 address may do."""
     endpoint = Endpoint.parse(peer.endpoint)
     if not facts.port or endpoint.is_ipv6 or not is_address(endpoint.host):
         return False
-    return any(_lies_in(endpoint.host, interface.network) for interface in used(facts))
+    return any(_lies_in(endpoint.host, interface.network) for interface in used(facts) if interface.kind != "vpn")
 
 
 def _is_at(endpoint: str, source: str) -> bool:

@@ -16,7 +16,7 @@ from zyre.engine.doctor.doctor import Heard, Reach, reach
 from zyre.engine.doctor.findings import PeerFacts
 from zyre.engine.network.dns_lookup import is_address, look_up, look_up_services
 
-__all__ = ["SeedFacts", "SeedLookUp", "judge_seeds"]
+__all__ = ["SeedFacts", "SeedLookUp", "host_to_join", "judge_seeds"]
 
 
 @dataclass(slots=True)
@@ -47,6 +47,11 @@ class SeedLookUp:
             if facts.reached:
                 facts.reached = reach(facts.reached)
         return self._facts
+
+
+def host_to_join(seed: Seed) -> str:
+    """The address or the name in an item of ``join=``, without its port."""
+    return seed.host if isinstance(seed, Endpoint) else _text_of(seed)
 
 
 def _text_of(seed: Seed) -> str:

@@ -1,0 +1,54 @@
+"""Facts about this computer that explain why nodes on others do not reach it."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import socket
+from pathlib import Path
+from typing import Final
+
+from zyre.engine.network.interface_kinds import default_routes
+
+__all__ = ["boot_id", "computer_id", "forwards_packets", "usual_nat"]
+
+#: The default gateways of Docker, Podman, QEMU and VirtualBox, LXC, libvirt, and hotspots of NetworkManager.
+_NAT_GATEWAYS: Final = ("172.17.0.1", "10.88.0.1", "10.0.2.2", "10.0.3.1", "192.168.122.1", "10.42.0.1")
+#: Gateways of further networks of Docker and Podman. Offices have such addresses, too.
+_CONTAINER_GATEWAY: Final = re.compile(r"(172\.(1[89]|2\d|3[01])\.0|10\.89\.\d+)\.1")
+
+
+def _read(path: str) -> bytes:
+    try:
+        return Path(path).read_bytes().strip()
+    except OSError:
+        return b""
+
+
+def boot_id() -> bytes:
+    """Random bytes that all programs on this computer share. Empty if the system has none."""
+    return _read("/proc/sys/kernel/random/boot_id")
+
+
+def computer_id() -> str:
+    """A text that is equal for all nodes with the same interfaces. Addresses are not enough: containers repeat them."""
+    try:
+        place = os.readlink("/proc/self/ns/net")
+    except OSError:
+        place = socket.gethostname()
+    return hashlib.sha256(boot_id() + os.fsencode(place)).hexdigest()[:16]
+
+
+def forwards_packets() -> bool | None:
+    """Whether this computer is a router. None if the system cannot tell."""
+    return {b"0": False, b"1": True}.get(_read("/proc/sys/net/ipv4/ip_forward"))
+
+
+def usual_nat() -> str:
+    """The default gateway, if it is typical of containers and virtual machines. Otherwise empty."""
+    for _, interface, gateway in default_routes()[:1]:
+        is_virtual = _read(f"/sys/class/net/{interface}/iflink") != _read(f"/sys/class/net/{interface}/ifindex")
+        if gateway in _NAT_GATEWAYS or (is_virtual and _CONTAINER_GATEWAY.fullmatch(gateway)):
+            return gateway
+    return ""

@@ -1,0 +1,271 @@
+"""The course of ``zyre doctor``, with and without a peer: examines this computer, surveys the cluster, and examines the
+paths to nodes that are missing.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from zyre.core.host import Life, why_not
+from zyre.core.own_addresses import is_address
+from zyre.diagnosis import Diagnosis, Finding, worst_first
+from zyre.engine.doctor.examination import examine
+from zyre.engine.doctor.extra_check import check_extra
+from zyre.engine.network.routes import own_address_toward
+from zyre.errors import UsageError
+from zyre.remote_diagnosis.inquiry import Inquiry
+from zyre.remote_diagnosis.judgement import judge, judge_alone
+from zyre.remote_diagnosis.report import EndReport
+from zyre.remote_diagnosis.sentences import BETWEEN, HERE, WALLS, finding_of, listed
+from zyre.remote_diagnosis.service import RemoteDiagnosis
+from zyre.remote_diagnosis.survey import survey
+from zyre.remote_diagnosis.views import GUARDED, ClusterMap, Obstacle, Path
+from zyre.remote_diagnosis.walls import with_obstacles
+
+__all__ = ["examine_cluster", "examine_with"]
+
+_SHORTEST, _LONGEST = 0.5, 6.0
+#: Duration in seconds of the examination of this computer alone, if the other end does not answer.
+_ALONE: Final = 1.0
+#: Without a peer: the largest number of paths to examine, and the seconds for each. Further ones mostly repeat a cause.
+_MOST_PATHS: Final = 3
+_PATH_SECONDS: Final = 1.5
+#: Seconds in which a relay takes over if nothing forbids it, and seconds between two surveys.
+_RELAY_TIMEOUT: Final = 10.0
+_PAUSE: Final = 1.0
+#: Codes of findings that say that this computer has no network. Nothing else can be found then.
+_NO_NETWORK: Final = ("no-network", "interface-alone")
+#: Codes of findings that say that no other node accepts this one.
+_NO_CERTIFICATE: Final = ("certificate-invalid", "certificate-refused")
+#: Codes of findings that only guess, and are left out if a NAT explains them.
+_GUESSES: Final = ("join-silent", "join-one-way", "peer-unknown", "peer-unnamed", "peer-blocked", "alone", "nobody")
+_NATS: Final = ("behind-nat", "inside-nat", "hidden-node")
+
+
+# -- with a peer -------------------------------------------------------------------------------------------------------
+
+
+def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnosis:
+    """Examine the path to another node, together with it. The calling thread waits.
+
+    Raises NodeNotStarted, NodeStopped.
+    """
+    _begin(service)
+    if not peer.strip():
+        raise UsageError("name the other node: by its name, its uuid, or the name or address of its computer")
+    if not _SHORTEST <= seconds <= _LONGEST:
+        raise UsageError(f"an examination with another node takes {_SHORTEST} to {_LONGEST} seconds, not {seconds:g}")
+    inquiry = _inquire(service, peer, seconds)
+    cluster = survey(service, peer)
+    uuid = (inquiry.theirs.uuid if inquiry.theirs else "") or cluster.find(peer)
+    is_far = len(cluster.route(uuid)) > 1
+    if inquiry.theirs is None and (cluster.end(uuid).uuid if is_far else not uuid and _joins(cluster)):
+        inquiry = _inquire(service, peer, seconds, cluster.route(uuid), _joins(cluster))
+    if inquiry.has_result:
+        findings = _judge_path(service, inquiry, cluster)
+    elif inquiry.theirs is not None:
+        findings = (finding_of("peer-left", (), peer, peer=peer),)
+    elif inquiry.is_busy:
+        findings = (finding_of("peer-busy", (), peer, peer=peer),)
+    elif is_far:
+        findings = (_unexamined(cluster.path(uuid), peer),)
+    else:
+        findings = _judge_unanswered(service, inquiry, cluster)
+    mine = inquiry.mine
+    interfaces = [(one.interface, one.address, "used" if one.used else "not-chosen") for one in mine.addresses]
+    interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
+    findings = tuple(dict.fromkeys((*findings, *check_extra(is_secured=bool(mine.security)))))
+    return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(service.host.roster))
+
+
+def _begin(service: RemoteDiagnosis) -> None:
+    if service.host.life is not Life.RUNNING:
+        raise why_not(service.host.life, "diagnose")
+    service.station.take_forwarded()  # drop the beacons of earlier examinations
+
+
+def _inquire(
+    service: RemoteDiagnosis, peer: str, seconds: float, route: Iterable[str] = (), hosts: Iterable[str] = ()
+) -> Inquiry:
+    with Inquiry(service, peer, seconds, route, hosts) as inquiry:
+        inquiry.run()
+    return inquiry
+
+
+def _joins(cluster: ClusterMap) -> list[str]:
+    """The hosts that nodes on this computer are to join, and at which they have found no node."""
+    own = {one.address for one in cluster.end(cluster.me).addresses}
+    hosts = dict.fromkeys(host for uuid in cluster.residents for host in cluster.end(uuid).joins)
+    return [host for host in hosts if host not in own and not cluster.find(host)]
+
+
+def _judge_path(service: RemoteDiagnosis, inquiry: Inquiry, cluster: ClusterMap) -> tuple[Finding, ...]:
+    """The findings of a finished examination. If a relay is to be expected, wait for it: the doctor's node is new."""
+    assert inquiry.theirs is not None
+    mine, theirs, deadline = inquiry.mine, inquiry.theirs, time.monotonic() + _RELAY_TIMEOUT
+    while True:
+        if theirs.uuid in cluster.routes:
+            path, has_met = cluster.path(theirs.uuid), not cluster.lacking(theirs.uuid)
+            mine, theirs = replace(mine, connected=has_met), replace(theirs, connected=has_met)
+        else:
+            ends = [*map(cluster.end, cluster.residents), replace(theirs, name=inquiry.contact.label)]
+            path = Path(obstacles=_obstacles(ends))
+        findings = judge(mine, theirs, replace(inquiry.contact, path=path))
+        is_final = mine.connected or path.obstacles or not path.via or findings[0].code not in WALLS
+        if is_final or time.monotonic() > deadline:
+            return findings
+        time.sleep(_PAUSE)
+        cluster = survey(service, theirs.uuid)
+
+
+def _obstacles(ends: Iterable[EndReport]) -> tuple[Obstacle, ...]:
+    return tuple(Obstacle(end.abstention, end.name) for end in ends if end.abstention)
+
+
+def _unexamined(path: Path, peer: str) -> Finding:
+    """The finding about a peer of other nodes that takes no part in an examination."""
+    via = path.via[-1].name if path.via else "another node on this computer"
+    return with_obstacles(finding_of("peer-beyond", (BETWEEN,), peer, peer=peer, via=via), path.obstacles)
+
+
+def _judge_unanswered(service: RemoteDiagnosis, inquiry: Inquiry, cluster: ClusterMap) -> tuple[Finding, ...]:
+    """The findings of this computer alone. If it has no network, or no other node accepts its certificate, that is the
+    cause, and the findings about the other end are left out.
+    """
+    contact, own = inquiry.contact, examine(service.host, _ALONE)
+    findings = judge_alone(inquiry.mine, contact)
+    if findings[0].code in _GUESSES:
+        signs = [*_hidden_nodes(service, cluster), *_solitude(cluster, contact.addresses)]
+        findings = worst_first([*(replace(one, severity="error") for one in signs if one.code in _NATS), *findings])
+        findings += tuple(one for one in signs if one.code not in _NATS and not contact.addresses)
+    decisive = _NO_CERTIFICATE if service.has_network(contact.addresses) else (*_NO_NETWORK, *_NO_CERTIFICATE)
+    codes = {finding.code for finding in findings}
+    others = [one for one in own if one.severity != "note" and one.code not in codes]
+    causes = [replace(one, culprits=(HERE,)) for one in others if one.code in decisive]
+    return _without_guesses([*(causes or findings), *(one for one in others if one.code not in decisive)])
+
+
+# -- without a peer ----------------------------------------------------------------------------------------------------
+
+
+def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
+    """Examine this computer, and the paths to the nodes that only others have met. The calling thread waits.
+
+    Raises NodeNotStarted, NodeStopped.
+    """
+    _begin(service)
+    if service.describe().local:
+        return examine(service.host, seconds)
+    service.station.keep_open(seconds)  # to see beacons that come through a NAT
+    own = examine(service.host, seconds)
+    cluster = survey(service)
+    found = list(_hidden_nodes(service, cluster))
+    if all(one.severity != "error" or one.code in _GUESSES for one in own):  # an error explains missing nodes
+        found += [*_missing_nodes(service, cluster), *_unanswered_joins(service, cluster)]
+        if not found and not own.codes & {*_NO_NETWORK, "beacons-off"}:
+            found += [*_solitude(cluster), *_peers_apart(service, cluster)]
+    found += [one for one in own if one.code != "no-broadcast" or not _has_peers_on(one.subject, cluster)]
+    findings = worst_first(_without_guesses([*found, *_relayed(service)]))
+    return replace(own, findings=findings, peers=max(own.peers, len(service.host.roster.nodes)))
+
+
+def _has_peers_on(interface: str, cluster: ClusterMap) -> bool:
+    own, links = cluster.views[cluster.me]
+    hosts = [link.host for uuid in cluster.others if (link := links.get(uuid)) and is_address(link.host)]
+    used = set(map(own_address_toward, hosts))
+    return any(one.interface == interface and one.address in used for one in own.addresses)
+
+
+def _missing_nodes(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Finding]:
+    """The findings about nodes that some node on this computer has not met, the farthest first."""
+    missing = sorted(filter(cluster.lacking, cluster.others), key=lambda uuid: -len(cluster.routes[uuid]))
+    for _ in range(_MOST_PATHS):
+        if not missing:
+            return
+        uuid = missing.pop(0)
+        if not (found := _missing_node(service, cluster, uuid)):
+            continue
+        computers = {cluster.end(one).computer for one in cluster.route(uuid)} - {""}
+        missing = [one for one in missing if cluster.end(one).computer not in computers]
+        yield from found
+
+
+def _missing_node(service: RemoteDiagnosis, cluster: ClusterMap, uuid: str) -> list[Finding]:
+    is_intended = any(reason in GUARDED for reason, _ in cluster.path(uuid).obstacles)
+    if is_intended or not cluster.end(uuid).uuid:
+        time.sleep(_PAUSE)  # the node may just be starting or ending
+    elif (inquiry := _inquire(service, uuid, _PATH_SECONDS, cluster.route(uuid))).has_result:
+        return [one for one in _judge_path(service, inquiry, survey(service, uuid)) if one.severity == "error"]
+    cluster = survey(service, uuid)
+    if len(cluster.route(uuid)) > 1 and cluster.lacking(uuid):
+        finding = _unexamined(cluster.path(uuid), cluster.label(uuid))
+        return [replace(finding, severity="note") if is_intended else finding]
+    return []
+
+
+def _unanswered_joins(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Finding]:
+    """The findings about a joined host that answers questions, although no node has met it."""
+    for host in () if cluster.others else _joins(cluster)[:1]:
+        if (inquiry := _inquire(service, host, _PATH_SECONDS)).has_result:
+            yield from (one for one in _judge_path(service, inquiry, cluster) if one.severity == "error")
+
+
+def _peers_apart(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Finding]:
+    """The finding about two peers that have not met each other, as the computer between them sees it."""
+
+    def obstacles(pair: tuple[str, str]) -> tuple[Obstacle, ...]:
+        return _obstacles(map(cluster.end, (*pair, *cluster.residents)))
+
+    if pairs := {pair for pair in cluster.apart() if {reason for reason, _ in obstacles(pair)} == {"off"}}:
+        time.sleep(2 * _PAUSE)  # they may just have started
+        for pair in sorted(pairs.intersection(survey(service).apart()))[:1]:
+            one, other = sorted(map(cluster.label, pair))
+            yield with_obstacles(finding_of("peers-apart", (BETWEEN,), one, end=one, other=other), obstacles(pair))
+
+
+def _relayed(service: RemoteDiagnosis) -> Iterator[Finding]:
+    roster = service.host.roster
+    for relay in roster.nodes:
+        if names := sorted(peer.name for peer in roster.nodes if peer.relay == relay.uuid):
+            yield finding_of("relayed", (), relay.name, peer=listed(names), relay=relay.name)
+
+
+# -- walls without a node in between -----------------------------------------------------------------------------------
+
+
+def _hidden_nodes(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Finding]:
+    """The findings about nodes behind a NAT. Their beacons have passed a router, yet have a neighbour's address."""
+    own = cluster.end(cluster.me)
+    near = [one for one in own.addresses if one.interface not in own.tunnels]
+    unmet = {address for uuid, address in service.station.take_forwarded().items() if uuid not in cluster.routes}
+    nats = {address for address in unmet if any(one.covers(address) for one in near)}
+    for address in sorted(nats.union(*(cluster.end(uuid).hidden for uuid in cluster.residents))):
+        yield finding_of("hidden-node", (BETWEEN,), address, address=address)
+
+
+def _solitude(cluster: ClusterMap, hosts: Iterable[str] = ()) -> Iterator[Finding]:
+    """The most likely reason why no node on another computer is known. ``hosts`` probably have one."""
+    own = cluster.end(cluster.me)
+    if cluster.others or not own.addresses:
+        return
+    if own.nat:
+        yield finding_of(
+            "inside-nat", (BETWEEN,), own.nat, gateway=own.nat, address=(*hosts, *_joins(cluster), "ADDRESS")[0]
+        )
+    elif tunnels := [one for one in own.addresses if one.interface in own.tunnels]:
+        yield finding_of("alone-in-vpn", (), tunnels[0].interface, name=tunnels[0].interface, me=tunnels[0].address)
+    else:
+        yield finding_of("alone", (), "", me=own.addresses[0].address)
+
+
+def _without_guesses(findings: list[Finding]) -> tuple[Finding, ...]:
+    nats = [one.subject for one in findings if one.code in _NATS]
+
+    def is_explained(one: Finding) -> bool:
+        is_at_nat = any(f"tcp://{address}:" in one.sentence for address in nats)
+        return one.code in (*_GUESSES, "redirected") or (one.code in ("peer-refuses", "peer-unreachable") and is_at_nat)
+
+    return tuple(one for one in findings if not (nats and is_explained(one)))
