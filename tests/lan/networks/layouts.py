@@ -51,6 +51,16 @@ def routed(network):
 
 
 @layout
+def routed_alone(network):
+    """Two subnets without a node on their router. Only C is told an address in the other one."""
+    a, b, router, c, d = network.computers("ABrCD")
+    network.lan(a, b, router)
+    network.lan(router, c, d)
+    network.route(router, a, b, c, d)
+    c.environment["ZYRE_JOIN"] = b.address
+
+
+@layout
 def babel_chain(network):
     """A mesh of two cables, in which each computer has one address."""
     a, b, c = network.computers("ABC")
@@ -113,15 +123,21 @@ def double_nat(network):
 
 
 @layout
-def wireguard(network):
+def wireguard(network, prefix=24):
     """A and C are clients of the VPN server B, and are told its address. The router i stands for the internet."""
     a, b, c, internet = network.computers("ABCi")
     for computer in (a, b, c):
         network.lan(computer, internet)
     network.route(internet, a, b, c)
     _pass_only_wireguard(internet)
-    network.wireguard(b, a, c)
+    network.wireguard(b, a, c, prefix=prefix)
     a.environment["ZYRE_JOIN"] = c.environment["ZYRE_JOIN"] = "10.99.0.2"
+
+
+@layout
+def tailnet(network):
+    """A VPN in which each computer has an address without a subnet, as with Tailscale."""
+    wireguard(network, prefix=32)
 
 
 @layout

@@ -194,9 +194,9 @@ class Network:
 
         wait_until(lambda: all(map(has_all_routes, computers)), "routes from babeld")
 
-    def wireguard(self, hub, *clients):
+    def wireguard(self, hub, *clients, prefix=24):
         """Make a VPN on wg0, 10.99.0.0/24. The clients reach the hub at its last address, and each other through it."""
-        keys = {computer: self._tunnel(computer) for computer in (hub, *clients)}
+        keys = {computer: self._tunnel(computer, prefix) for computer in (hub, *clients)}
         hub.configure(1, "ipv4/conf/wg0/forwarding")
         endpoint = f"{hub.cables[-1].address}:{_WIREGUARD_PORT}"
         for client in clients:
@@ -204,7 +204,7 @@ class Network:
             options = ("endpoint", endpoint, "allowed-ips", "10.99.0.0/24", "persistent-keepalive", "5")
             client.run("wg", "set", "wg0", "peer", keys[hub], *options)
 
-    def _tunnel(self, computer):
+    def _tunnel(self, computer, prefix):
         """Create wg0, and return its public key."""
         if not os.access("/dev/net/tun", os.W_OK):
             pytest.skip("this system allows no tunnels")
@@ -212,5 +212,6 @@ class Network:
         wait_until(lambda: "wg0" in computer.run(_program("wg"), "show", "interfaces"), "the interface wg0")
         key = computer.run("wg", "genkey")
         computer.run("wg", "set", "wg0", "listen-port", _WIREGUARD_PORT, "private-key", "/dev/stdin", text=key)
-        computer.ip(f"address add 10.99.0.{self._number(computer)}/24 dev wg0", "link set wg0 up")
+        computer.ip(f"address add 10.99.0.{self._number(computer)}/{prefix} dev wg0", "link set wg0 up")
+        computer.ip("route replace 10.99.0.0/24 dev wg0")
         return computer.run("wg", "pubkey", text=key).strip()

@@ -9,7 +9,8 @@ from tests.support.patience import PATIENCE
 
 pytestmark = [pytest.mark.full, pytest.mark.lan]
 
-ROUTED = {"lan", "routed", "babel-chain", "babel-line", "babel-ends", "wireguard"}
+VPNS = {"wireguard", "tailnet"}
+ROUTED = {"lan", "routed", "babel-chain", "babel-line", "babel-ends", "routed-alone", *VPNS}
 ONLY_OUTWARD = {"nat", "docker", "nat-alone", "double-nat"}
 
 
@@ -24,6 +25,6 @@ def check_connection(source, target, address, passes):
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_connections_between_the_farthest_computers(network, layout):
     first, *_, last = (one for name, one in network.build(layout).lab.hosts.items() if name.isupper())
-    near, far = ("10.99.0.1", "10.99.0.3") if layout == "wireguard" else (first.address, last.address)
+    near, far = ("10.99.0.1", "10.99.0.3") if layout in VPNS else (first.address, last.address)
     check_connection(first, last, far, layout in ROUTED)
     check_connection(last, first, near, layout in ROUTED | ONLY_OUTWARD)
