@@ -354,6 +354,7 @@ class Driver:
         """Set the hosts to which beacons are sent by unicast, in addition to the broadcast."""
         self._record("change", "seek", (addresses,))
         self.machine.introductions.set_unicast_hosts(addresses)
+        self.machine.lost_peers.doubt_broadcasts()
         self._settle()
 
     def stop_connecting(self, endpoint: str) -> None:

@@ -18,6 +18,7 @@ from zyre.core.circuits.circuits import Circuits
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.discovery.gossip import GossipDiscovery
 from zyre.core.discovery.introductions import Introductions
+from zyre.core.discovery.lost_peers import LostPeers
 from zyre.core.discovery.network_change import NetworkChange
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
@@ -87,7 +88,7 @@ class NodeMachine:
         "_running", "_timer_handlers", "_timers", "_timing", "asides", "bundles", "cluster", "counters", "deadlines",
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
-        "gaps", "transfers", "circuits", "_exits",
+        "gaps", "transfers", "circuits", "_exits", "lost_peers",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -168,11 +169,13 @@ class NodeMachine:
         self.circuits = Circuits(shared, membership, key_rotation, self._is_large)
         self.introductions = Introductions(shared, membership)
         self._gossip = GossipDiscovery(shared, membership)
+        self.lost_peers = LostPeers(shared, membership)
         return (
             self.circuits,
             self.dispatch,
             self._announcer,
-            NetworkChange(shared, membership, self._announcer.announce_now),
+            NetworkChange(shared, membership, self._announcer.announce_now, self.lost_peers),
+            self.lost_peers,
             membership,
             links,
             self.direct_links,
@@ -337,6 +340,8 @@ class NodeMachine:
     def connect(self, endpoint: Endpoint, peer: PeerId | None, now: float) -> None:
         """Connect to the node at ``endpoint``, and reconnect whenever the connection is lost. ``peer`` is the node's
         identity, if known."""
+        self.lost_peers.doubt_broadcasts()
+        self.lost_peers.give_way(endpoint)
         dial = self._membership.dialling.add(endpoint, peer)
         if dial is not None and self._running:
             self._membership.dial(dial, now)
@@ -349,12 +354,18 @@ class NodeMachine:
             self._delivery.close(record)
 
     def connect_earlier_peers(self, places: Sequence[Sequence[str]], now: float) -> None:
-        """Connect to peers that were stored in an earlier run, as pairs of UUID and endpoint."""
-        self.introductions.connect_earlier_peers(places, now)
+        """Connect to peers that were stored in an earlier run, as pairs of UUID and endpoint. A third item tells why
+        the endpoint has not answered; such a peer is sought like a lost one."""
+        for uuid, contact, *failure in places:
+            peer, endpoint = PeerId.parse(uuid), Endpoint.parse(contact)
+            if not self.directory.is_taken(endpoint, peer):
+                self.lost_peers.add_earlier(peer, endpoint, now)
+                self.introductions.connect_earlier_peers([] if failure else [(uuid, contact)], now)
         self._follow_changes(now)
 
     def on_gossip(self, key: str, contact: str, now: float) -> None:
         """Handle a key-value pair from a gossip service, which may contain the endpoint of a peer."""
+        self.lost_peers.doubt_broadcasts()
         self._gossip.on_tuple(key, contact, now)
         self._follow_changes(now)
 

@@ -131,6 +131,8 @@ class Locality:
     scope: str = "any"
     """How far away peers may be: "any" (no limit), "link" (only in the networks of this computer) or "host" (only on
     this computer)."""
+    far_hosts: frozenset[str] = frozenset()
+    """If ``restricted``: hosts outside of the interfaces' networks that get beacons, so that theirs count, too."""
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -154,7 +156,7 @@ class Locality:
         interfaces. A node that uses all interfaces accepts every source, because the netmasks of the interfaces may be
         wrong.
         """
-        if not self.restricted:
+        if not self.restricted or source in self.far_hosts:
             return True
         address = _parse_address(source)
         if is_link_local(source):

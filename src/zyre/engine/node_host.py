@@ -130,6 +130,8 @@ class NodeHost(Host):
         self._prober = Prober(self._tell, self._engine)
         self._changes: NetworkChanges | None = None
         self.transport = self._new_transport(profile, interface, protection)
+        self.transport.lost_hosts = self.machine.lost_peers.hosts
+        self.transport.has_plain_peer_at = self.machine.directory.has_plain_peer_at
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes)
         self.circuits = NodeCircuits(

@@ -15,6 +15,7 @@ from functools import lru_cache
 from typing import Final, Protocol
 
 from zyre.refusals import RefusalCode
+from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.sealed_beacon import PROOF_SIZE, SEALED_START, Sealed, decode_sealed, encode_unsealed
 
 __all__ = ["BeaconSeal", "Proof", "SecretProof"]
@@ -113,7 +114,7 @@ class BeaconSeal:
         uuid = sealed.body[_UUID]
         if uuid == self._own:
             return beacon
-        if _packed(source) not in sealed.addresses:
+        if _packed(source) not in sealed.addresses and not is_request(beacon):  # a request may pass a NAT
             return "redirected"
         leaves = not any(sealed.body[_PORT])
         return self._judge_time(uuid, sealed.milliseconds, leaves, round(now * 1000)) or beacon

@@ -14,6 +14,7 @@ from zyre.core.timers import NEVER
 from zyre.engine.background_thread import Engine
 from zyre.engine.discovery import beacon_reader
 from zyre.engine.discovery.beacon_reader import BeaconReception
+from zyre.engine.discovery.nat_crossing import Requests
 
 
 class Station:
@@ -22,6 +23,7 @@ class Station:
 
     def __init__(self):
         self.heard = []
+        self.requests = Requests(0, 0)
         pairs = [socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in range(2)]
         self.mouths, self.receivers = zip(*pairs, strict=True)
         for receiver in self.receivers:

@@ -110,7 +110,7 @@ class GossipDiscovery(Part):
             if record.found_by == "hello" and not record.beacon:
                 # The peer gets no beacons from this node, so it needs a goodbye message when this node stops.
                 record.found_by = "gossip"
-        else:
+        elif not self._directory.is_taken(reported.endpoint, peer):
             self._membership.on_found(FoundPeer(peer, reported.endpoint), "gossip", now)
         reported.again_at = now + reported.wait
         reported.wait = min(_LONGEST_DELAY, 2 * reported.wait)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from zyre.core.discovery.lost_peers import LostPeers
 from zyre.core.effects import LocalityChanged, RouteFound
 from zyre.core.membership.membership import Membership
 from zyre.core.own_addresses import Locality, is_loopback
@@ -25,12 +26,15 @@ class NetworkChange(Part):
     """Updates this node's own addresses when the network changes. The caller provides ``announce``, which sends a
     beacon at once and several more soon."""
 
-    def __init__(self, shared: Shared, membership: Membership, announce: Callable[[], object]) -> None:
+    def __init__(
+        self, shared: Shared, membership: Membership, announce: Callable[[], object], lost_peers: LostPeers
+    ) -> None:
         super().__init__(shared)
         self._membership = membership
         self._stopped = False
         self._profile = shared.profile
         self._announce = announce
+        self._lost_peers = lost_peers
 
     def stop(self) -> None:
         self._stopped = True
@@ -55,8 +59,10 @@ class NetworkChange(Part):
         if before_addresses != present and not self._stopped:
             appeared = tuple(address for address in present if address not in before_addresses)
             vanished = tuple(address for address in before_addresses if address not in present)
-            self._events.append(NetworkChanged(self._profile.identity, self._profile.name, appeared, vanished))
+            if appeared or vanished:  # otherwise only their order has changed
+                self._events.append(NetworkChanged(self._profile.identity, self._profile.name, appeared, vanished))
             self._announce()
+            self._lost_peers.hurry()
             if vanished:
                 self._repeat_endpoint(present)
             self._send_new_endpoint(report.locality, now)

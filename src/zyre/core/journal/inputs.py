@@ -205,6 +205,7 @@ def _pack_locality(locality: Locality) -> object:
         locality.restricted,
         sorted(locality.unplugged),
         locality.scope,
+        sorted(locality.far_hosts),
     ]
 
 
@@ -213,7 +214,8 @@ def _unpack_locality(value: Any) -> Locality:
     interfaces = tuple(Interface(*face) for face in faces)
     unplugged = frozenset(later[0] if later else ())
     scope = str(later[1]) if len(later) > 1 else "any"
-    return Locality(Endpoint.parse(bound), interfaces, advertise, restricted, unplugged, scope)
+    far_hosts = frozenset(later[2] if len(later) > 2 else ())
+    return Locality(Endpoint.parse(bound), interfaces, advertise, restricted, unplugged, scope, far_hosts)
 
 
 def _pack_report(report: Report) -> bytes:

@@ -275,7 +275,9 @@ class Membership(Part):
         elif (record.beacon or record.found_by == "beacon") and record.overlay is None:  # else beacons are too rare
             # The peer has several interfaces. Another peer may have used this address before.
             self._remove_at(endpoint)
-            self._directory.note_other_address(record, endpoint, now)
+            pause = self._directory.note_other_address(record, endpoint, now)
+            if pause > self._timing.expired - self._timing.evasive:  # after so rare beacons, a probe must come first
+                record.elsewhere_since = max(record.elsewhere_since, now - self._timing.evasive)
             record.elsewhere_since = min(record.elsewhere_since, now)
             if not now < record.elsewhere_since + self._timing.expired:
                 self.depart(record, Input.OVERDUE)

@@ -183,9 +183,10 @@ class Directory:
 
     def take_vanished(self, peer: PeerId) -> tuple[Endpoint, str] | None:
         """Remove and return what is remembered about a peer that has disappeared: its endpoint, and how it had been
-        found. None if it was behind a circuit."""
+        found. None if it was behind a circuit, or if another peer has the endpoint now."""
         missed = self._vanished.get(peer)
-        return self._vanished.pop(peer) if missed is not None and missed[1] else None
+        is_usable = missed is not None and missed[1] and not self.is_taken(missed[0], peer)
+        return self._vanished.pop(peer) if is_usable else None
 
     def at_link(self, link: int) -> PeerRecord | None:
         return self._by_link.get(link)
@@ -205,19 +206,30 @@ class Directory:
         text = endpoint.text
         return text not in self._by_endpoint and text not in self._by_other_address
 
-    def note_other_address(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+    def note_other_address(self, record: PeerRecord, endpoint: Endpoint, now: float) -> float:
         """Remember that a peer has sent a beacon from an address other than its endpoint. Only the last such address is
-        kept."""
+        kept. Returns the seconds since the previous such beacon, or 0."""
+        _, previous = self._other_addresses.get(record.peer, ("", now))
         self._forget_other_address(record.peer)
         self._other_addresses[record.peer] = endpoint.text, now
         self._by_other_address[endpoint.text] = record.peer
         if is_reachable_address(endpoint.host):
             record.portable = endpoint
+        return now - previous
 
     def _forget_other_address(self, peer: PeerId) -> None:
         text, _ = self._other_addresses.pop(peer, ("", 0.0))
         if text and self._by_other_address.get(text) == peer:
             del self._by_other_address[text]
+
+    def has_plain_peer_at(self, host: str) -> bool:
+        """Whether a node of another implementation is connected at an address."""
+        return any(not record.is_own_kind and record.endpoint.host == host for record in self.ready())
+
+    def is_taken(self, endpoint: Endpoint, peer: PeerId) -> bool:
+        """Whether a connected peer other than ``peer`` has an endpoint. Old knowledge must not replace that one."""
+        record = self._by_endpoint.get(endpoint.text)
+        return record is not None and record.state is READY and record.peer != peer
 
     def state_of(self, peer: PeerId) -> PeerState:
         """The state of a peer; ABSENT if the peer is unknown."""

@@ -65,13 +65,18 @@ class BeaconReception:
     def open(self, engine: Engine, beacons: BeaconSockets | None) -> None:
         """Start reading from the sockets in ``beacons``, which is None if the node does not use beacons."""
         self._engine, self._beacons = engine, beacons
+        if beacons is not None:
+            beacons.requests.on_opened = lambda: engine.call_soon(self.follow)
         self._watch()
 
     def follow(self) -> None:
         """If the node has opened new sockets for beacons, watch these instead of the former ones."""
-        if self._beacons is not None and self._watched and self._watched != self._beacons.descriptors:
+        if self._beacons is not None and self._watched != self._beacons.descriptors:
+            is_watching = bool(self._watched)
             self._unwatch()
-            self._watch()
+            self._beacons.requests.close_former()
+            if is_watching:
+                self._watch()
 
     def close(self) -> None:
         self.alarm.set(NEVER)
@@ -105,6 +110,7 @@ class BeaconReception:
 
     def _watch(self) -> None:
         if self._engine is not None and self._beacons is not None:
+            self._beacons.requests.close_former()
             self._watched = self._beacons.descriptors
             for descriptor in self._watched:
                 self._engine.watch(descriptor, self._on_readable)

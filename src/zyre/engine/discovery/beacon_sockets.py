@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import socket
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import ClassVar, Final, TypeAlias
@@ -17,11 +17,15 @@ from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
 from zyre.core.timers import NEVER
 from zyre.engine import clock
+from zyre.engine.discovery.host_search import HostSearch
 from zyre.engine.discovery.multicast import FIRST_BEACONS, Multicast, is_multicast_due
+from zyre.engine.discovery.nat_crossing import Answers, Requests
 from zyre.engine.discovery.udp import UdpSockets
 from zyre.engine.network.dns_lookup import socket_address
+from zyre.engine.network.routes import own_address_toward
 from zyre.errors import NetworkError
 from zyre.wire.discovery.beacon import MAX_SIZE
+from zyre.wire.discovery.beacon_request import encode_request, is_request, read_request
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE
 from zyre.wire.discovery.knock import is_knock
 
@@ -55,6 +59,15 @@ class BeaconSockets:
         """Addresses of hosts to which each beacon is sent directly, because broadcast and multicast do not reach
         them.
         """
+        self.routed: Collection[str] = ()
+        """Addresses of the hosts in the routing tables. They get beacons with backoff."""
+        self.lost: Callable[[], tuple[list[str], list[str]]] = lambda: ([], [])
+        """Returns the hosts of lost peers; see ``LostPeers.hosts``."""
+        self.may_be_outside: Callable[[str], bool] = lambda host: False
+        """Whether a NAT may be between this node and a host with nodes of this package."""
+        self.may_answer: Callable[[str], bool] = lambda host: True
+        self.requests, self._answers = Requests(port, self.longest), Answers()
+        self._search = HostSearch()
         self.interfaces = tuple(interfaces)
         self.port = port
         self._retry_at = 0.0
@@ -64,7 +77,7 @@ class BeaconSockets:
         """The beacon that was sent last, as it was before ``wrap`` encrypted it."""
         self._count = 0
         self.admits: Callable[[str], bool] = lambda host: True
-        """Whether beacons may be sent to an address of ``targets``."""
+        """Whether beacons may be sent to an address."""
         self.passed_on: deque[Datagram] = deque(maxlen=_MOST_PASSED_ON)
         """Datagrams for this node that another socket of the program has received. ``receive`` returns them, too."""
         self.on_knocks: Callable[[list[Datagram]], object] = lambda knocks: None
@@ -112,7 +125,7 @@ class BeaconSockets:
         self._retry_at = clock.now() + self._retry_delay
         self._retry_delay = min(2 * self._retry_delay, _LONGEST_RETRY_DELAY)
         dead = self._broadcast
-        self.close()
+        self._close_receivers()
         try:
             self._open()
         except NetworkError:
@@ -120,8 +133,8 @@ class BeaconSockets:
         self._broadcast.sent, self._broadcast.failed = dead.sent, dead.failed + 1
         return True
 
-    def wrap(self, beacon: bytes) -> bytes:
-        """The datagram for a beacon. Subclasses encrypt it."""
+    def wrap(self, beacon: bytes, sources: Iterable[str] = ()) -> bytes:
+        """The datagram for a beacon. Subclasses encrypt it. It is sent from the interfaces, and from ``sources``."""
         return beacon
 
     def unwrap(self, arrived: list[Datagram]) -> list[Datagram]:
@@ -147,46 +160,72 @@ class BeaconSockets:
     @property
     def descriptors(self) -> tuple[int, ...]:
         """The file descriptors that become readable when beacons arrive."""
-        first, other = self._broadcast.receiver, self._multicast.receiver
-        return (first.fileno(),) if other is None else (first.fileno(), other.fileno())
+        receivers = filter(None, (self._broadcast.receiver, self._multicast.receiver))
+        return (*(receiver.fileno() for receiver in receivers), *self.requests.descriptors)
 
     def use(self, interfaces: Iterable[Interface]) -> None:
         """Send and receive beacons on these interfaces from now on."""
         self.interfaces = tuple(interfaces)
         self._broadcast.use(self.interfaces)
         self._multicast.use(self.interfaces)
+        self._search.restart()
+        self.requests.forget_answers()
 
     def broadcast(self, beacon: bytes) -> bool:
-        """Send a beacon by broadcast, directly to the hosts in ``targets`` and, if this is due, by multicast. Returns
+        """Send a beacon by broadcast, to single hosts and, if this is due, by multicast. Returns
         False if an interface failed.
         """
         self._count = self._count + 1 if beacon == self.said else 0
         self.said = beacon
-        data = self.wrap(beacon)
+        targets = [target for target in self.targets if self.admits(target)]
+        sought = self._sought(targets)
+        data = self.wrap(beacon, map(own_address_toward, (*targets, *sought)))
+        if any(map(self._needs_request, (*targets, *sought))):
+            self.requests.renew()
         sends: list[_Send] = [partial(self._broadcast.say, data, interface) for interface in self._broadcast.interfaces]
-        sends += [partial(self._send_to, target, data) for target in self.targets if self.admits(target)]
+        sends += [partial(self._send_to, target, data) for target in targets]
         if is_multicast_due(self._count):
             # multicast comes last in the list, so that the other destinations keep their positions for
             # ``_within_limit``
             sends += [partial(self._multicast.say, data, interface) for interface in self._multicast.interfaces]
         # a sum, because ``all`` would stop at the first failure
-        return sum(not say() for say in self._within_limit(sends)) == 0
+        failures = sum(not say() for say in self._within_limit(sends, len(sought)))
+        for host in sought:
+            self._send_to(host, data)
+        return failures == 0
 
-    def _within_limit(self, sends: list[_Send]) -> list[_Send]:
-        """Choose the destinations that get a beacon now, within the limit of datagrams per second. The destinations
-        that are left out come first next time.
+    def _sought(self, targets: list[str]) -> list[str]:
+        """The hosts of routes and of lost peers that get this beacon. They may use half of the limit."""
+        if not self._count:
+            self._search.restart()
+        most = self.most if self._count < FIRST_BEACONS else (self._credit() + 1) // 2
+        due = self._search.due(self.routed, *self.lost(), most, clock.now())
+        return [host for host in due if host not in targets and self.admits(host)]
+
+    def _credit(self) -> int:
+        """Number of datagrams that a beacon may use now."""
+        return max(1, round(self.most * min(clock.now() - self._sent_at, _LONGEST_CREDIT)))
+
+    def _within_limit(self, sends: list[_Send], used: int = 0) -> list[_Send]:
+        """Choose the destinations that get a beacon now, within the limit of datagrams per second, of which some are
+        ``used`` already. The destinations that are left out come first next time.
         """
-        now = clock.now()
-        most = max(1, round(self.most * min(now - self._sent_at, _LONGEST_CREDIT)))
-        self._sent_at = now
+        most = max(1, self._credit() - used)
+        self._sent_at = clock.now()
         if self._count < FIRST_BEACONS or len(sends) <= most:
             return sends
         start = self._turn % len(sends)
         self._turn = start + most
         return (sends[start:] + sends[:start])[:most]
 
+    def _needs_request(self, host: str) -> bool:
+        return ":" not in host and host not in self.routed and self.may_be_outside(host)
+
     def _send_to(self, target: str, data: bytes) -> bool:
         """Send a datagram to one host. Errors are ignored, because the host may be off or gone."""
+        if self._needs_request(target) and (own := own_address_toward(target)):
+            self.requests.send(target, self.wrap(encode_request(self.said, own, target)), data)
+            return True
         try:
             with socket.socket(socket.AF_INET6 if ":" in target else socket.AF_INET, socket.SOCK_DGRAM) as sender:
                 sender.setblocking(False)
@@ -197,13 +236,27 @@ class BeaconSockets:
 
     def receive(self, limit: int) -> list[Datagram]:
         """The beacons that have arrived, with their sources. At most ``limit`` datagrams are read from each socket."""
-        arrived = self._broadcast.receive(limit) + self._multicast.receive(limit)
+        arrived = self._broadcast.receive(limit) + self._multicast.receive(limit, self.routed)
+        arrived += self.requests.receive(limit)
         while self.passed_on:
             arrived.append(self.passed_on.popleft())
         if any(is_knock(data) for data, _ in arrived):
             self.on_knocks([datagram for datagram in arrived if is_knock(datagram[0])])
             arrived = [datagram for datagram in arrived if not is_knock(datagram[0])]
+        if requests := [datagram for datagram in arrived if is_request(datagram[0])]:
+            for request, source in self.unwrap(requests):
+                self._answer(request, source)
+            arrived = [datagram for datagram in arrived if not is_request(datagram[0])]
+        if translated := self._answers.translated:
+            arrived = [datagram for datagram in arrived if datagram[1] not in translated]
         return self.unwrap(arrived)
+
+    def _answer(self, request: bytes, source: Source) -> None:
+        """Send this node's beacon to a node of its cluster, if a NAT has changed the source of the request."""
+        if (addresses := read_request(request, self.said)) is not None:
+            sender, asked = addresses
+            if sender != source[0] and self.may_answer(source[0]) and self._answers.admits(source):
+                self._answers.send(self._broadcast.receiver, self.wrap(self.said, (asked,)), asked, source)
 
     def reply(self, data: bytes, source: Source) -> None:
         """Answer a datagram that has come from ``source`` to the port for beacons. The answer leaves from this port,
@@ -215,5 +268,9 @@ class BeaconSockets:
             pass
 
     def close(self) -> None:
+        self.requests.close_former(keep=0)
+        self._close_receivers()
+
+    def _close_receivers(self) -> None:
         self._multicast.close()
         self._broadcast.close()

@@ -6,8 +6,8 @@ An entry has the UUID, the endpoint, and the time at which the peer was last see
 has no checksums, and its readers skip them.
 
 When the node starts, and after each change of the network, it tests each address with a plain TCP connection, and then
-greets the peers that answer. These peers introduce the node to all others. An outdated address costs one refused
-connection, and disappears when 64 peers were seen later. It does not expire: a start with a wrong clock would delete
+greets the peers that answer. These peers introduce the node to all others. The rest are sought like lost peers.
+An address disappears when 64 peers were seen later. It does not expire: a start with a wrong clock would delete
 all addresses, and the node would be alone in a network without broadcasts. A background thread writes the file: shortly
 after new peers have come, and when the node stops.
 """
@@ -117,14 +117,13 @@ class KnownPeers:
         with self._guard:
             places = read_places(self._path, time.time())
         answers = reach((place.partition("|")[0] for place, _ in places.values()), _TIMEOUT)
-        reachable = [
-            [uuid, place]
-            for uuid, (place, _) in places.items()
-            if answers.get(place.partition("|")[0]) == Reach.ANSWERS
+        tested = [
+            [uuid, place] if answers.get(place.partition("|")[0]) == Reach.ANSWERS else [uuid, place, "no answer"]
+            for uuid, (place, _) in reversed(places.items())  # of two peers with one endpoint, the later one counts
         ]
-        if reachable and self._open:
+        if tested and self._open:
             with contextlib.suppress(NodeStopped):
-                self._host.connect_earlier_peers(reachable)
+                self._host.connect_earlier_peers(tested)
 
     def _save(self) -> None:
         contacts = self._host.ask(lambda machine: machine.introductions.contacts())

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import socket
 import struct
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from zyre.core.beacon import Source
@@ -101,9 +101,9 @@ class Multicast:
             return (IPV6_GROUP, self._port, 0, _scope_of(interface))
         return (IPV4_GROUP, self._port)
 
-    def receive(self, limit: int) -> list[tuple[bytes, Source]]:
-        """The IPv6 datagrams that have arrived on the interfaces in use, with sources such as ``fe80::1%eth0``. At most
-        ``limit`` datagrams are read.
+    def receive(self, limit: int, routed: Container[str] = ()) -> list[tuple[bytes, Source]]:
+        """The IPv6 datagrams that have arrived on the interfaces in use, with sources such as ``fe80::1%eth0``, and
+        those of the ``routed`` hosts. At most ``limit`` datagrams are read.
         """
         received: list[tuple[bytes, Source]] = []
         if self.receiver is None:
@@ -114,6 +114,8 @@ class Multicast:
                 name = self._name_of(scope)
                 if name in self._links:
                     received.append((data, (f"{address.partition('%')[0]}%{name}", port)))
+                elif address in routed:
+                    received.append((data, (address, port)))
         except OSError:
             pass
         return received

@@ -1,4 +1,4 @@
-"""Notifies nodes when an interface, an address or a cable of this computer is added or removed.
+"""Notifies nodes when an interface, an address, a route or a cable of this computer is added or removed.
 
 Linux reports such changes on a netlink socket (rtnetlink(7)), which all nodes of a process share. On other systems, or
 if the socket cannot be opened, each node checks the interfaces every two seconds.
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import socket
+import sys
 from collections.abc import Callable
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -18,14 +19,19 @@ from zyre.engine.background_thread import Engine, EngineAlarm
 
 __all__ = ["NetworkChanges", "shared_news"]
 
-#: The messages to receive: changes of interfaces, IPv4 addresses and IPv6 addresses (RTMGRP_* in linux/rtnetlink.h).
-_GROUPS: Final = 0x1 | 0x10 | 0x100
+#: The messages to receive: changes of interfaces, and of IPv4 and IPv6 addresses and routes (RTMGRP_* in rtnetlink.h).
+_GROUPS: Final = 0x1 | 0x10 | 0x100 | 0x40 | 0x400
+#: The types of messages about routes, and their position.
+_ABOUT_ROUTES: Final = (24, 25)
+_TYPE: Final = slice(4, 6)
 _READ: Final = 65536
 #: Seconds to wait after the first message of the kernel before nodes are notified, because one change causes several
 #: messages.
 _SETTLE_TIME: Final = 0.02
 #: Shortest interval between two notifications, in seconds. Some interfaces go up and down all the time.
 _SHORTEST_INTERVAL: Final = 0.2
+#: That interval if only routes have changed, which in a large mesh never stops.
+_ROUTES_INTERVAL: Final = 1.0
 
 
 class NetworkChanges:
@@ -87,16 +93,18 @@ class NetworkChanges:
         does the error ENOBUFS, which says that messages were lost.
         """
         assert self._socket is not None
+        interval = _ROUTES_INTERVAL
         try:
-            while self._socket.recv(_READ):
-                pass
+            while message := self._socket.recv(_READ):
+                if int.from_bytes(message[_TYPE], sys.byteorder) not in _ABOUT_ROUTES:
+                    interval = _SHORTEST_INTERVAL
         except BlockingIOError:
             pass
         except OSError as error:
+            interval = _SHORTEST_INTERVAL
             if error.errno != errno.ENOBUFS:
                 self._close()
-        if self._alarm.deadline == NEVER:
-            self._alarm.set(max(clock.now() + _SETTLE_TIME, self._notified_at + _SHORTEST_INTERVAL))
+        self._alarm.set(min(self._alarm.deadline, max(clock.now() + _SETTLE_TIME, self._notified_at + interval)))
         return False
 
     def _notify(self) -> None:

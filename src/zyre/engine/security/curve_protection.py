@@ -172,6 +172,10 @@ class Protection(ABC):
     def key_at(self, endpoint: Endpoint) -> str | None:
         """The public key of the node at ``endpoint``. None if this node must not connect there."""
 
+    def allows_address(self, address: str) -> bool:
+        """Whether the address rules let peers connect from an address."""
+        return True
+
     def standing(self, address: str, key: str) -> AccessDecision:
         """The present permissions of a connected peer."""
         return AccessDecision(None, None)
@@ -372,6 +376,9 @@ class CertificateProtection(Protection):
         rules = replace(self.access, allow=()) if self.access.allow else self.access
         refused = _judge_at(rules, endpoint.host, self._known(), endpoint.key)
         return endpoint.key if refused is None else None
+
+    def allows_address(self, address: str) -> bool:
+        return self.judge_from_memory(address, "") != "denied address"
 
     def hub_key_at(self, endpoint: Endpoint) -> str | None:
         """Return the key that the program has given for a gossip hub. The rules apply only to peers."""

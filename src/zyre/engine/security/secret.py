@@ -26,7 +26,6 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.discovery.beacon_sockets import BeaconSockets, Datagram
-from zyre.engine.network.routes import own_address_toward
 from zyre.engine.security.arguments_and_environment import SecretFile
 from zyre.engine.security.certificate_files import new_pair, pair_from
 from zyre.engine.security.curve_protection import LOOK_AGAIN, AccessDecision, Protection
@@ -266,12 +265,11 @@ class SealedBeacons(BeaconSockets):
         self._expects = expects
         self._excuses = excuses
 
-    def wrap(self, beacon: bytes) -> bytes:
+    def wrap(self, beacon: bytes, sources: Iterable[str] = ()) -> bytes:
         """Encrypt a beacon, together with a list of the addresses from which it is sent. So a receiver notices if an
         attacker sends a copy from another address.
         """
-        ways = (own_address_toward(target) for target in self.targets)
-        addresses = dict.fromkeys((*(interface.address for interface in self.interfaces), *filter(None, ways)))
+        addresses = dict.fromkeys((*filter(None, sources), *(interface.address for interface in self.interfaces)))
         envelope, plain = open_envelope(beacon)
         return envelope + self._seal.seal(plain, tuple(addresses), time.time())
 

@@ -24,6 +24,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.context import new_socket
 from zyre.engine.discovery.beacon_sockets import BeaconSockets, Datagram
+from zyre.engine.discovery.routed_hosts import RoutedHosts
 from zyre.engine.listening import Listener, listening_host, wanted_endpoints
 from zyre.engine.network.interfaces import (
     Selection,
@@ -123,6 +124,10 @@ class ZmqTransport:
         self._on_refused = on_refused
         self._on_route = on_route
         self._routes = Routes()
+        self._routed = RoutedHosts(interface, goes_far=protection is not None or config.relay is True)
+        self.lost_hosts: Callable[[], tuple[list[str], list[str]]] = lambda: ([], [])
+        """Returns the hosts of lost peers, which get beacons."""
+        self.has_plain_peer_at: Callable[[str], bool] = lambda host: False
         self._locality: Locality
         self._listener: Listener
         self._look_again_at = self._looked_at = 0.0
@@ -178,6 +183,9 @@ class ZmqTransport:
                 self.beacons.most = self._config.limits.beacon_datagrams
                 self.beacons.admits = self._admits
                 self.beacons.on_knocks = lambda knocks: self.on_knocks(knocks)
+                self.beacons.lost, self.beacons.may_be_outside = self.lost_hosts, self._may_be_outside
+                self.beacons.may_answer = lambda host: self._admits(host) and self._locality.covers(host)
+                interfaces = self._follow_routes(interfaces)
         except BaseException:
             self.close()
             raise
@@ -203,7 +211,26 @@ class ZmqTransport:
 
     def _locality_of(self, bound: Endpoint, interfaces: tuple[Interface, ...], restricted: bool) -> Locality:
         unplugged, config = without_carrier(interfaces), self._config
-        return Locality(bound, interfaces, config.advertise, restricted, unplugged, config.scope)
+        return Locality(
+            bound, interfaces, config.advertise, restricted, unplugged, config.scope, self._far_hosts(restricted)
+        )
+
+    def _far_hosts(self, restricted: bool) -> frozenset[str]:
+        if not restricted or self.beacons is None:
+            return frozenset()
+        return frozenset((*self.beacons.routed, *self.beacons.targets))
+
+    def _follow_routes(self, interfaces: tuple[Interface, ...]) -> tuple[Interface, ...]:
+        """Send beacons to the hosts in the routing tables. Returns ``interfaces`` and the IPv6 addresses for these."""
+        if self.beacons is None or self._config.scope == "host":
+            return interfaces
+        if self._routed.look(interfaces):
+            self._routes.forget()
+        self.beacons.routed = dict.fromkeys(self._routed.hosts)
+        return interfaces + self._routed.own_ipv6 if self._config.scope == "any" else interfaces
+
+    def _may_be_outside(self, host: str) -> bool:
+        return not (is_loopback(host) or self._locality.has_neighbour(host) or self.has_plain_peer_at(host))
 
     def _bind_inbox(self, host: str) -> Endpoint:
         inbox = self._inbox = new_socket(zmq.ROUTER)
@@ -267,7 +294,7 @@ class ZmqTransport:
         return tuple(dict.fromkeys((bound, *(one.address for one in self._locality.interfaces))))
 
     def _admits(self, host: str) -> bool:
-        return self._locality.admits(host)
+        return self._locality.admits(host) and (self._protection is None or self._protection.allows_address(host))
 
     def probe(self, link: int, endpoint: str) -> None:
         """Start to check whether the process of a peer still runs."""
@@ -301,7 +328,8 @@ class ZmqTransport:
         """Broadcast a beacon on every interface."""
         if self.beacons is None:
             return
-        if not self.beacons.broadcast(payload) or self._is_time_to_look():
+        has_new_targets = self._locality.restricted and not self._locality.far_hosts.issuperset(self.beacons.targets)
+        if not self.beacons.broadcast(payload) or has_new_targets or self._is_time_to_look():
             self.look_around()
 
     def _is_time_to_look(self) -> bool:
@@ -322,9 +350,14 @@ class ZmqTransport:
         if self.beacons is not None and self.beacons.mend():
             self._on_moved(self._locality)
         try:
-            interfaces, restricted = choose_within(self._config.scope, self.selection)
+            chosen, restricted = choose_within(self._config.scope, self.selection)
         except (NoInterface, OSError):  # the process may have no file descriptors left
             return
+        interfaces = self._follow_routes(chosen)
+        if (far_hosts := self._far_hosts(restricted)) != self._locality.far_hosts:
+            self._routes.forget()
+            self._locality = replace(self._locality, far_hosts=far_hosts)
+            self._on_moved(self._locality)
         unplugged = without_carrier(interfaces)
         if interfaces == self._locality.interfaces:
             if self._rekeying or not self._listener.is_complete or unplugged != self._locality.unplugged:
@@ -337,7 +370,7 @@ class ZmqTransport:
         self._listener.follow(interfaces)
         self._adjusts = True
         if self.beacons is not None:
-            self.beacons.use(beacon_interfaces(interfaces, self.selection))
+            self.beacons.use(beacon_interfaces(chosen, self.selection))
         self._routes.forget()
         bound = self._listener.endpoint_at(listening_host(interfaces, restricted))
         self._locality = self._locality_of(bound, interfaces, restricted)

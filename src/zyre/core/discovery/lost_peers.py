@@ -1,0 +1,210 @@
+"""Looks for peers that have vanished without a goodbye, so that the parts of a cluster meet again after a cut.
+
+Where broadcasts may not arrive, this node dials a few of their last endpoints at a time, with backoff and without an
+end. It accepts any node that answers, and skips an endpoint that another peer has now. The I/O layer also sends beacons
+to their hosts, which finds a node that was restarted with another port or key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final
+
+from zyre.core.membership.dialling import Dial
+from zyre.core.membership.membership import Membership
+from zyre.core.own_addresses import Locality, is_address, is_link_local, is_reachable_address
+from zyre.core.part import Part, ReportHandler, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.states import WITHOUT_A_WORD
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.events import Exit
+from zyre.identity import PeerId
+
+__all__ = ["LONGEST_DELAY", "LostPeers", "retry_delay"]
+
+#: Longest delay between two attempts, in seconds.
+LONGEST_DELAY: Final = 30.0
+#: The delay is this share of the time since the loss, so it makes no outage much longer.
+_DELAY_SHARE: Final = 0.125
+#: Largest number of lost peers, and of former neighbours in a large cluster. One that answers introduces the others.
+_MOST_PEERS: Final = 64
+#: Largest number of endpoints that are dialled at a time.
+_AT_ONCE: Final = 4
+
+
+def retry_delay(age: float) -> float:
+    """Seconds until the next attempt to find something that has been missing for ``age`` seconds."""
+    return min(LONGEST_DELAY, _DELAY_SHARE * age)
+
+
+@dataclass(slots=True, eq=False)
+class LostPeer:
+    endpoint: Endpoint
+    found_by: str
+    has_ended: bool = False
+    """Whether its process has probably ended. That is not certain, because a firewall can refuse connections, too."""
+    tried_at: float = -NEVER
+
+
+class _Round(Enum):
+    DUE = "due"
+
+
+class LostPeers(Part):
+    """The peers that may still run, and the attempts to reach them."""
+
+    def __init__(self, shared: Shared, membership: Membership) -> None:
+        super().__init__(shared)
+        self._membership = membership
+        self._own = shared.profile.identity
+        self._interval = shared.profile.config.timing.handshake / 2
+        self._lost: dict[PeerId, LostPeer] = {}
+        self._former: dict[PeerId, LostPeer] = {}
+        """Members of a large cluster that were connected. Only these are sought, so that not all nodes dial each."""
+        self._attempts: dict[PeerId, Dial] = {}
+        self._lacks_broadcasts = not shared.profile.cluster.port
+        self._is_scheduled = self._has_news = False
+        self._news_at = self._next_at = 0.0
+
+    def start(self, locality: Locality, now: float) -> None:
+        self._membership.await_entries(self)
+
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {_Round: self._on_round}
+
+    def doubt_broadcasts(self) -> None:
+        """Called if the application uses another way of discovery."""
+        self._lacks_broadcasts = True
+
+    def hurry(self) -> None:
+        """End the backoff, because the network has changed."""
+        self._has_news = True
+
+    # -- peers that come and go ----------------------------------------------------------------------------------
+
+    def entered(self, record: PeerRecord, now: float) -> None:
+        if self._lost:
+            there = record.endpoint.text
+            for peer in [peer for peer, lost in self._lost.items() if lost.endpoint.text == there] + [record.peer]:
+                self._has_news |= self._forget(peer)  # the others may be back, too
+        if self._lacks_broadcasts or not self._is_near(record.endpoint):
+            self.doubt_broadcasts()
+            self._schedule(now)
+
+    def left(self, record: PeerRecord) -> None:
+        self.disconnected(record)
+        self.unlisted(record.peer)
+
+    def disconnected(self, record: PeerRecord) -> None:
+        if record.endpoint.is_tcp:
+            _put(self._former, record.peer, LostPeer(record.endpoint, record.found_by))
+
+    def unlisted(self, peer: PeerId) -> None:
+        if (lost := self._former.pop(peer, None)) is not None:
+            exits = (event for event in reversed(self._events) if isinstance(event, Exit) and event.peer == peer)
+            reason = next((event.reason for event in exits), "left")
+            if reason in WITHOUT_A_WORD:
+                lost.has_ended, self._has_news = reason == "crashed", True
+                _put(self._lost, peer, lost)
+
+    def add_earlier(self, peer: PeerId, endpoint: Endpoint, now: float) -> None:
+        """Look for a peer of an earlier run."""
+        if peer != self._own and peer not in self._lost and not self._is_present(peer):
+            _put(self._lost, peer, LostPeer(endpoint, "remembered", has_ended=True))
+            self._lacks_broadcasts = self._has_news = True
+            self._schedule(now)
+
+    def _forget(self, peer: PeerId) -> bool:
+        self._end_attempt(peer)
+        return self._lost.pop(peer, None) is not None
+
+    def _is_present(self, peer: PeerId) -> bool:
+        return peer in self._directory.by_id or peer in self._directory.listed
+
+    def _is_near(self, endpoint: Endpoint) -> bool:
+        locality = self._own_hello.locality
+        return locality is None or not endpoint.is_tcp or locality.has_neighbour(endpoint.host)
+
+    def _missing(self) -> Iterator[tuple[PeerId, LostPeer]]:
+        """The peers to look for, the latest first. A process that has ended is left out if its computer has a node that
+        is connected, because no cut is between them."""
+        hosts = {record.endpoint.host for record in self._directory.ready()} if self._lost else ()
+        for peer, lost in reversed(self._lost.items()):
+            if peer not in self._directory.listed and not (lost.has_ended and lost.endpoint.host in hosts):
+                yield peer, lost
+
+    def hosts(self) -> tuple[list[str], list[str]]:
+        """The hosts that need beacons, and those that get one now and then in case broadcasts have stopped working."""
+        missing = [lost for _, lost in self._missing()]
+        if self._lacks_broadcasts:
+            return [lost.endpoint.host for lost in missing if is_reachable_address(lost.endpoint.host)], []
+        silent = [lost.endpoint.host for lost in missing if not lost.has_ended and self._is_near(lost.endpoint)]
+        return [], [host for host in silent if is_reachable_address(host) or is_link_local(host)][:1]
+
+    # -- attempts ------------------------------------------------------------------------------------------------
+
+    def _schedule(self, now: float) -> None:
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            self._timers.add(now + self._interval, _Round.DUE)
+
+    def _on_round(self, timer: _Round, now: float) -> None:
+        self._is_scheduled = False
+        for peer in list(self._attempts):
+            self._end_attempt(peer)
+        if self._has_news:
+            self._has_news, self._news_at, self._next_at = False, now, now
+        if self._lost and not now < self._next_at:
+            self._next_at = now + retry_delay(now - self._news_at)
+            for peer in self._choose():
+                self._dial(peer, now)
+        if self._lost or self._directory.by_id or self._directory.listed:
+            self._schedule(now)
+
+    def _choose(self) -> list[PeerId]:
+        """The peers that have waited longest. Half of the places are kept for those that fell silent."""
+        free = {peer: lost for peer, lost in self._missing() if not self._is_present(peer) and self._is_free(lost)}
+        waiting = sorted(free, key=lambda peer: free[peer].tried_at)
+        silent = [peer for peer in waiting if not free[peer].has_ended][: _AT_ONCE // 2]
+        return list(dict.fromkeys(silent + waiting))[:_AT_ONCE]
+
+    def _is_free(self, lost: LostPeer) -> bool:
+        """Whether an endpoint may be dialled: it belongs to no other peer, no requested connection, and not to us."""
+        endpoint, locality, dialling = lost.endpoint, self._own_hello.locality, self._membership.dialling
+        if locality is None or not locality.admits(endpoint.host) or not self._directory.is_vacant(endpoint):
+            return False
+        if endpoint.port == locality.bound.port and is_address(endpoint.host) and locality.has(endpoint.text):
+            return False
+        return not any(dial.leads_to(endpoint.host) and dial.endpoint.port == endpoint.port for dial in dialling)
+
+    def _dial(self, peer: PeerId, now: float) -> None:
+        lost = self._lost[peer]
+        if self._is_free(lost) and (dial := self._membership.dialling.add(lost.endpoint, None)) is not None:
+            lost.tried_at, self._attempts[peer] = now, dial
+            self._membership.dial(dial, now)
+            if dial.record is not None:
+                dial.record.found_by = "remembered"
+
+    def give_way(self, endpoint: Endpoint) -> None:
+        """End an attempt at an endpoint to which the application is about to connect."""
+        for peer in [peer for peer, dial in self._attempts.items() if dial.endpoint.text == endpoint.text]:
+            self._end_attempt(peer)
+
+    def _end_attempt(self, peer: PeerId) -> None:
+        if (dial := self._attempts.pop(peer, None)) is None:
+            return
+        if (record := self._membership.dialling.remove(dial.endpoint)) is not None:
+            self._delivery.close(record)
+        if dial.paused_until or dial.answered_by not in (None, peer):  # another node has the endpoint now
+            self._lost.pop(peer, None)
+
+
+def _put(peers: dict[PeerId, LostPeer], peer: PeerId, lost: LostPeer) -> None:
+    """Add a peer. If there are too many, forget the oldest one that has ended, or else the oldest."""
+    peers.pop(peer, None)
+    peers[peer] = lost
+    if len(peers) > _MOST_PEERS:
+        del peers[max(peers, key=lambda one: peers[one].has_ended)]

@@ -1,0 +1,117 @@
+"""Chooses the hosts in the routing tables that get this node's beacons.
+
+A routed mesh (Babel, OLSR) and many VPNs pass no broadcasts, but have a route to each of their computers. Other host
+routes lead to servers: those from DHCP, and the one to the public address of a VPN's server. They are left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from ipaddress import ip_address, ip_network
+from itertools import islice
+from typing import Final
+
+from zyre.core.own_addresses import Interface
+from zyre.engine.network.interface_kinds import kind_of
+from zyre.engine.network.interfaces import ChoiceReason, Selection, consider_interfaces, selection_words
+from zyre.engine.network.route_table import Route, narrow_routes
+from zyre.engine.network.routes import own_address_toward
+
+__all__ = ["RoutedHosts"]
+
+#: Largest number of hosts. In a larger mesh, their nodes introduce the others.
+_MOST_HOSTS: Final = 1024
+#: Origins of routes that lead to routers and servers: ICMP redirects, router advertisements and DHCP.
+_FOR_SERVERS: Final = (1, 9, 16)
+_BABEL: Final = 42
+#: Private addresses of services: Tailscale's name server, and the metadata of two clouds.
+_SERVICES: Final = ("100.100.100.100", "fd7a:115c:a1e0::53", "100.100.100.200", "fd00:ec2::254")
+#: For each IP version, the bits that a public address must share with this computer's to belong to the same site.
+_SITE_BITS: Final = {4: 24, 6: 48}
+_IPV4_BITS, _IPV6_BITS = 32, 128
+
+
+class RoutedHosts:
+    """The hosts to which this computer has routes, and the IPv6 addresses at which they reach the node.
+
+    Strangers may be in a VPN, or reach a public IPv6 address. So these are used only with ``goes_far``, or if
+    ``selection`` names their interface.
+    """
+
+    def __init__(self, selection: Selection, *, goes_far: bool) -> None:
+        self._words = selection_words(selection)
+        self._goes_far = goes_far
+        self.hosts: tuple[str, ...] = ()
+        self.own_ipv6: tuple[Interface, ...] = ()
+        self._seen: object = None
+
+    def look(self, interfaces: tuple[Interface, ...]) -> bool:
+        """Read the routes again, for a node with these interfaces. Returns whether anything has changed."""
+        routes = sorted(narrow_routes(), key=lambda route: -route.prefix)
+        # an address stays in use while its routes are missing, because peers know the node by it
+        own_ipv6 = {one.address: one for one in self.own_ipv6 if _is_own(one.address)}
+        has_changed, self._seen = self._seen != (routes, interfaces), (routes, interfaces)
+        if has_changed or _has_ipv6(routes):
+            found = dict(islice(self._choose(routes, {one.address for one in interfaces}), _MOST_HOSTS))
+            self.hosts = tuple(found)
+            own_ipv6 |= {one.address: one for one in found.values() if one.is_ipv6 and one.address not in own_ipv6}
+        self.own_ipv6 = tuple(own_ipv6.values())
+        return has_changed
+
+    def _choose(self, routes: list[Route], used: set[str]) -> Iterator[tuple[str, Interface]]:
+        """Each chosen host, with the interface and the own address that lead to it."""
+        kinds = {name: kind_of(name) for name in {route.interface for route in routes}}
+        for route in routes:
+            kind = kinds[route.interface]
+            if route.protocol in _FOR_SERVERS or (route.prefix < _IPV4_BITS and kind != "vpn"):
+                continue
+            for host in _hosts_of(route):
+                own = own_address_toward(host)
+                is_usable = own in used or (":" in own and _may_have_nodes(own))
+                way = Interface(route.interface, own, _IPV6_BITS if ":" in own else _IPV4_BITS, None, kind)
+                if is_usable and own != host and self._permits(route, host, way):
+                    yield host, way
+
+    def _permits(self, route: Route, host: str, way: Interface) -> bool:
+        if _choice(self._words, way) in (ChoiceReason.EXCLUDED, ChoiceReason.NOT_CHOSEN):
+            return False
+        is_named = _choice([word for word in self._words if word != "*"], way) is ChoiceReason.CHOSEN
+        if route.prefix < _IPV4_BITS:  # WireGuard has no routes to single peers within its own subnet
+            is_subnet = _share(host, way.address, route.prefix)
+            return is_subnet and (is_named or (self._goes_far and way.name.startswith("wg")))
+        address = ip_address(host)
+        if (
+            address.is_global
+            and route.protocol != _BABEL
+            and not _share(host, way.address, _SITE_BITS[address.version])
+        ):
+            return False
+        is_far = way.kind == "vpn" or (way.is_ipv6 and not way.address.startswith(("fc", "fd")))
+        return not is_far or is_named or self._goes_far
+
+
+def _choice(words: Iterable[str], way: Interface) -> ChoiceReason:
+    return consider_interfaces(tuple(words), (way,), lambda name: True)[0].why
+
+
+def _hosts_of(route: Route) -> Iterable[str]:
+    return filter(_may_have_nodes, map(str, ip_network((route.address, route.prefix), strict=False).hosts()))
+
+
+def _may_have_nodes(host: str) -> bool:
+    address = ip_address(host)
+    is_special = address.is_link_local or address.is_loopback or address.is_multicast or address.is_reserved
+    return not is_special and host not in _SERVICES
+
+
+def _share(one: str, other: str, bits: int) -> bool:
+    return ip_address(one) in ip_network((other, bits), strict=False)
+
+
+def _has_ipv6(routes: list[Route]) -> bool:
+    """Such routes are always judged again, because a new IPv6 address does not change the node's interfaces."""
+    return any(route.prefix == _IPV6_BITS for route in routes)
+
+
+def _is_own(address: str) -> bool:
+    return own_address_toward(address) == address

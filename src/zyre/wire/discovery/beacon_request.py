@@ -1,0 +1,43 @@
+"""The request for a beacon, by which a node behind a NAT learns the port and the key of a node outside.
+
+It is no new message, but the goodbye beacon (port 0) of a node that does not exist, so other implementations and
+earlier versions ignore it. It has the cluster's envelope and proof, and the size of its answer. In place of a UUID:
+
+    0 "ZYB?"    4 the sender's own IPv4 address    8 the address to which it sends    12 first 4 bytes of its UUID
+"""
+
+from __future__ import annotations
+
+from ipaddress import IPv4Address
+from typing import Final
+
+from zyre.wire.discovery.envelope import open_envelope
+
+__all__ = ["encode_request", "is_request", "read_request"]
+
+_MARK: Final = b"ZYB?"
+#: Positions of the UUID, of the port, and of the rest of a beacon, with or without a proof.
+_UUID, _PORT, _REST = 4, 20, 22
+_NO_PORT: Final = bytes(2)
+
+
+def encode_request(beacon: bytes, source: str, target: str) -> bytes:
+    """The request of the node that has this beacon."""
+    envelope, plain = open_envelope(beacon)
+    uuid = _MARK + IPv4Address(source).packed + IPv4Address(target).packed + plain[_UUID : _UUID + 4]
+    return envelope + plain[:_UUID] + uuid + _NO_PORT + plain[_REST:]
+
+
+def is_request(data: bytes) -> bool:
+    if _MARK not in data:  # nearly all datagrams end here
+        return False
+    plain = open_envelope(data)[1]
+    return plain.startswith(_MARK, _UUID) and plain[_PORT:_REST] == _NO_PORT
+
+
+def read_request(request: bytes, beacon: bytes) -> tuple[str, str] | None:
+    """The source and the target in a request. None if it belongs to another cluster than this node's ``beacon``."""
+    start = len(open_envelope(beacon)[0]) + _UUID
+    if len(request) != len(beacon) or request[:start] != beacon[:start]:
+        return None
+    return str(IPv4Address(request[start + 4 : start + 8])), str(IPv4Address(request[start + 8 : start + 12]))
