@@ -18,7 +18,7 @@ def by_introduction(cluster):
 
 
 def by_gossip(cluster):
-    for contact in (lambda other: other.address, lambda other: ""):  # then the hub's entries expire
+    for contact in (lambda other: other.machine.endpoint, lambda other: ""):  # then the hub's entries expire
         for node in cluster.nodes:
             for other in cluster.nodes:
                 node.driver.on_gossip(str(other.uuid), contact(other))
@@ -27,7 +27,7 @@ def by_gossip(cluster):
 
 def by_memory(cluster):
     for node in cluster.nodes[1:]:
-        node.driver.connect_earlier_peers([(str(cluster.nodes[0].uuid), cluster.nodes[0].address)])
+        node.driver.connect_earlier_peers([(str(cluster.nodes[0].uuid), cluster.nodes[0].machine.endpoint)])
 
 
 def small(size=4, way=by_introduction):
@@ -53,6 +53,7 @@ def attempts(cluster, node, seconds):
     return len(seen)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [by_introduction, by_gossip, by_memory])
 def test_halves_meet_again_after_each_cut(way):
     cluster = small(way=way)
@@ -62,7 +63,7 @@ def test_halves_meet_again_after_each_cut(way):
         cluster.agree(within=within)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_halves_of_a_large_cluster_meet_again():
     cluster = Cluster(broadcasts=False)
     by_introduction(cluster)
@@ -75,7 +76,7 @@ def test_a_remembered_peer_that_is_unreachable_at_the_start_is_found_later():
     cluster = Cluster(2, broadcasts=False)
     one, other = cluster.nodes
     cluster.world.partition([one], [other])
-    one.driver.connect_earlier_peers([(str(other.uuid), other.address, "no answer")])
+    one.driver.connect_earlier_peers([(str(other.uuid), other.machine.endpoint, "no answer")])
     cluster.world.run_for(100)
     cluster.world.heal()
     cluster.agree()
@@ -105,7 +106,7 @@ def test_a_node_that_has_taken_over_the_endpoint_is_met_and_stays():
     cut(cluster, 45)
     other.kill()
     heir = cluster.add("heir", box=other.box, config=NodeConfig(peer_port=other.transport.tcp_port))
-    assert heir.address == other.address
+    assert heir.machine.endpoint == other.machine.endpoint
     cluster.world.heal()
     cluster.agree()
     cluster.world.run_for(5)

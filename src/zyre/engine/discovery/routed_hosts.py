@@ -34,8 +34,8 @@ _IPV4_BITS, _IPV6_BITS = 32, 128
 class RoutedHosts:
     """The hosts to which this computer has routes, and the IPv6 addresses at which they reach the node.
 
-    Strangers may be in a VPN, or reach a public IPv6 address. So these are used only with ``goes_far``, or if
-    ``selection`` names their interface.
+    Strangers may be in a VPN, or reach a public IPv6 address. So these are used only with ``goes_far``, and a VPN
+    also if ``selection`` names its interface.
     """
 
     def __init__(self, selection: Selection, *, goes_far: bool) -> None:
@@ -86,8 +86,8 @@ class RoutedHosts:
             and not _share(host, way.address, _SITE_BITS[address.version])
         ):
             return False
-        is_far = way.kind == "vpn" or (way.is_ipv6 and not way.address.startswith(("fc", "fd")))
-        return not is_far or is_named or self._goes_far
+        is_public_ipv6 = way.is_ipv6 and not way.address.startswith(("fc", "fd"))
+        return self._goes_far or (not is_public_ipv6 and (way.kind != "vpn" or is_named))
 
 
 def _choice(words: Iterable[str], way: Interface) -> ChoiceReason:
