@@ -44,7 +44,7 @@ class Circuits(Part, Detours):
         self.table = table = CircuitTable(shared)
         self._search = Search(shared, rules, table)
         self._comparison = Comparison(shared, rules, table, self._search)
-        self._relaying = Relaying(shared, membership, rules, table, self._search)
+        self._relaying = Relaying(shared, membership, rules, table, self._search, renewal)
         self._connect_back = ConnectBack(shared, membership, rules, table)
         self._shortcuts = Shortcuts(shared, rules, table, self._connect_back, renewal)
 

@@ -140,12 +140,13 @@ class ConnectBack(Component):
 
     def check(self, record: PeerRecord, now: float) -> None:
         """Handle a peer whose connection through a circuit has ended. No probe can reach it, so it must answer a PING.
-        If no relay lies between, a peer that stays silent after such an end has crashed."""
+        If no relay lies between, a peer that stays silent is removed. Nothing proves a crash: it may have only given
+        up this node."""
         assert record.circuit is not None
         if record.state is not READY or not record.doubted or record.received != record.proven:
             return
         record.verified_at = min(record.verified_at, now + self._timing.ask)
         if now >= record.verified_at and record.circuit.relay is None:
-            self._membership.remove(record, "crashed")
+            self._membership.remove(record, "unreachable")
         else:
             self._delivery.send(record, zre.PING)

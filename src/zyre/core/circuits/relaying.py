@@ -19,6 +19,7 @@ from zyre.core.membership.membership import Membership
 from zyre.core.own_addresses import is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.states import READY
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
@@ -49,13 +50,20 @@ class Relaying(Component):
     """Handles Open, Opened, Renew and Closed."""
 
     def __init__(
-        self, shared: Shared, membership: Membership, rules: Rules, table: CircuitTable, search: Search
+        self,
+        shared: Shared,
+        membership: Membership,
+        rules: Rules,
+        table: CircuitTable,
+        search: Search,
+        renewal: KeyRotation,
     ) -> None:
         super().__init__(shared)
         self._own = shared.profile.identity
         self._timing = shared.profile.config.timing
         self._most = shared.profile.config.limits.relayed_pairs
         self._membership, self._rules, self._table, self._search = membership, rules, table, search
+        self._renewal = renewal
 
     @property
     def is_full(self) -> bool:
@@ -183,5 +191,5 @@ class Relaying(Component):
             self._membership.remove(record, "crashed")
         elif record.state is not READY or self._rules.abstention():
             self._membership.remove(record, "unreachable")
-        else:
+        elif not self._renewal.finish_move(record, now):
             self._search.on_cut(record, now)

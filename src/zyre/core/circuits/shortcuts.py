@@ -121,7 +121,9 @@ class Shortcuts(Component):
     def on_peer_moved(self, record: PeerRecord, circuit: Circuit, endpoint: Endpoint, now: float) -> None:
         """Follow a peer that has left a circuit. ``endpoint`` is the one in its new HELLO."""
         trial, other = self._trial_of(circuit), self._table.by_token.get(endpoint.host)
-        if other is not None and other.relay is None and other.began_at > circuit.began_at:
+        if trial.is_leaving:
+            self._renewal.repeat_pause(record)
+        elif other is not None and other.relay is None and other.began_at > circuit.began_at:
             self._leave(record, trial, endpoint, now)
         elif endpoint.is_tcp and trial.reached is not None:
             self._leave(record, trial, trial.reached, now)

@@ -182,6 +182,19 @@ class KeyRotation(Part):
         if not record.on_hold:
             self._begin(record, now)
 
+    def repeat_pause(self, record: PeerRecord) -> None:
+        """Ask again during a move, because the peer has replaced the connection that may have had its answer."""
+        if record.peer in self._moves and (token := self._unanswered.get(record.peer)) is not None:
+            self._delivery.send_past(record, key_rotation.PAUSE, encode_extension(key_rotation.Pause(token)))
+
+    def finish_move(self, record: PeerRecord, now: float) -> bool:
+        """Move at once, because the old way has ended and no answer can come. Returns False if there is no move."""
+        token = self._unanswered.get(record.peer)
+        if token is None or record.peer not in self._moves:
+            return False
+        self._finish(record, token, now, overdue=True)
+        return True
+
     def _begin(self, record: PeerRecord, now: float) -> None:
         if _FEATURE not in record.extensions:
             self._replace(record)
