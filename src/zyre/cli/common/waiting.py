@@ -38,6 +38,8 @@ _SHIELDED = 0.2
 _COMPLETE = 1.0
 #: Longest time in seconds to wait for that, because nodes may enter all the time.
 _LONGEST_GROWTH = 10.0
+#: Seconds between two looks at the peers that are expected through a relay.
+_RELAY_STEP = 0.1
 
 
 def deadline_after(seconds: float | None) -> float | None:
@@ -111,7 +113,11 @@ def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) 
 
 
 def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
-    """In a large cluster, call ``wait(seconds)`` until no more peers appear. In a small one, return at once."""
+    """Call ``wait(seconds)`` while peers behind relays are expected, and in a large cluster until no more appear."""
+    for _ in range(round(_LONGEST_GROWTH / _RELAY_STEP)):
+        if not node._host.ask(lambda machine: machine.circuits.expects_peers):
+            break
+        wait(_RELAY_STEP)
     if not any(peer.link == "on demand" for peer in node.peers):
         return
     for _ in range(round(_LONGEST_GROWTH / _COMPLETE)):

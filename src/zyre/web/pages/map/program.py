@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 from typing import Any
 
+from zyre.identity import PeerId
+from zyre.node import Node
 from zyre.web.pages.map.summary import MOST_NODES, MapNode, summarize
 from zyre.web.pages.map.traffic import COUNTER, Traffic
 from zyre.web.site.page import Caller, Page
@@ -38,8 +40,15 @@ def start(page: Page, groups: tuple[str, ...] = ()) -> None:
         if len(peers) > MOST_NODES:
             return summarize(nodes, traffic().counts(), str(search))
         drawn = {one["id"] for one in nodes}
-        relayed = [(node.uuid, one.relay, one.uuid) for one in peers if one.relay in drawn]
+        relayed = [link for link in _relayed_links(node) if drawn.issuperset(link)]
         return {"peers": nodes, "traffic": traffic().counts(), "relayed": relayed}
 
     if page.surroundings.is_direct:
         traffic()
+
+
+def _relayed_links(node: Node) -> list[tuple[PeerId, PeerId, PeerId]]:
+    """The relayed links of a node, and those that it forwards: one end, the relay, and the other end."""
+    own = [(node.uuid, peer.relay, peer.uuid) for peer in node.peers if peer.relay is not None]
+    forwarded = node._host.ask(lambda machine: machine.circuits.relayed_pairs())
+    return own + [(one, node.uuid, other) for one, other in forwarded]
