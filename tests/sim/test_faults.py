@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from zyre.config import NodeConfig
 from zyre.events import Exit, Silent
 from zyre.events import Shout as Shouted
 from zyre.events import Whisper as Whispered
@@ -39,6 +40,7 @@ from zyre.sim.faults import (
 from zyre.sim.node_names import expand, nodes_named
 from zyre.sim.scenarios.history import History, Member, Step, begin
 
+NO_RELAY = NodeConfig(relay=False)
 ONE_OF_EACH = (
     Partition(("a",), 5.0),
     OneWay("a", "b c", 5.0),
@@ -183,7 +185,10 @@ def test_one_of_several_interfaces_can_fail_or_change_its_address():
     """A node on both networks still receives the other one on the second network. A node on the failed network only
     reports it as silent."""
     world = World(seed=1, checkers=all_checkers())
-    near, far = world.node("near", box=world.box("near", segments=("lan", "cellar"))), world.node("far")
+    near, far = (
+        world.node("near", box=world.box("near", segments=("lan", "cellar"))),
+        world.node("far", config=NO_RELAY),
+    )
     node = world.node("node", box=world.box("node", segments=("cellar", "lan")))
     world.run_for(2.0)
     before = [port.address for port in node.box.ports.values()]
@@ -220,6 +225,7 @@ def test_a_full_disk_refuses_messages_until_it_has_room_again():
 
 
 def test_one_way_blocks_one_direction(world):
+    apply(Stop("c"), world)  # it would relay
     apply(OneWay("a", "b"), world)
     world.run_for(40.0)
     assert "a" not in peer_names(world, "b")

@@ -22,6 +22,7 @@ WALLS = {
     "ring": "ac ca ad da bd db be eb ce ec",
     "nat": "ac",
     "nat twice": "ad bc cd dc",
+    "router": "ac ad bc bd",
     "nat in nat": "ac ad bd",
 }
 

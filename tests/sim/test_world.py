@@ -313,7 +313,7 @@ def test_a_node_on_two_networks_has_an_address_on_each():
         world.node("right", box=world.box(segments=("right",))),
     )
     world.run_for(2.0)
-    assert (len(left.peers), len(right.peers), len(router.peers)) == (1, 1, 2)
+    assert (len(left.peers), len(right.peers), len(router.peers)) == (2, 2, 2)
     ports = router.box.ports
-    assert ports["eth0"].address in next(iter(left.peers)).address
-    assert ports["eth1"].address in next(iter(right.peers)).address
+    assert ports["eth0"].address in left.peers["router"].address
+    assert ports["eth1"].address in right.peers["router"].address

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
+    from zyre.endpoint import Endpoint
     from zyre.sim.world import SimNode
 
 __all__ = ["MOST_RELAYS", "are_neighbours", "within_reach"]
@@ -17,13 +18,15 @@ MOST_RELAYS: Final = 3
 def within_reach(node: SimNode, alive: Sequence[SimNode]) -> set[SimNode]:
     """The nodes that ``node`` must know when all faults are over, and the node itself."""
     cluster = [other for other in alive if _are_in_one_cluster(node, other)]
-    if node.world.network.topology.is_flat:
+    topology = node.world.network.topology
+    # with routes between all, explicit connections are taken to join all segments, by introductions
+    if topology.is_flat and (len(topology.subnets) == 1 or any(map(_dialled, cluster))):
         return set(cluster)
-    found = {node, *(other for other in cluster if are_neighbours(node, other))}
+    found = {node, *(other for other in cluster if _are_linked(node, other))}
     willing = set(filter(_takes_part, cluster)) if _takes_part(node) else set()
     for _ in range(MOST_RELAYS):
         relays = found & willing
-        found |= {far for far in willing - found if any(are_neighbours(relay, far) for relay in relays)}
+        found |= {far for far in willing - found if any(_are_linked(relay, far) for relay in relays)}
     return found | {other for other in cluster if node.uuid in other.peers}
 
 
@@ -32,6 +35,23 @@ def are_neighbours(one: SimNode, other: SimNode) -> bool:
     segments = {port.segment for port in one.transport.ports if port.broadcasts}
     is_apart = (one.box, other.box) in one.world.network.topology.apart
     return not is_apart and any(port.segment in segments for port in other.transport.ports)
+
+
+def _are_linked(one: SimNode, other: SimNode) -> bool:
+    return are_neighbours(one, other) or _connects(one, other) or _connects(other, one)
+
+
+def _connects(node: SimNode, other: SimNode) -> bool:
+    """Whether a node keeps an explicit connection into the LAN of another one, from behind a NAT in that LAN."""
+    topology = node.world.network.topology
+    ways = (topology.way(node.box, at.host) for at in _dialled(node) if at.port == other.transport.tcp_port)
+    ends = (way[-1] for way in ways if way and way[-1].target.box is other.box)
+    arrives = any(source.segment == target.segment and target.broadcasts for source, target in ends)
+    return arrives and _takes_part(node) and _takes_part(other)
+
+
+def _dialled(node: SimNode) -> Collection[Endpoint]:
+    return node.machine._membership.dialling.by_endpoint
 
 
 def _are_in_one_cluster(one: SimNode, other: SimNode) -> bool:

@@ -44,9 +44,10 @@ def _circuits(node: SimNode) -> Iterator[tuple[Peer, list[Station]]]:
 
 
 def check_paths(world: World) -> None:
-    """Check that neighbours use no relay, and that relays have dropped all unused circuits. Raises CheckFailed.
+    """Check that neighbours use no relay, and that no end keeps an unused relay. Raises CheckFailed.
 
-    Call this when the network has been quiet for a while.
+    Call this when the network has been quiet for a while. A relay that has missed the end of a circuit keeps it for
+    some time.
     """
     for what in _needless_relays(world):
         raise CheckFailed("no needless relay once the network is quiet", what, world.seed, world.now())
@@ -55,9 +56,12 @@ def check_paths(world: World) -> None:
 def _needless_relays(world: World) -> Iterator[str]:
     alive = {node.uuid: node for node in world.alive}
     used = {relay for node in alive.values() for _, relays in _circuits(node) for relay in relays}
+    stations = [station for node in alive.values() for station in node.transport.circuits.stations.values()]
+    kept = {station.setting.token for station in stations if not station.is_relay}
+    for station in stations:
+        if station.is_relay and station not in used and station.setting.token in kept:
+            yield f"{station.transport.host.name} forwards a circuit that no link uses"
     for node in alive.values():
         for peer in node.peers:
             if peer.link == "relayed" and are_neighbours(node, alive[peer.uuid]):
                 yield f"{node.name} has a relayed link to its neighbour {peer.name}"
-        if any(station.is_relay and station not in used for station in node.transport.circuits.stations.values()):
-            yield f"{node.name} forwards a circuit that no link uses"

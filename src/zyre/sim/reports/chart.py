@@ -23,6 +23,7 @@ from zyre.wire import (
     batch,
     bundle,
     chunk,
+    circuits,
     delivery_reports,
     durable,
     gaps,
@@ -62,6 +63,7 @@ _COMMANDS = {
     **gaps.MESSAGE_NAMES,
     **relay.MESSAGE_NAMES,
     **durable.MESSAGE_NAMES,
+    **circuits.MESSAGE_NAMES,
     **chunk.MESSAGE_NAMES,
     **introductions.MESSAGE_NAMES,
     **terms.MESSAGE_NAMES,
@@ -73,12 +75,14 @@ _COMMANDS = {
     reliable.OPEN: "OPEN",
     reliable.ACK: "ACK",
 }
-#: Liveness probes and acknowledgements. An idle network has hardly any other messages, so charts leave these out.
+#: Liveness probes, acknowledgements and the upkeep of circuits. An idle network has hardly any other messages, so
+#: charts leave these out.
 _HOUSEKEEPING: Final = frozenset(
     bytes((message_id,))
     for message_id in (
         *(zre.PING, zre.PING_OK, indirect_probe.ENQUIRE, indirect_probe.SEEN, state_sync.CHECK, state_sync.CONFIRM),
         *(delivery_reports.TALLY, delivery_reports.TALLIED, reliable.ACK, durable.HAVE, chunk.CHUNKED),
+        circuits.CIRCUIT,
     )
 )
 _TIME_WIDTH = 11

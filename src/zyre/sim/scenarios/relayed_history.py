@@ -62,6 +62,10 @@ LAYOUTS: Final = {
     "nat": _wired(Segment("in-b", nat="b"), a="lan", b="lan", c="in-b"),
     "nat twice": _wired(Segment("in-a", nat="a"), Segment("in-b", nat="b"), a="lan", b="lan", c="in-a", d="in-b"),
     "nat in nat": _wired(Segment("in-b", nat="b"), Segment("in-c", nat="c"), a="lan", b="lan", c="in-b", d="in-c"),
+    "router": Layout(
+        (Member("a"), Member("b"), Member("c", segments=("home",), connect="a"), Member("d", segments=("home",))),
+        (Segment("home", nat="router"),),
+    ),
 }
 
 #: Each function makes a fault from two nodes and a duration.
