@@ -58,7 +58,7 @@ def test_an_edit_is_sent_once_to_each_peer():
     network.messages = 0
     edit(members[0], 0, "word")
     network.run_for(60)
-    assert network.messages == 9
+    assert network.messages == 9 + 9 * 8, "and then one digest between each two receivers"
 
 
 def test_deletions_have_the_same_digest_however_they_are_split():

@@ -71,8 +71,8 @@ def records(key, first, last, content=b"x"):
 def test_a_record_is_sent_at_once_compared_with_each_member_and_removed_when_it_is_old():
     ada = Ada()
     ada.write((b"x",))
-    assert ada.next_timeout == 15
-    assert ada.until(100) == "10 bob records 1-1, 15 cleo digest, 20 bob digest"
+    assert ada.next_timeout == 10.5
+    assert ada.until(100) == "10 bob records 1-1, 10.5 cleo digest, 11 bob digest"
     assert (ada.history.records, ada.next_timeout) == (1, 330)
     ada.until(335)
     ada.hear(CLEO, fetch(ADA, 1))
@@ -85,7 +85,7 @@ def test_records_are_confirmed_after_a_delay_unless_they_are_large_or_the_writer
     ada.hear(CLEO, records(CLEO, 1, 1, content=bytes(256 * 1024 - len(records(CLEO, 1, 1)) + 1)))
     ada.hear(BOB, heads(*[(BOB, 1, 5)] * 999, (ADA, 1, 9)), wire.encode_digest(GROUP, ada.history.digest()))  # no news
     assert (ada.history.records, ada.is_complete, ada.old) == (6, True, {})
-    assert ada.until(14) == "10 bob ack 4, 10 cleo ack 1, 10.25 bob ack 5"
+    assert ada.until(10.4) == "10 bob ack 4, 10 cleo ack 1, 10.25 bob ack 5"
 
 
 def test_a_member_learns_who_has_its_records_and_asks_only_the_others():
@@ -112,7 +112,7 @@ def test_records_that_never_come_are_requested_ten_times():
     assert ada.until(12) == "10.1 bob fetch 1, 10.25 bob ack 0, 11.1 bob fetch 1"
     assert (ada.until(19).count("fetch"), ada.is_complete) == (7, False)
     assert (ada.until(20), ada.is_complete) == ("19.1 bob fetch 1", True)
-    assert ada.until(60) == "24.1 cleo digest, 29.1 bob digest"
+    assert ada.until(60) == "24.1 cleo digest, 24.6 bob digest"
     ada.hear(CLEO, heads((BOB, 1, 1000)))
     assert ada.until(60.9) == ""
     assert (ada.until(75).count("fetch"), ada.is_complete) == (10, True)

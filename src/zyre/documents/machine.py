@@ -3,7 +3,8 @@
 A node sends each edit to all peers that have the document open. ``DigestExchange`` finds out which older edits they
 lack: a node then sends a summary of its edits (its *state*), and gets the others.
 
-    frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document
+    frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document,
+              number-4 audience (see ``DigestExchange``; earlier versions send none)
     frame 2   CHECK: number-8 digest; HAVE: state; EDIT and ANSWER: update. State and update are those of Yjs.
               CLOSED: nothing. The program of the sender has closed the document.
 """
@@ -29,6 +30,7 @@ __all__ = ["DocumentMachine", "Replica"]
 _VERSION: Final = 1
 _CHECK, _HAVE, _EDIT, _ANSWER, _CLOSED = 1, 2, 3, 4, 5
 _HEAD: Final = struct.Struct(">BBQ")
+_AUDIENCE: Final = struct.Struct(">I")
 _DIGEST: Final = struct.Struct(">Q")
 
 
@@ -91,7 +93,7 @@ class Exchange(DigestExchange[DocPartner]):
         for peer in self.members:
             self._send(peer, _CLOSED, b"")
 
-    def receive(self, peer: PeerId, kind: int, number: int, content: bytes, now: float) -> None:
+    def receive(self, peer: PeerId, kind: int, number: int, content: bytes, audience: int | None, now: float) -> None:
         """Process a message of a peer. ``number`` is that of its last edit. Raises ValueError, struct.error."""
         if kind == _CLOSED:
             self.end_partnership(peer, now)
@@ -112,17 +114,20 @@ class Exchange(DigestExchange[DocPartner]):
         elif kind == _EDIT:
             partner.last_edit = number
             replica.apply(content)
+            self.on_change(peer, audience, now)
         else:
             partner.last_edit = number
             digest = replica.digest()
             replica.apply(content)
             self.answered(peer)
             if replica.digest() != digest:
+                self.on_change(peer, audience, now)
                 self.pass_on(now)
         self.ask_next(now)
 
     def _send(self, peer: PeerId, kind: int, content: bytes) -> None:
-        self._send_frames(peer, _HEAD.pack(_VERSION, kind, self._edits) + pack_string(self._name), content)
+        head = _HEAD.pack(_VERSION, kind, self._edits) + pack_string(self._name) + _AUDIENCE.pack(self.audience)
+        self._send_frames(peer, head, content)
 
 
 class DocumentMachine(GroupMachine[Exchange]):
@@ -157,20 +162,22 @@ class DocumentMachine(GroupMachine[Exchange]):
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of a peer about a document."""
         try:
-            kind, number, name = _read_head(frames)
+            kind, number, name, audience = _read_head(frames)
             if name in self.groups and self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
-                self.groups[name].receive(peer, kind, number, bytes(frames[1]), now)
+                self.groups[name].receive(peer, kind, number, bytes(frames[1]), audience, now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.refused += 1
 
 
-def _read_head(frames: Frames) -> tuple[int, int, str]:
-    """Decode the first frame of a message: its kind, the number of the sender's last edit, and the name of the
-    document. Raises DecodeError, struct.error."""
+def _read_head(frames: Frames) -> tuple[int, int, str, int | None]:
+    """Decode the first frame of a message: its kind, the number of the sender's last edit, the name of the
+    document, and the audience. Raises DecodeError, struct.error."""
     if len(frames) < 2:
         raise DecodeError("message of a document is truncated")
     first = bytes(frames[0])
     version, kind, number = _HEAD.unpack_from(first)
     if version != _VERSION or not _CHECK <= kind <= _CLOSED:
         raise DecodeError(f"message of a document has the unknown version {version} or kind {kind}")
-    return kind, number, Cursor(first, _HEAD.size).string("name of a document")
+    fields = Cursor(first, _HEAD.size)
+    name = fields.string("name of a document")
+    return kind, number, name, fields.number4("audience") if fields.left >= _AUDIENCE.size else None

@@ -5,7 +5,8 @@ meet, they exchange lists of their streams (HEADS). For each stream with missing
 (FETCH): to the writer if it is connected, otherwise to any member that has the records. A writer then also sends its
 new records to this member. ACK confirms received records, so that more can be sent. After a member has got new records,
 it sends a hash of its streams to each other member (DIGEST), one after the other. If this differs from their own, they
-exchange lists again. So records also reach members that have no connection to the writer.
+exchange lists again. So records also reach members that have no connection to the writer. A member that has
+fetched such records gets the hash as soon as there are more.
 """
 
 from __future__ import annotations
@@ -45,9 +46,11 @@ _GRACE: Final = 0.1
 _SETTLE: Final = 1.0
 #: Seconds between two comparisons with other members, while there are new records. So they cost little in a busy log.
 _COMPARE: Final = 5.0
-#: Seconds until the next comparison if other members may lack records: they came from another member than their writer,
-#: or their writer is gone.
+#: Seconds until the next comparison if no more records come, or if other members may lack records: they came from
+#: another member than their writer, or their writer is gone.
 _COMPARE_SOON: Final = 0.5
+#: Seconds for which records are collected for members that get them only from this node.
+_PASS_ON: Final = 0.1
 #: Shortest time in seconds between two removals of records that are too old, so that many are removed together.
 _TRIM: Final = 5.0
 #: A new record gets a later time than all known records, except for records that are more than this number of seconds
@@ -78,6 +81,8 @@ class _Member:
         """Number of the last record of this node that the member has confirmed."""
         self.answered_at = -NEVER
         """The time at which the member has sent the latest records that this node lacked."""
+        self.is_cut_off = False
+        """Whether another member has fetched the records of this one from this node."""
         self.owed = 0
         """Bytes that were received from the member, and must still be confirmed."""
         self.compared: tuple[int | None, int] | None = None
@@ -151,6 +156,11 @@ class Replica:
         self._met_at = now
         """The time at which this node has opened the log, or has greeted its latest member."""
         self._compare_at = NEVER
+        self._added_at = self._busy_until = -NEVER
+        self._dependants: dict[StreamKey, set[PeerId]] = {}
+        """For streams of other writers, the members that have fetched records here, and are told of the next one."""
+        self._untold: set[PeerId] = set()
+        self._tell_at = NEVER
         self._trim_at = NEVER
         self._confirm_at = NEVER
         self._settle_at = now + 2 * _SETTLE
@@ -166,7 +176,8 @@ class Replica:
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._compare_at, self._confirm_at, self._settle_at, self._retries.next_at, self._trim_at)
+        digest_at = min(self._compare_at, self._tell_at)
+        return min(digest_at, self._confirm_at, self._settle_at, self._retries.next_at, self._trim_at)
 
     def handle_timeout(self, now: float) -> None:
         """Called when the time of ``next_timeout`` has come."""
@@ -179,6 +190,10 @@ class Replica:
                     self._confirm(member)
         for key in self._retries.due(now):
             self._retry(key, now)
+        if self._tell_at <= now:
+            for peer in sorted(self._untold & self._members.keys()):
+                self._send_digest(self._members[peer])
+            self._untold, self._tell_at = set(), NEVER
         if self._compare_at <= now:
             self._compare(now)
         if self._trim_at <= now:
@@ -225,8 +240,12 @@ class Replica:
                 self._lacking.discard(key)
             if search.asked == peer:
                 self._seek(key, search, now)
-        self._compare_at = min(self._compare_at, now + _COMPARE_SOON)
+        self._dependants = {key: rest for key, peers in self._dependants.items() if (rest := peers - {peer})}
+        self._compare_soon(now)
         self._request()
+
+    def _compare_soon(self, now: float) -> None:
+        self._compare_at, self._busy_until = min(self._compare_at, now + _COMPARE_SOON), -NEVER
 
     def _send_heads(self, peer: PeerId, asks: bool) -> None:
         member = self._members.get(peer)
@@ -237,11 +256,16 @@ class Replica:
     def _compare(self, now: float) -> None:
         """Compare the records with those of one member, if they have changed since the last comparison with it. Then
         plan the next comparison. It ends when all members were compared."""
+        quiet_at = self._added_at + (_COMPARE if self._lacking else _COMPARE_SOON)
+        if now < (later := min(quiet_at, self._busy_until)):
+            self._compare_at = later
+            return
+        self._busy_until = now + _COMPARE
         own = self.history.digest()
         changed = [peer for peer, member in self._members.items() if not member.compared or member.compared[1] != own]
         if changed:
             self._send_digest(self._members[self._choose(changed)])
-        self._compare_at = now + _COMPARE if len(changed) > 1 else NEVER
+        self._compare_at = now + _COMPARE_SOON if len(changed) > 1 else NEVER
 
     def _send_digest(self, member: _Member) -> None:
         own = self.history.digest()
@@ -302,8 +326,11 @@ class Replica:
     def _add(self, batch: Batch, born: float, now: float) -> None:
         batch.born = born
         self.history.add(batch)
+        self._added_at = now
         if self._compare_at == NEVER:
-            self._compare_at = now + _COMPARE
+            self._compare_at, self._busy_until = now + _COMPARE_SOON, now + _COMPARE
+        if batch.key in self._dependants:
+            self._tell_soon(self._dependants.pop(batch.key), now)
         if self._trim_at == NEVER:
             self._trim_at = now + _TRIM
         if self._on_added is not None:
@@ -315,6 +342,19 @@ class Replica:
                 self.latest = batch.time
         if self.history.records > self.history.keep or self.history.size > self.history.most_bytes:
             self.trim(now)
+
+    def _tell_soon(self, peers: Collection[PeerId], now: float) -> None:
+        self._untold.update(peers)
+        self._tell_at = min(self._tell_at, now + _PASS_ON)
+
+    def _add_dependant(self, member: _Member, key: StreamKey, now: float) -> None:
+        """Note that a member fetches the records of another writer. If that one is connected, others may not reach it,
+        either."""
+        self._dependants.setdefault(key, set()).add(member.peer)
+        writer = self._members.get(key[0])
+        if writer is not None and writer.life == key[1] and not writer.is_cut_off:
+            writer.is_cut_off = True
+            self._tell_soon(self._members, now)
 
     def trim(self, now: float) -> None:
         """Remove the oldest records if there are too many, and those that are too old."""
@@ -402,6 +442,8 @@ class Replica:
                 member.ready[key] = None
                 if key == self.own:
                     self._note_copies(member, number - 1)
+                elif key in self.history.streams:
+                    self._add_dependant(member, key, now)
             member.unconfirmed = 0
             member.confirmed_at = now
             self._pump(member, now)
@@ -549,7 +591,7 @@ class Replica:
             return
         if search.asked != key[0]:
             if not self._lacking:  # otherwise the lists of all streams would be exchanged again and again
-                self._compare_at = min(self._compare_at, now + _COMPARE_SOON)  # others may lack these records, too
+                self._compare_soon(now)  # others may lack these records, too
             self._seek(key, search, now)
 
     def _on_gone(self, member: _Member, gone: Span, now: float) -> None:
@@ -575,7 +617,8 @@ class Replica:
         if len(holders) > 1 and silent in holders:
             holders.remove(silent)
         search.asked = None
-        if is_here and (key[0] in holders or key[0] not in search.sources):
+        is_avoided = silent == key[0] and bool(holders)
+        if is_here and (key[0] in holders or (key[0] not in search.sources and not is_avoided)):
             search.asked = key[0]
         elif holders:
             search.asked = self._choose(holders)

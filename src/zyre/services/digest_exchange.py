@@ -4,6 +4,9 @@ When members meet, or messages between them were lost, they exchange digests. If
 after the other for what it lacks. Of several members with the same digest, only one is asked. After an exchange with
 something new, a node sends its digest to the next member in the order of their identities. So all members become equal,
 also after several groups of them were separated.
+
+Each message has a hash of its sender and that one's partners, the *audience*. If a change comes with another audience
+than this node has, some partners may not have got it; see ``PassingOn``.
 """
 
 from __future__ import annotations
@@ -11,15 +14,18 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final, Generic, TypeVar
+from zlib import crc32
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.passing_on import PassingOn
 
 __all__ = ["DigestExchange", "Partner"]
 
 #: If a peer does not answer within this many seconds, another one is asked.
 _PATIENCE: Final = 5.0
+_HASHES: Final = 1 << 32
 
 
 class Partner:
@@ -54,6 +60,8 @@ class DigestExchange(ABC, Generic[P]):
         """Time at which this node opened the content, or at which the latest member joined."""
         self._asked: PeerId | None = None
         self._asked_until = NEVER
+        self._passing_on = PassingOn(own)
+        self.audience = _hash(own)
 
     # -- for subclasses to define ------------------------------------------------------------------------------------
 
@@ -75,10 +83,12 @@ class DigestExchange(ABC, Generic[P]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return self._asked_until
+        return min(self._asked_until, self._passing_on.due_at)
 
     def handle_timeout(self, now: float) -> None:
-        """Ask another partner if the last one has not answered in time."""
+        """Tell partners of received changes, and ask another one if the last one has not answered in time."""
+        for peer in self._passing_on.take_due(self.partners, now):
+            self.greet(peer, now)
         if now >= self._asked_until:
             silent = self._asked
             self._forget_question()
@@ -114,10 +124,14 @@ class DigestExchange(ABC, Generic[P]):
 
     def end_partnership(self, peer: PeerId, now: float) -> None:
         """Exchange nothing more with a peer, because its program has closed the content. It may open it again."""
-        self.partners.pop(peer, None)
+        self._remove_partner(peer)
         if self._asked == peer:
             self._forget_question()
             self.ask_next(now)
+
+    def _remove_partner(self, peer: PeerId) -> None:
+        if self.partners.pop(peer, None) is not None:
+            self.audience = (self.audience - _hash(peer)) % _HASHES
 
     # -- messages ----------------------------------------------------------------------------------------------------
 
@@ -127,6 +141,7 @@ class DigestExchange(ABC, Generic[P]):
         partner = self.partners.get(peer)
         if partner is None:
             partner = self.partners[peer] = self._new_partner()
+            self.audience = (self.audience + _hash(peer)) % _HASHES
             partner.is_served = not self.has_written
             self.greet(peer, now)
         return partner
@@ -157,6 +172,11 @@ class DigestExchange(ABC, Generic[P]):
                     self.ask(peer)
                     return
 
+    def on_change(self, source: PeerId, audience: int | None, now: float) -> None:
+        """Note that a partner has sent something new. ``audience`` is None if it has an earlier version."""
+        if len(self.partners) > 1:
+            self._passing_on.note(source, now, is_urgent=audience not in (None, self.audience))
+
     def pass_on(self, now: float) -> None:
         """Send the digest to the next partner, because one of the two may have something that the other one lacks."""
         self.greet(min((peer for peer in self.partners if peer > self._own), default=min(self.partners)), now)
@@ -168,3 +188,7 @@ class DigestExchange(ABC, Generic[P]):
 
     def _forget_question(self) -> None:
         self._asked, self._asked_until = None, NEVER
+
+
+def _hash(peer: PeerId) -> int:
+    return crc32(peer.octets)

@@ -53,6 +53,8 @@ _SCAN_SHARE: Final = 20
 #: Seconds between two regular requests to each peer for its changes. Normally, a peer gives notice of its changes, and
 #: is asked at once. The regular requests are only needed if a notice was lost.
 _POLL: Final = 30.0
+#: Seconds between two notices of received changes, while this node still fetches others.
+_PASS_ON: Final = 3.0
 #: Seconds that a video player waits for a node that has its file, and the pause between two attempts.
 _SOURCE: Final = 60.0
 _SOURCE_RETRY: Final = 0.5
@@ -112,7 +114,7 @@ class SharedFolder(Closing):
         self._seen: dict[PeerId, tuple[str, int]] = {}
         """For each peer, the place up to which its changes are known: ``epoch`` and ``since`` of its last reply; see
         ``zyre.share.wire``."""
-        self._told = self._keeper.replica.last
+        self._told, self._tell_at = self._keeper.replica.last, 0.0
         """Number of the latest change that was announced to the peers."""
         self._news: set[PeerId] = set()
         """Peers that may have changes for this folder."""
@@ -323,7 +325,7 @@ class SharedFolder(Closing):
                     self._news.update(peer.uuid for peer in self._members.peers)
                 self._work.clear()
                 self._persist(self._turn)
-                self._work.wait(_POLL)
+                self._work.wait(_PASS_ON if self._keeper.is_waiting else _POLL)
         except NodeStopped:
             pass
         self._threads[0].join(10.0)
@@ -338,12 +340,16 @@ class SharedFolder(Closing):
         ready, missing = fetcher.take()
         for digest in ready:
             keeper.supply(digest, fetcher.path(digest))
+            self._told = -1  # peers may have asked for this content before it was here
         for digest in missing:
             keeper.lack(digest)
         if missing or not keeper.is_waiting or (keeper.is_outdated and not ready):
             fetcher.want(keeper.plan())
         keeper.save()
-        is_relay = not keeper.is_waiting and keeper.replica.last != self._told
+        is_due = not keeper.is_waiting or time.monotonic() > self._tell_at
+        if is_due:
+            self._tell_at = time.monotonic() + _PASS_ON
+        is_relay = is_due and keeper.replica.last != self._told
         # Some peers may reach only this node, so tell them of others' changes, too.
         if (keeper.has_news or is_relay) and not self._members.is_too_large():
             keeper.has_news = False

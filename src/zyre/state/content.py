@@ -326,7 +326,7 @@ class Content:
         feed: Feed[int] = Feed(self._host)
         with self._runner.use():
             self._limit.require(self.group)
-            self._sync.request_reports(self._host.unadjusted_time())
+            self._sync.begin_sync(self._host.unadjusted_time())
             self._waits.add(feed)
         if self._runner.over:
             feed.close()

@@ -12,6 +12,7 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.state.replica import Replica, Slot
+from zyre.state.sync_requests import SyncRequests
 from zyre.state.wire import Body, Changes, Check, Closed, Flag, Have, Head, Listing, encode_body, encode_head
 from zyre.state.wrong_clocks import SECOND, clocks_differ
 
@@ -23,6 +24,7 @@ _RETRY: Final = 1.0
 #: Smallest number of seconds between two messages with the writes of this node. If a key is written more often, only
 #: its last value is sent.
 _FLUSH_INTERVAL: Final = 0.005
+_LAST_TICKET: Final = (1 << 64) - 1
 
 
 class StatePartner(Partner):
@@ -37,6 +39,8 @@ class StatePartner(Partner):
         """Time up to which the partner has all writes of this node, according to its last report."""
         self.has_stored = False
         """Whether the partner has reported that it has all writes from this node's store."""
+        self.ticket = 0
+        """The last call of ``sync`` that the partner has answered."""
 
 
 class GroupSync(DigestExchange[StatePartner]):
@@ -59,6 +63,8 @@ class GroupSync(DigestExchange[StatePartner]):
         """Whether partners are asked to report which writes of this node they have."""
         self.stored: dict[int, int] = {}
         """Content of this node's store at the start: for each writer, the time up to which it had all writes."""
+        self._ticket = 0
+        self._requests = SyncRequests(self._request_report, self._report)
         self._send_frames = send
         self._time = time
         self._unsent: dict[Slot, None] = {}
@@ -86,7 +92,8 @@ class GroupSync(DigestExchange[StatePartner]):
     @property
     def is_agreed(self) -> bool:
         """Whether this node and all other members have the same writes. False if there are no others."""
-        return 0 < len(self.partners) == self.agreeing and self.is_settled
+        have_answered = all(partner.ticket == self._ticket for partner in self.partners.values())
+        return have_answered and 0 < len(self.partners) == self.agreeing and self.is_settled
 
     @property
     def has_written(self) -> bool:
@@ -98,21 +105,39 @@ class GroupSync(DigestExchange[StatePartner]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._flush_at, self._asked_until, self._retry_at)
+        return min(self._flush_at, self._asked_until, self._passing_on.due_at, self._retry_at)
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that has left the group."""
         self._refused.pop(peer, None)
         super().leave(peer, now)
 
+    def end_partnership(self, peer: PeerId, now: float) -> None:
+        super().end_partnership(peer, now)
+        self._advance_requests()
+
+    def _advance_requests(self) -> None:
+        if self._requests.open and self.is_settled:
+            self._requests.advance(self.partners)
+
     def greet(self, peer: PeerId, now: float) -> None:
         """Send a digest (a hash) of this node's state to a peer. If the peer's digest differs, the peer asks for the
         writes that it lacks."""
-        self._send(peer, Check(self.replica.digest, Flag.REPORT if self.wants_reports else Flag(0)))
+        if self.wants_reports:
+            self._request_report(peer, self._ticket)
+        else:
+            self._send(peer, Check(self.replica.digest))
+        self._requests.repeat(peer)
+
+    def _request_report(self, peer: PeerId, ticket: int) -> None:
+        self._send(peer, Check(self.replica.digest, Flag.REPORT), ticket)
+
+    def _report(self, peer: PeerId, ticket: int) -> None:
+        self._send(peer, Have(self.replica.life, self.replica.known, Flag.REPORT), ticket)
 
     def refuse(self, peer: PeerId, now: float) -> None:
         """Stop the exchange with a peer that has a wrong clock, and try again a second later."""
-        self.partners.pop(peer, None)
+        self._remove_partner(peer)
         self._refused[peer] = None
         self._retry_at = min(self._retry_at, now + _RETRY)
 
@@ -121,6 +146,7 @@ class GroupSync(DigestExchange[StatePartner]):
         if now >= self._flush_at:
             self.flush(now)
         super().handle_timeout(now)
+        self._advance_requests()
         if now >= self._retry_at:
             refused, self._refused, self._retry_at = self._refused, {}, NEVER
             for peer in refused:
@@ -187,6 +213,12 @@ class GroupSync(DigestExchange[StatePartner]):
         for peer in self.members:
             self.greet(peer, now)
 
+    def begin_sync(self, now: float) -> None:
+        """Ask for reports, and let ``is_agreed`` wait for the answers to this request."""
+        self._ticket = (self._ticket or self.replica.life ^ self._time()) % _LAST_TICKET + 1
+        self._requests.note(self._ticket)
+        self.request_reports(now)
+
     def request_reports(self, now: float) -> None:
         """Ask all partners which writes of this node they have."""
         self.flush(now)
@@ -229,18 +261,28 @@ class GroupSync(DigestExchange[StatePartner]):
         digest = self.replica.digest
         if isinstance(body, Check):
             if body.flags & Flag.REPORT:
-                self._send(peer, Have(self.replica.life, self.replica.known, Flag.REPORT))
+                is_deferred = self._requests.defers(peer, head.ticket, has_others=head.audience != self.audience)
+                self._report(peer, 0 if is_deferred else head.ticket)
             self.compare(partner, body.digest, digest)
         elif isinstance(body, Have):
             self._on_have(peer, partner, body, now)
+            if body.flags & Flag.REPORT:
+                self._on_report(peer, partner, None if head.audience is None else head.ticket)
         elif isinstance(body, Changes):
             self._on_changes(peer, partner, body, head.seen)
         else:
             self._on_listing(peer, partner, body)
         self.ask_next(now)
-        is_write = isinstance(body, Changes) and not body.flags & Flag.ANSWER  # the other members get it, too
-        if self.replica.digest != digest and not is_write:
-            self.pass_on(now)
+        self._advance_requests()
+        if self.replica.digest != digest:
+            self.on_change(peer, head.audience, now)
+            if not isinstance(body, Changes) or body.flags & Flag.ANSWER:  # the other members get writes, too
+                self.pass_on(now)
+
+    def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
+        if ticket in (None, self._ticket):
+            partner.ticket = self._ticket
+        self._requests.on_answer(peer, ticket)
 
     def _on_have(self, peer: PeerId, partner: StatePartner, have: Have, now: float) -> None:
         replica = self.replica
@@ -288,10 +330,10 @@ class GroupSync(DigestExchange[StatePartner]):
 
     # -- sending -----------------------------------------------------------------------------------------------------
 
-    def _send(self, peer: PeerId, body: Body) -> None:
-        self._send_encoded(peer, type(body), encode_body(body))
+    def _send(self, peer: PeerId, body: Body, ticket: int = 0) -> None:
+        self._send_encoded(peer, type(body), encode_body(body), ticket)
 
-    def _send_encoded(self, peer: PeerId, kind: type[Body], body: bytes) -> None:
+    def _send_encoded(self, peer: PeerId, kind: type[Body], body: bytes, ticket: int = 0) -> None:
         partner = self.partners.get(peer)
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
-        self._send_frames(peer, encode_head(kind, Head(self.group, self._time(), seen)), body)
+        self._send_frames(peer, encode_head(kind, Head(self.group, self._time(), seen, self.audience, ticket)), body)

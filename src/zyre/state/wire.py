@@ -1,7 +1,8 @@
 """Messages of shared state. Each message has two frames: a head, which differs for each receiver, and a body, which is
 encoded only once for all receivers.
 
-    head   number-1 version, number-1 kind, number-8 time of the sender, number-8 "seen", string group
+    head   number-1 version, number-1 kind, number-8 time of the sender, number-8 "seen", string group,
+           number-4 audience, number-8 ticket unless it is 0. Earlier versions end after the group
     body   CHECK    number-8 digest, number-1 flags
            HAVE     number-8 life of the sender, number-1 flags, writers
            CHANGES  number-8 digest, number-1 flags, number-4 count, for each writer: number-8 life, number-8 after,
@@ -95,11 +96,13 @@ class Item(NamedTuple):
 
 class Head(NamedTuple):
     """The first frame of a message. ``time`` is the time of the sender's clock. ``seen`` is the time up to which the
-    sender had all writes of the receiver."""
+    sender had all writes of the receiver. For ``audience`` see ``DigestExchange``, for ``ticket`` ``SyncRequests``."""
 
     group: str
     time: int
     seen: int = 0
+    audience: int | None = None
+    ticket: int = 0
 
 
 class Check(NamedTuple):
@@ -162,7 +165,10 @@ _KINDS: Final = {Check: _CHECK, Have: _HAVE, Changes: _CHANGES, Listing: _LISTIN
 
 def encode_head(kind: type[Body], head: Head) -> bytes:
     """Return the first frame of a message."""
-    return _HEAD.pack(_VERSION, _KINDS[kind], head.time, head.seen) + pack_string(head.group)
+    start = _HEAD.pack(_VERSION, _KINDS[kind], head.time, head.seen) + pack_string(head.group)
+    if head.audience is None:
+        return start
+    return start + _COUNT.pack(head.audience) + (_NUMBER.pack(head.ticket) if head.ticket else b"")
 
 
 def encode_body(body: Body) -> bytes:
@@ -214,7 +220,10 @@ def decode(frames: Sequence[bytes | memoryview]) -> tuple[Head, Body]:
     reader = _READERS.get(kind)
     if reader is None:
         raise DecodeError(f"message of a shared state has the unknown kind {kind}")
-    head = Head(Cursor(first, _HEAD.size).string("group"), time, seen)
+    fields = Cursor(first, _HEAD.size)
+    group = fields.string("group")
+    audience = fields.number4("audience") if fields.left >= _COUNT.size else None
+    head = Head(group, time, seen, audience, fields.number8("ticket") if fields.left >= _NUMBER.size else 0)
     return head, reader(Cursor(bytes(frames[1])))
 
 

@@ -1,7 +1,8 @@
 """The protocol of timelines. A *plan* is the state of one timeline: its commands, such as "play from 0:30 at 12:00".
 
 A node sends each new plan to all others. If two nodes give commands at the same time, the later one is used. When nodes
-meet, or messages between them were lost, they compare their plans.
+meet, or messages between them were lost, they compare their plans. So does a node that has received a new plan, because
+the sender may not reach all others.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.passing_on import PassingOn
 from zyre.timeline.plan import Cue, Plan, Rank
 from zyre.timeline.wire import CODEC, Digest, NamedPlan
 from zyre.wire.services import TIMELINE
@@ -70,6 +72,7 @@ class TimelineMachine(ServiceMachine):
         """The last known timescale, and the difference between its time and the local clock."""
         self._peers: dict[PeerId, None] = {}  # simulations need a fixed order, which a set does not have
         self._check_at = NEVER
+        self._passing_on = PassingOn(me)
 
     def plan(self, name: str, now: float) -> Plan:
         """The present plan of a timeline."""
@@ -178,16 +181,18 @@ class TimelineMachine(ServiceMachine):
         except DecodeError:
             return  # the sender has a later version
         if isinstance(message, NamedPlan):
-            self._on_plan(message.name, message.plan)
+            self._on_plan(peer, message.name, message.plan, now)
         else:
             self._on_digest(peer, message.ranks, message.wants_answer)
 
-    def _on_plan(self, name: str, plan: Plan) -> None:
+    def _on_plan(self, peer: PeerId, name: str, plan: Plan, now: float) -> None:
         own = self.plans.get(name)
         is_newer = own is None or plan.rank > own.rank or not self._is_possible(own)
         if is_newer and self._is_possible(plan):
             self.plans[name] = plan
             self._forget_oldest()
+            if name in self.plans:
+                self._passing_on.note(peer, now, is_urgent=True)
 
     def _on_digest(self, peer: PeerId, ranks: dict[str, Rank], wants_answer: bool) -> None:
         self._drop_future_plans()
@@ -202,10 +207,12 @@ class TimelineMachine(ServiceMachine):
 
     @property
     def next_timeout(self) -> float:
-        return self._check_at
+        return min(self._check_at, self._passing_on.due_at)
 
     def handle_timeout(self, now: float) -> None:
         self._follow_time(now)
+        for peer in self._passing_on.take_due(self._peers, now):
+            self._compare(peer, True)
         if now >= self._check_at:
             self._check_at = now + _CHECK
             self.send_early(now)

@@ -103,3 +103,16 @@ def test_nodes_meet_after_a_cut_in_which_they_were_restarted(network, security, 
         node.wait("not node.peers")
     network.reunite()
     talk(*nodes)
+
+
+def test_a_shared_folder_passes_three_hops_without_relays(network):
+    nodes = network.build("line").start_nodes("relay=False")
+    folders = [node.computer.home / "shared" for node in nodes]
+    for node, folder in zip(nodes, folders, strict=True):
+        folder.mkdir()
+        node.ask("import zyre.share.folder; zyre.share.folder._POLL = 600")
+        node.ask(f"shared = node.files.share({str(folder)!r}, 'ours')")
+    for size in (10, 3_000_000):
+        (folders[0] / str(size)).write_bytes(b"x" * size)
+        nodes[-1].wait(f"shared.status.files == {1 + (size > 10)}")
+        assert (folders[-1] / str(size)).read_bytes() == b"x" * size
