@@ -40,7 +40,7 @@ class Circuits(Part, Detours):
         self._timing = shared.profile.config.timing
         self._membership = membership
         self.exits: list[tuple[PeerId, ExitReason]] = []
-        self.rules = rules = Rules(shared, is_large)
+        self.rules = rules = Rules(shared, membership.dialling, is_large)
         self.table = table = CircuitTable(shared)
         self._search = Search(shared, rules, table)
         self._comparison = Comparison(shared, rules, table, self._search)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from ipaddress import ip_address
 from typing import Final
 
-from zyre.core.own_addresses import Interface, Locality, is_link_local, is_loopback
+from zyre.core.membership.dialling import Dialling
+from zyre.core.own_addresses import Interface, Locality, is_address, is_link_local, is_loopback
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
@@ -32,10 +34,11 @@ def host_of(neighbour: PeerRecord) -> str:
 class Rules(Component):
     """A *neighbour* is a peer that takes part in circuits, and needs no relay to talk to this node."""
 
-    def __init__(self, shared: Shared, is_large: Callable[[], bool]) -> None:
+    def __init__(self, shared: Shared, dialling: Dialling, is_large: Callable[[], bool]) -> None:
         super().__init__(shared)
         profile = shared.profile
         self._config = profile.config
+        self._dialling = dialling
         self._is_large = is_large
         self.enters_vpns = bool(profile.public_key or profile.config.relay)
         self._lasting_reason = "" if EXTENSION in profile.extensions and profile.incarnation else "off"
@@ -88,23 +91,32 @@ class Rules(Component):
             return "absent"
         if len(path) > MOST_RELAYS:
             return "hops"
-        return "" if self.enters_vpns or (self._is_in_lan(asker) and self._is_in_lan(following)) else "vpn"
+        is_local = self._is_in_lan(asker, following) and self._is_in_lan(following, asker)
+        return "" if self.enters_vpns or is_local else "vpn"
 
-    def _is_in_lan(self, neighbour: PeerRecord) -> bool:
-        """Whether a neighbour is certainly not behind a VPN. Behind any router there may be one, unless a relay has
-        seen that network, or this node has connected to it from behind a NAT."""
-        host, circuit = host_of(neighbour), neighbour.circuit
-        interface = self.interface_toward(host)
+    def _is_in_lan(self, neighbour: PeerRecord, other: PeerRecord) -> bool:
+        """Whether an open cluster may be extended from a neighbour to another one.
+
+        Behind a router may be a VPN or the internet. So a neighbour there needs a private address, and is not led into
+        a second network of this computer, unless this node is in a mesh, or has connected to it from behind a NAT.
+        """
+        host, circuit = self._dialling.address_of(host_of(neighbour)), neighbour.circuit
+        interface = self.interface_toward(host_of(neighbour))
         if interface is None or interface.kind == "vpn":
             return is_loopback(host)
+        if self.locality.has_neighbour(host) or neighbour.was_relayed:
+            return True
+        second = self.interface_toward(host_of(other))
+        is_beside = second is not None and (second.name == interface.name or second.is_loopback)
         is_mesh = interface.network.num_addresses == 1
         connects_back = circuit is not None and circuit.position > 0
-        return self.locality.has_neighbour(host) or is_mesh or connects_back or neighbour.was_relayed
+        return is_address(host) and ip_address(host).is_private and (is_beside or is_mesh or connects_back)
 
     def interface_toward(self, host: str) -> Interface | None:
         if is_link_local(host):
             return next((one for one in self.locality.interfaces if one.name == host.partition("%")[2]), None)
-        address = self._own_hello.address_toward(host)
+        resolved = self._dialling.address_of(host)
+        address = self._own_hello.address_toward(resolved if self.locality.has_neighbour(resolved) else host)
         return next((one for one in self.locality.interfaces if one.address == address), None)
 
     def address_of(self, record: PeerRecord, receiver: PeerRecord) -> Endpoint:

@@ -106,6 +106,10 @@ class Dialling:
             if dial.endpoint.host == host:
                 dial.addresses = addresses
 
+    def address_of(self, host: str) -> str:
+        """The first IP address of a requested host name. Any other host is returned as it is."""
+        return next((dial.addresses[0] for dial in self if dial.endpoint.host == host and dial.addresses), host)
+
     def named(self, endpoint: Endpoint) -> Endpoint | None:
         """Return the requested endpoint with a host name that resolves to the IP address in ``endpoint``. Returns None
         if the application has requested none, or if the host name has several addresses."""
