@@ -288,6 +288,11 @@ class Calls:
             jobs = [] if group is not None else self._serving.on_gone(peer)
         self._cancel(jobs)
 
+    def give_up(self, peer: PeerId, service: str) -> None:
+        """Let the requests to a service of a peer time out now, because they may be lost and can be repeated."""
+        with self._mutex:
+            self._wake(self._asking.give_up(peer, service))
+
     def _awaits(self, peer: PeerId) -> bool:
         with self._mutex:
             return self._asking.awaits(peer)

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 from zyre.calls.tracing import RequestSpan
 from zyre.calls.values import Reply
 from zyre.calls.wire import Answer, Fault, Reason
-from zyre.errors import CallError, NoSuchService, PeerGone, ServiceBusy, ServiceError
+from zyre.errors import CallError, NoSuchService, PeerGone, RequestTimeout, ServiceBusy, ServiceError
 from zyre.identity import NamedPeer, PeerId
 
 __all__ = ["Asking", "Inquiry"]
@@ -91,6 +91,13 @@ class Inquiry:
     def refuse(self, peer: PeerId, why: str) -> None:
         """Record that the request could not be sent to a peer. ``why`` is the reason."""
         self._fail(peer, ServiceBusy(self.service, self.named(peer), why))
+
+    def give_up(self, peer: PeerId) -> bool:
+        """Let the request to a peer time out now. Returns False if no reply was expected from it."""
+        is_awaited = peer in (self.waiting or ())
+        if is_awaited:
+            self._fail(peer, RequestTimeout(self.service, self.named(peer), 0.0))
+        return is_awaited
 
     def _takes(self, peer: PeerId) -> bool:
         """Whether to accept a reply from a peer. Replies of unexpected peers are accepted for a group: members that
@@ -177,6 +184,9 @@ class Asking:
             for inquiry in list(self._open.values())
             if (group is None or inquiry.group == group) and inquiry.on_gone(peer)
         ]
+
+    def give_up(self, peer: PeerId, service: str) -> list[Inquiry]:
+        return [one for one in list(self._open.values()) if one.service == service and one.give_up(peer)]
 
     def stop(self) -> list[Inquiry]:
         """End all requests, because the node has stopped. Returns them."""

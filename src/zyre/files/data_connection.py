@@ -316,10 +316,19 @@ class DataConnections:
         self._transfer = transfer
         self._guard = threading.Lock()
         self._unused: list[tuple[PeerId, _Channel]] = []
-        self._used: set[_Channel] = set()
+        self._used: dict[_Channel, PeerId] = {}
         self._next_try: defaultdict[PeerId, float] = defaultdict(float)
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
+        own_node.data_connections[id(self)] = self
+
+    def renew(self, peer: PeerId) -> None:
+        """End the connections to a peer, and open new ones soon, because the way to it has changed."""
+        with self._guard:
+            self._next_try[peer] = 0.0
+            for channel, other in (*self._used.items(), *((channel, other) for other, channel in self._unused)):
+                if other == peer:
+                    channel.interrupt()
 
     def exchange(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
         """Send a request to a peer, on a data connection if possible, and return the frames of the reply. Raises
@@ -364,7 +373,7 @@ class DataConnections:
             for at, (other, channel) in enumerate(self._unused):
                 if other == peer:
                     del self._unused[at]
-                    self._used.add(channel)
+                    self._used[channel] = peer
                     return channel
             if (
                 not self._is_closed
@@ -427,7 +436,7 @@ class DataConnections:
 
     def _give_back(self, peer: PeerId, channel: _Channel, *, is_usable: bool) -> None:
         with self._guard:
-            self._used.discard(channel)
+            self._used.pop(channel, None)
             if is_usable and not self._is_closed:
                 self._unused.append((peer, channel))
                 if len(self._unused) <= _MOST_UNUSED:

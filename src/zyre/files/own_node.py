@@ -5,12 +5,14 @@ from __future__ import annotations
 
 import socket
 import threading
+import weakref
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
 from zyre.config import peer_ports
 from zyre.core.host import Life
+from zyre.core.messaging.send_queue import MessagesLost
 from zyre.engine.direct.handshakes import Parties
 from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.node_host import NodeHost
@@ -26,6 +28,7 @@ from zyre.wire.services import FILES, MARK
 if TYPE_CHECKING:
     from zyre.calls.values import Request
     from zyre.engine.circuits.door import Door
+    from zyre.files.data_connection import DataConnections
     from zyre.identity import PeerId
     from zyre.node.base import BaseNode
     from zyre.roster import Peer, Roster
@@ -47,6 +50,8 @@ class OwnNode:
         self._on_stop = on_stop
         self._ready: dict[PeerId, threading.Event] = {}
         """An event for each peer that was asked to load its file transfers. It is set when the peer has loaded them."""
+        self._calls = node._calls
+        self.data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
         counters = node._host.machine.counters
         self.thread_priority = ThreadPriority(lambda: counters.sent + counters.received)
         node._host.subscribe(self, lambda machine: None)
@@ -55,7 +60,15 @@ class OwnNode:
         """Do nothing. The node calls this when this object subscribes to its events."""
 
     def hear(self, events: list[Any]) -> None:
-        """Ignore the node's events: file transfers need none."""
+        """Repeat the requests to a peer at once when its relay changes. Their timeouts would stop a transfer for half
+        a minute."""
+        for loss in [event for event in events if type(event) is MessagesLost]:
+            record = self._node._host.machine.directory.by_id.get(loss.peer)
+            if record is not None and record.was_relayed:
+                self._calls.give_up(loss.peer, SERVICE)
+                for reference in self.data_connections.valuerefs():
+                    if (connections := reference()) is not None:
+                        connections.renew(loss.peer)
 
     def ended(self, defect: BaseException | None) -> None:
         self._on_stop()
