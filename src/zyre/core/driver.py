@@ -352,8 +352,9 @@ class Driver:
 
     def set_unicast_hosts(self, addresses: Sequence[str]) -> None:
         """Set the hosts to which beacons are sent by unicast, in addition to the broadcast."""
-        self._record("change", "seek", (addresses,))
+        now = self._record("change", "seek", (addresses,))
         self.machine.introductions.set_unicast_hosts(addresses)
+        self.machine.introductions.ask_unasked(now)
         self.machine.lost_peers.doubt_broadcasts()
         self._settle()
 

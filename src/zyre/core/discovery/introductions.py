@@ -97,6 +97,12 @@ class Introductions(Part):
         peers."""
         self._unicast_hosts = frozenset(addresses)
 
+    def ask_unasked(self, now: float) -> None:
+        """Ask the peers at those hosts that have entered before the hosts were set."""
+        for record in self._directory.ready():
+            if record.peer not in self._introducers and record.endpoint.host in self._unicast_hosts:
+                self.entered(record, now)
+
     def left(self, record: PeerRecord) -> None:
         self._introducers.pop(record.peer, None)
         self._asked.pop(record.peer, None)
