@@ -99,7 +99,7 @@ class Closed(NamedTuple):
 
     token: _Token
     reason: ShortStr
-    """``crashed`` (the other end), ``limit`` (of a relay), or empty."""
+    """``crashed`` or ``left`` (the other end), ``limit`` (of a relay), or empty."""
 
 
 class Addresses(NamedTuple):

@@ -210,5 +210,5 @@ class Circuits(Part, Detours):
         """Handle the peers that have left during an input. Their removal does not know the time."""
         while self.exits:
             peer, reason = self.exits.pop(0)
-            self._relaying.on_neighbour_left(peer, reason == "crashed", now)
+            self._relaying.on_neighbour_left(peer, reason, now)
             self._comparison.on_change(now)

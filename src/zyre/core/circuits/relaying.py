@@ -156,15 +156,18 @@ class Relaying(Component):
             circuit.renewed_at = now
             self._table.pass_on(circuit, Renew(circuit.token))
 
-    def on_neighbour_left(self, peer: PeerId, has_crashed: bool, now: float) -> None:
+    def on_neighbour_left(self, peer: PeerId, reason: str, now: float) -> None:
         for circuit in list(self._table.by_token.values()):
             if peer in circuit.neighbours and circuit.token in self._table.by_token:
                 is_end = peer in (circuit.path[0], circuit.path[-1])
-                self.end(circuit, now, "crashed" if has_crashed and is_end else "")
+                self.end(circuit, now, reason if is_end and reason in ("crashed", "left") else "")
 
     def on_closed(self, record: PeerRecord, message: Closed, now: float) -> None:
         circuit = self._table.by_token.get(message.token)
         if circuit is None or record.peer not in circuit.neighbours:
+            return
+        if message.reason == "left" and circuit.is_open and not circuit.is_transit:
+            circuit.neighbours.clear()  # the last messages of the other end are still on their way, even its HELLO
             return
         self.end(circuit, now, message.reason, record.peer)
         if message.reason == "limit" and circuit.position == 0:
