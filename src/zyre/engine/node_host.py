@@ -130,8 +130,6 @@ class NodeHost(Host):
         self._prober = Prober(self._tell, self._engine)
         self._changes: NetworkChanges | None = None
         self.transport = self._new_transport(profile, interface, protection)
-        self.transport.lost_hosts = self.machine.lost_peers.hosts
-        self.transport.has_plain_peer_at = self.machine.directory.has_plain_peer_at
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes)
         self.circuits = NodeCircuits(
@@ -311,6 +309,8 @@ class NodeHost(Host):
         if connections is not None:
             self._engine.watch(connections.fileno(), partial(self._guarded, self._on_connections))
             self._watched = (connections.fileno(),)
+        if self.transport.beacons is not None:
+            self.transport.beacons.follow_peers(self.machine.lost_peers.hosts, self.machine.directory.has_plain_peer_at)
         self._beacon_reception.open(self._engine, self.transport.beacons)
         self._changes = shared_news(self._engine)
         self._changes.add(self._look_around)

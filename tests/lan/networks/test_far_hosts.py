@@ -116,3 +116,16 @@ def test_a_shared_folder_passes_three_hops_without_relays(network):
         (folders[0] / str(size)).write_bytes(b"x" * size)
         nodes[-1].wait(f"shared.status.files == {1 + (size > 10)}")
         assert (folders[-1] / str(size)).read_bytes() == b"x" * size
+
+
+def test_two_subnets_meet_after_a_cut_without_the_node_that_introduced_them(network):
+    a, b, c = network.build("routed").start_nodes(QUICK)
+    meet(a, b, c)
+    for node in (a, c):
+        node.wait("all(peer.link != 'relayed' for peer in node.peers)")
+    b.stop()
+    network["B"].configure(0, "ipv4/ip_forward")
+    for node in (a, c):
+        node.wait("not node.peers")
+    network["B"].configure(1, "ipv4/ip_forward")
+    talk(a, c)

@@ -90,7 +90,8 @@ class LostPeers(Part):
             there = record.endpoint.text
             for peer in [peer for peer, lost in self._lost.items() if lost.endpoint.text == there] + [record.peer]:
                 self._has_news |= self._forget(peer)  # the others may be back, too
-        if self._lacks_broadcasts or not self._is_near(record.endpoint):
+        # a peer that enters through a circuit may get a direct path later, without entering again
+        if self._lacks_broadcasts or record.endpoint.is_circuit or not self._is_near(record.endpoint):
             self.doubt_broadcasts()
             self._schedule(now)
 

@@ -46,6 +46,8 @@ _SMALL_BUFFER: Final = 4608
 Datagram: TypeAlias = tuple[bytes, Source]
 #: Sends the beacon to one destination. Returns False if that failed.
 _Send: TypeAlias = Callable[[], bool]
+#: Returns the hosts of lost peers; see ``LostPeers.hosts``.
+_LostHosts: TypeAlias = Callable[[], tuple[list[str], list[str]]]
 
 
 class BeaconSockets:
@@ -61,10 +63,10 @@ class BeaconSockets:
         """
         self.routed: Collection[str] = ()
         """Addresses of the hosts in the routing tables. They get beacons with backoff."""
-        self.lost: Callable[[], tuple[list[str], list[str]]] = lambda: ([], [])
-        """Returns the hosts of lost peers; see ``LostPeers.hosts``."""
+        self._lost: _LostHosts = lambda: ([], [])
+        self._has_plain_peer: Callable[[str], bool] = lambda host: False
         self.may_be_outside: Callable[[str], bool] = lambda host: False
-        """Whether a NAT may be between this node and a host with nodes of this package."""
+        """Whether a NAT may be between this node and a host."""
         self.may_answer: Callable[[str], bool] = lambda host: True
         self.requests, self._answers = Requests(port, self.longest), Answers()
         self._search = HostSearch()
@@ -94,6 +96,10 @@ class BeaconSockets:
         self._multicast = Multicast(self.port, self._broadcast.receiver, self.longest)
         self._multicast.use(self.interfaces)
         self._usual_buffers: dict[socket.socket, int] = {}
+
+    def follow_peers(self, lost: _LostHosts, has_plain_peer: Callable[[str], bool]) -> None:
+        """Send beacons to the hosts of ``lost`` peers, and no requests to hosts with peers of other implementations."""
+        self._lost, self._has_plain_peer = lost, has_plain_peer
 
     def keep_few(self, few: bool) -> None:
         """Set whether the kernel keeps only a few unread beacons. A node that reads rarely then gets no old ones."""
@@ -199,7 +205,7 @@ class BeaconSockets:
         if not self._count:
             self._search.restart()
         most = self.most if self._count < FIRST_BEACONS else (self._credit() + 1) // 2
-        due = self._search.due(self.routed, *self.lost(), most, clock.now())
+        due = self._search.due(self.routed, *self._lost(), most, clock.now())
         return [host for host in due if host not in targets and self.admits(host)]
 
     def _credit(self) -> int:
@@ -219,7 +225,8 @@ class BeaconSockets:
         return (sends[start:] + sends[:start])[:most]
 
     def _needs_request(self, host: str) -> bool:
-        return ":" not in host and host not in self.routed and self.may_be_outside(host)
+        is_far = ":" not in host and host not in self.routed and self.may_be_outside(host)
+        return is_far and not self._has_plain_peer(host)
 
     def _send_to(self, target: str, data: bytes) -> bool:
         """Send a datagram to one host. Errors are ignored, because the host may be off or gone."""

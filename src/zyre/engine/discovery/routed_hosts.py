@@ -11,7 +11,9 @@ from ipaddress import ip_address, ip_network
 from itertools import islice
 from typing import Final
 
+from zyre.config import NodeConfig
 from zyre.core.own_addresses import Interface
+from zyre.endpoint import Endpoint
 from zyre.engine.network.interface_kinds import kind_of
 from zyre.engine.network.interfaces import ChoiceReason, Selection, consider_interfaces, selection_words
 from zyre.engine.network.route_table import Route, narrow_routes
@@ -38,12 +40,18 @@ class RoutedHosts:
     also if ``selection`` names its interface.
     """
 
-    def __init__(self, selection: Selection, *, goes_far: bool) -> None:
+    def __init__(self, selection: Selection, *, goes_far: bool, uses_ipv6: bool = True) -> None:
         self._words = selection_words(selection)
-        self._goes_far = goes_far
+        self._goes_far, self._uses_ipv6 = goes_far, uses_ipv6
         self.hosts: tuple[str, ...] = ()
         self.own_ipv6: tuple[Interface, ...] = ()
         self._seen: object = None
+
+    @classmethod
+    def of_node(cls, selection: Selection, config: NodeConfig, *, is_secured: bool) -> RoutedHosts:
+        """A node with a fixed endpoint listens at no further addresses, so IPv6 beacons would lead nowhere."""
+        listens = config.endpoint is None or Endpoint.parse(config.endpoint).is_ipv6
+        return cls(selection, goes_far=is_secured or config.relay is True, uses_ipv6=listens and config.scope == "any")
 
     def look(self, interfaces: tuple[Interface, ...]) -> bool:
         """Read the routes again, for a node with these interfaces. Returns whether anything has changed."""
@@ -67,7 +75,7 @@ class RoutedHosts:
                 continue
             for host in _hosts_of(route):
                 own = own_address_toward(host)
-                is_usable = own in used or (":" in own and _may_have_nodes(own))
+                is_usable = own in used or (self._uses_ipv6 and ":" in own and _may_have_nodes(own))
                 way = Interface(route.interface, own, _IPV6_BITS if ":" in own else _IPV4_BITS, None, kind)
                 if is_usable and own != host and self._permits(route, host, way):
                     yield host, way

@@ -92,6 +92,9 @@ class ZmqTransport:
         is_told: returns whether the system reports network changes. If so, ``look_around`` is called after each change.
     """
 
+    _locality: Locality
+    _listener: Listener
+
     def __init__(
         self,
         identity: bytes,
@@ -124,12 +127,7 @@ class ZmqTransport:
         self._on_refused = on_refused
         self._on_route = on_route
         self._routes = Routes()
-        self._routed = RoutedHosts(interface, goes_far=protection is not None or config.relay is True)
-        self.lost_hosts: Callable[[], tuple[list[str], list[str]]] = lambda: ([], [])
-        """Returns the hosts of lost peers, which get beacons."""
-        self.has_plain_peer_at: Callable[[str], bool] = lambda host: False
-        self._locality: Locality
-        self._listener: Listener
+        self._routed = RoutedHosts.of_node(interface, config, is_secured=protection is not None)
         self._look_again_at = self._looked_at = 0.0
         self._is_told = is_told
         self.opened = (0.0, 0.0)
@@ -183,7 +181,7 @@ class ZmqTransport:
                 self.beacons.most = self._config.limits.beacon_datagrams
                 self.beacons.admits = self._admits
                 self.beacons.on_knocks = lambda knocks: self.on_knocks(knocks)
-                self.beacons.lost, self.beacons.may_be_outside = self.lost_hosts, self._may_be_outside
+                self.beacons.may_be_outside = self._may_be_outside
                 self.beacons.may_answer = lambda host: self._admits(host) and self._locality.covers(host)
                 interfaces = self._follow_routes(interfaces)
         except BaseException:
@@ -227,10 +225,10 @@ class ZmqTransport:
         if self._routed.look(interfaces):
             self._routes.forget()
         self.beacons.routed = dict.fromkeys(self._routed.hosts)
-        return interfaces + self._routed.own_ipv6 if self._config.scope == "any" else interfaces
+        return interfaces + self._routed.own_ipv6
 
     def _may_be_outside(self, host: str) -> bool:
-        return not (is_loopback(host) or self._locality.has_neighbour(host) or self.has_plain_peer_at(host))
+        return not (is_loopback(host) or self._locality.has_neighbour(host))
 
     def _bind_inbox(self, host: str) -> Endpoint:
         inbox = self._inbox = new_socket(zmq.ROUTER)
