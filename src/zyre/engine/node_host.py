@@ -19,7 +19,6 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from zyre.config import peer_ports
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
@@ -132,12 +131,7 @@ class NodeHost(Host):
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes)
-        self.circuits = NodeCircuits(
-            self.transport,
-            peer_ports(profile.cluster.port),
-            report=self._report_soon,
-            nudge=lambda: self._engine.call_soon(self._nudge),
-        )
+        self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
         self._kept_identity = kept_identity
         self.scope = config.scope
@@ -160,11 +154,7 @@ class NodeHost(Host):
             direct_links=self._direct,
             read=lambda seconds: self.event_reader.read_for_sender(seconds),
         )
-        self.event_reader = InboxReader(
-            *(self.event_queue, self._take_in, self._has_unread, config.limits.batch),
-            before_wait=self.sending.flush_batches,
-            direct_links=self._direct,
-        )
+        self.event_reader = self._new_reader()
         self._subscribers = Subscribers(self._lock, self._driver, self.event_reader, self.event_queue)
         self._beacon_reception = BeaconReception(
             *(self._driver, self._lock, config.limits.batch, self._guarded, self._learn_routes),
@@ -186,6 +176,13 @@ class NodeHost(Host):
         timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
         optional = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
         return [*(part.alarm for part in (*timed, *optional)), *(() if self._direct is None else self._direct.alarms)]
+
+    def _new_reader(self) -> InboxReader:
+        return InboxReader(
+            *(self.event_queue, self._take_in, self._has_unread, self._limits.batch),
+            before_wait=self.sending.flush_batches,
+            direct_links=self._direct,
+        )
 
     def _new_transport(self, profile: NodeProfile, interface: Selection, protection: Protection | None) -> ZmqTransport:
         return ZmqTransport(
@@ -594,6 +591,9 @@ class NodeHost(Host):
             if self.life is Life.RUNNING:
                 self.circuits.follow_addresses()
         self._nudge()
+
+    def _nudge_soon(self) -> None:
+        self._engine.call_soon(self._nudge)
 
     def _nudge(self) -> None:
         """Let the thread that reads the inbox do what only it may do with that socket."""

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import secrets
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from zyre.config import peer_ports
 from zyre.core.circuits import effects
 from zyre.core.effects import Report
 from zyre.endpoint import Endpoint
@@ -21,18 +22,18 @@ __all__ = ["NodeCircuits"]
 
 
 class NodeCircuits:
-    """``report`` passes a report to the node from any thread. ``nudge`` lets the inbox be read soon. The door tries the
-    ``ports`` first. Callers hold the node's lock, except for ``wait_closed``."""
+    """``report`` passes a report to the node from any thread. ``nudge`` lets the inbox be read soon. Callers hold the
+    node's lock, except for ``wait_closed``."""
 
     def __init__(
         self,
         transport: ZmqTransport,
-        ports: Sequence[int],
         *,
         report: Callable[[Report], object],
         nudge: Callable[[], object],
     ) -> None:
-        self._transport, self._ports, self._report, self._nudge = transport, ports, report, nudge
+        self._transport, self._report, self._nudge = transport, report, nudge
+        self._ports = peer_ports(transport.beacon_port)
         self.door: Door | None = None
         self.on_direct: Callable[[socket.socket], object] = socket.socket.close
         """Takes the direct connections that come through circuits."""
