@@ -154,3 +154,26 @@ def test_a_history_in_each_layout_breaks_no_rule(seed):
 def test_many_histories_break_no_rule(first):
     outcomes = (run(seed, relayed_history) for seed in range(first, first + BATCH))
     assert [outcome for outcome in outcomes if outcome.failed] == []
+
+
+@pytest.mark.slow
+def test_a_routed_peer_returns_at_once_after_a_sleep():
+    """Regression test: its questions about the closed direct connection were ignored for half a minute."""
+    world = meet(LAYOUTS["routed"])
+    a, _, c, _ = world.nodes
+    c.whisper(a.uuid, "opens a direct connection")
+    world.run_for(20.0)
+    world.suspend(c.box, 30.0)
+    world.run_for(29.0)
+    Kill("b d").apply(world)
+    world.run_until(lambda: "c" in a.peers, 2.0)
+
+
+@pytest.mark.parametrize("hub", [("lan", "lab"), ("lan",)], ids=["two networks", "isolated clients"])
+def test_a_newcomer_expects_far_peers_at_once(hub):
+    """A command such as ``zyre shout`` waits only a moment for further peers."""
+    far = [Member(name, segments=hub[-1:], out_of_range="a c d") for name in "cd"]
+    world = begin(History((Member("a", late=True), Member("b", segments=hub), *far), 5.0), all_checkers())
+    world.run_for(3.0)
+    world.nodes[0].start()
+    world.run_until(lambda: world.nodes[0].machine.circuits.expects_peers, 0.05)

@@ -571,6 +571,7 @@ class NodeMachine:
         if kind == _LINK:
             if frames[0] not in self.directory.by_frame and "gaps" in self.extensions:
                 self.overlay.on_former_link(frames[0])
+                self.handshake.on_former_link(frames[0], now)
             self.direct_links.receive(frames, now)
         elif kind == _HELLO:
             self.handshake.on_hello(frames, now)

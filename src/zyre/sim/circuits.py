@@ -46,6 +46,8 @@ class Station:
 
     transport: SimTransport
     setting: SetCircuit
+    lingers: bool = False
+    """Whether the node has dropped the circuit. Last messages still pass until it has ended."""
     has_ended: bool = False
     links: dict[CircuitLink, None] = field(default_factory=dict)
     """The links that have connected through this station."""
@@ -175,6 +177,7 @@ class SimCircuits:
             case SetCircuit():
                 self._set(effect)
             case DropCircuit(token, linger) if token in self.stations:
+                self.stations[token].lingers = True
                 agenda.at(agenda.now() + linger, partial(self._drop, self.stations[token]))
             case TryPath():
                 network.after_delay(partial(self._try_path, effect), ways=2)

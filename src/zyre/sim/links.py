@@ -173,7 +173,8 @@ class SimLink(Route):
         if target is None:
             self._retry(answered)
             return
-        if not self.open and target.has_other_link(self.sender.identity, self):
+        newest = target.link_from(self.sender.identity)  # like libzmq, nodes read only the newest connection
+        if not self.open and newest is not self and (newest is not None or reached is target):
             self._lose(len(self._queue))
             return
         room = target.room()

@@ -251,10 +251,6 @@ class SimTransport:
         """Number of further messages that this node accepts from one sender."""
         return self.limits.inbox_messages - len(self._inbox)
 
-    def has_other_link(self, identity: bytes, link: SimLink) -> bool:
-        """Whether a sender has opened a newer connection than ``link``. Like libzmq, nodes read only the newest one."""
-        return self._sources.get(identity, link) is not link
-
     def take(self, identity: bytes, messages: Sequence[Sequence[bytes]], link: SimLink | None = None) -> None:
         """Receive messages over the ZeroMQ link ``link``, or over a direct connection if ``link`` is None. The messages
         wait while the node's process is paused."""

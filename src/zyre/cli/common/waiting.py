@@ -6,6 +6,7 @@ import select
 import sys
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import TypeVar
 
 import zyre
@@ -114,10 +115,7 @@ def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) 
 
 def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
     """Call ``wait(seconds)`` while peers behind relays are expected, and in a large cluster until no more appear."""
-    for _ in range(round(_LONGEST_GROWTH / _RELAY_STEP)):
-        if not node._host.ask(lambda machine: machine.circuits.expects_peers):
-            break
-        wait(_RELAY_STEP)
+    _wait_for_far_peers(node, wait)
     if not any(peer.link == "on demand" for peer in node.peers):
         return
     for _ in range(round(_LONGEST_GROWTH / _COMPLETE)):
@@ -126,6 +124,13 @@ def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None
         if len(node.peers) <= before:
             return
     warn("zyre: nodes are still appearing, so the list may be incomplete")
+
+
+def _wait_for_far_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
+    for _ in range(round(_LONGEST_GROWTH / _RELAY_STEP)):
+        if not node._host.ask(lambda machine: machine.circuits.expects_peers):
+            break
+        wait(_RELAY_STEP)
 
 
 def skip_events(node: zyre.Node, seconds: float) -> None:
@@ -143,3 +148,4 @@ def sleep_until(deadline: float | None) -> None:
 def let_others_answer(node: zyre.Node) -> None:
     """Wait for more members of a group, after some were found."""
     skip_events(node, _SETTLE)
+    _wait_for_far_peers(node, partial(skip_events, node))

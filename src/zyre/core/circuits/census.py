@@ -14,6 +14,7 @@ from typing import Final
 from zyre.core.circuits.rules import Rules, path_to
 from zyre.core.circuits.search import Search
 from zyre.core.circuits.table import CircuitTable
+from zyre.core.own_addresses import is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
@@ -48,6 +49,27 @@ class Comparison(Component):
         self._told_to_all = b""
         self._repeated_at = -NEVER
         self._turn = 0
+        self._sides: set[str] = set()
+        """The endpoints of this node that neighbours on other computers use."""
+
+    def welcome(self, record: PeerRecord) -> None:
+        """Name at once the peers that a new neighbour probably cannot reach, because it may be a short command: those
+        in another network, and those that need a relay. In a single network without relays, nothing is sent."""
+        if self._is_remote(record) and record.told_endpoint not in self._sides:
+            self._sides = {one.told_endpoint for one in self._directory.ready() if self._is_remote(one)}
+        if (len(self._sides) < 2 and not self._table.by_token) or not self._rules.neighbour(record.peer):
+            return
+        ends = {peer for circuit in self._table.by_token.values() for peer in (circuit.path[0], circuit.path[-1])}
+        elsewhere = self._sides - {record.told_endpoint} if self._is_remote(record) or record.circuit else ()
+        if far := [one.peer for one in self._offered_to(record) if one.peer in ends or one.told_endpoint in elsewhere]:
+            self._table.send(record, Known(tuple(far[:MOST_PEERS]), is_answer=True))
+
+    def _is_remote(self, record: PeerRecord) -> bool:
+        host = record.endpoint.host
+        return is_reachable_address(host) and host not in self._rules.locality.own_addresses
+
+    def _offered_to(self, receiver: PeerRecord) -> list[PeerRecord]:
+        return [one for one in self._rules.participants() if not self._rules.refusal(receiver, path_to(one))]
 
     def on_change(self, now: float) -> None:
         self._has_changed = self._is_scheduled
@@ -106,5 +128,5 @@ class Comparison(Component):
             self._search.on_named(peer, record.peer, now)
 
     def _send_list(self, receiver: PeerRecord, *, is_answer: bool) -> None:
-        peers = [one.peer for one in self._rules.participants() if not self._rules.refusal(receiver, path_to(one))]
+        peers = [one.peer for one in self._offered_to(receiver)]
         self._table.send(receiver, Known(tuple(peers[:MOST_PEERS]), is_answer))

@@ -186,6 +186,7 @@ class Circuits(Part, Detours):
         if not self._concerns(record):
             return
         self._comparison.on_change(now)
+        self._comparison.welcome(record)
         if record.circuit is not None and endpoint != record.endpoint:
             self._shortcuts.on_peer_moved(record, record.circuit, endpoint, now)
         elif record.circuit is not None:

@@ -131,4 +131,6 @@ class Shortcuts(Component):
     def _leave(self, record: PeerRecord, trial: _Trial, endpoint: Endpoint, now: float) -> None:
         if not trial.is_leaving:
             trial.is_leaving = True
+            if (following := self._table.by_token.get(endpoint.host)) is not None:
+                following.used_at = now + self._timing.handshake  # the move may take this long
             self._renewal.move(record, endpoint, now)

@@ -231,6 +231,11 @@ class Handshake(Part):
         self._collisions.superseded(known, greeting)
         return True
 
+    def on_former_link(self, identity: bytes, now: float) -> None:
+        """Greet a removed peer that asks about its direct connection. It sends nothing else until it has an answer."""
+        if (peer := read_identity(identity)) is not None and peer not in self._directory.listed:
+            self._membership.on_stranger(peer, now)
+
     def on_stranger(self, message_id: int, identity: bytes, record: PeerRecord | None, now: float) -> None:
         """Count a message from a node that has not sent HELLO. Only GOODBYE is allowed without it."""
         if message_id != zre.GOODBYE:

@@ -427,7 +427,7 @@ class Membership(Part):
                 return
             self.on_found(FoundPeer(dial.peer, dial.endpoint), "connect", now)
             return
-        answered = dial.answered_by is not None and self._is_present(dial.answered_by)
+        answered = dial.answered_by is not None and self._needs_no_dial(dial.answered_by)
         if there is not None or answered:
             return
         if dial.record is not None:
@@ -435,6 +435,11 @@ class Membership(Part):
                 return
             self._delivery.close(dial.record)
         dial.record, dial.asked_at = self._open(None, dial.endpoint, "connect", now), now
+
+    def _needs_no_dial(self, peer: PeerId) -> bool:
+        """Whether a peer is present, or was greeted through a circuit. A second connection would displace the first."""
+        record = self._directory.by_id.get(peer)
+        return self._is_present(peer) or (record is not None and record.circuit is not None)
 
     def _is_present(self, peer: PeerId) -> bool:
         return self._directory.state_of(peer) is READY or peer in self._directory.listed

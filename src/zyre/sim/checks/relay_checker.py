@@ -57,7 +57,7 @@ def _needless_relays(world: World) -> Iterator[str]:
     alive = {node.uuid: node for node in world.alive}
     used = {relay for node in alive.values() for _, relays in _circuits(node) for relay in relays}
     stations = [station for node in alive.values() for station in node.transport.circuits.stations.values()]
-    kept = {station.setting.token for station in stations if not station.is_relay}
+    kept = {station.setting.token for station in stations if not station.is_relay and not station.lingers}
     for station in stations:
         if station.is_relay and station not in used and station.setting.token in kept:
             yield f"{station.transport.host.name} forwards a circuit that no link uses"
