@@ -277,7 +277,7 @@ class Machine:
 
     def _on_scheduler(self, event: str, report: dict[str, Any]) -> None:
         if event == "scheduling":
-            self._announce(report["port"], report["dashboard"])
+            self._announce(Endpoint.parse(self._node.endpoint).host, report["port"], report["dashboard"])
         elif event == "workers":
             number, waiting = report["workers"], report["waiting"]
             sentence = f"the cluster has {counted(number, 'worker')} with {counted(report['threads'], 'thread')}"
@@ -313,8 +313,8 @@ class Machine:
         self._judge_versions(peers)
 
     def _follow_address(self) -> None:
-        """Replace the processes whose address other machines cannot reach any more, because Dask keeps an address for
-        life. Without any network, they stay: the former address may come back."""
+        """Move the scheduler and the workers if other machines cannot reach their address any more. Without any
+        network, they stay: the former address may come back."""
         host = self._node._real_host("zyre dask")
         try:
             present = selected(host.transport.selection, list_interfaces())
@@ -322,15 +322,25 @@ class Machine:
             return
         useful = ("lan", "vpn") if self._settings.host_only else ("lan",)
         networks = [one for one in present if one.kind in useful and not (one.is_loopback or one.is_ipv6)]
-        if host.scope == "host" or host.config.advertise or not any(has_carrier(one.name) for one in networks):
+        best = next((one.address for one in networks if has_carrier(one.name)), None)
+        if host.scope == "host" or host.config.advertise or best is None:
             return
-        outer = {one.address for one in networks}
-        if self._own is not None and self._scheduler is not None and _is_ipv4_beyond(self._own.address, outer):
-            self._tell("restarted", "the scheduler starts again, because this machine has a new address")
-            self._scheduler.kill()
         for worker, address in self._working.items():
             if _is_ipv4_beyond(address, {one.address for one in present}):
-                worker.kill()
+                worker.kill()  # a worker keeps its address for life
+        if self._own is not None and _is_ipv4_beyond(self._own.address, {one.address for one in networks}):
+            self._move_scheduler(self._own, best)
+
+    def _move_scheduler(self, own: Scheduler, host: str) -> None:
+        assert self._scheduler is not None
+        if self._settings.host_only:  # it listens only at the former address
+            self._tell("restarted", "the scheduler starts again, because this machine has a new address")
+            self._scheduler.kill()
+        else:
+            # The scheduler would refuse new workers at the ports of those with a dead connection.
+            for node in (self._node.uuid, *(peer.uuid for peer in self._node.peers_in(GROUP))):
+                self._scheduler.order("gone", node=_tag(node))
+            self._announce(host, urlsplit(own.address).port or 0, urlsplit(own.dashboard).port)
 
     def _stand(self, announced: list[Scheduler]) -> None:
         """Stand for election as the machine that schedules, unless this node could replace one that already does.
@@ -399,6 +409,9 @@ class Machine:
             }
         for worker in self._workers:
             worker.order(**self._order)
+        if chosen and self._chosen and chosen.node == self._chosen.node and chosen.address != self._chosen.address:
+            for worker in self._working:
+                worker.kill()  # it would wait for an answer to its goodbye at the former address
         return True
 
     def _ports(self) -> list[int]:
@@ -435,8 +448,7 @@ class Machine:
 
     # -- news ------------------------------------------------------------------------------------------------------
 
-    def _announce(self, port: int, dashboard: int | None) -> None:
-        host = Endpoint.parse(self._node.endpoint).host
+    def _announce(self, host: str, port: int, dashboard: int | None) -> None:
         shown = f"[{host}]" if ":" in host else host
         address = f"{'tls' if self._node.public_key else 'tcp'}://{shown}:{port}"
         link = f"http://{shown if self._settings.open_dashboard else '127.0.0.1'}:{dashboard}" if dashboard else ""

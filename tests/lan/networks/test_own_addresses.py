@@ -6,6 +6,7 @@ import os
 import pytest
 
 from tests.lan.networks.own_address_tools import Running, visit
+from tests.support.patience import PATIENCE
 
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 
@@ -122,3 +123,30 @@ def test_a_large_cluster_announces_the_address_that_its_members_use(network):
     other.wait("sum('//10.3.0.1:' in peer.address for peer in node.peers) == 15")
     cable.change_address("10.3.0.9")
     other.wait("sum('//10.3.0.9:' in peer.address for peer in node.peers) == 15")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("moved", "options"), [(0, ()), (0, ("--interface", "eth0")), (1, ())])
+def test_dask_computes_on_both_machines_after_one_has_moved(network, moved, options):
+    one, other = network.computers("AB")
+    for computer in (one, other):
+        computer.configure(1, "ipv6/conf/default/disable_ipv6")
+    cables = network.lan(one, other)
+    network.secure("secret")
+    machines = [
+        Running(one, "dask", "--cores", "1", *options),
+        Running(other, "dask", "--cores", "1", "--no-scheduler"),
+    ]
+    for machine in machines:
+        machine.latest("working", "address")
+    cables[moved].change_address("10.1.0.9")
+    machines[1].latest("working", "address", one.address)
+    program = f"""if True:
+        from distributed import Client
+        with Client("zyre://") as client:
+            first = client.submit(abs, -7, workers=[{one.address!r}])
+            print(client.submit(str, first, workers=[{other.address!r}]).result())
+    """
+    assert other.start("python", "-c", program).communicate(timeout=3 * PATIENCE)[0] == "7\n"
+    for machine in reversed(machines):
+        machine.stop()

@@ -125,7 +125,7 @@ class Exchange(Component):
 
     def _choose(self, locality: Locality) -> str:
         """Peers on this computer do not count, and those in its containers only if there are no others: they reach
-        addresses that nobody else does."""
+        addresses that other computers do not."""
         records = (link.record for link in self._connections.links.values())
         told = Counter(one.told_endpoint for one in records if one.endpoint.host not in locality.own_addresses)
         hosts = {text: Endpoint.parse(text).host for text, _ in told.most_common()}
