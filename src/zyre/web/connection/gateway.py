@@ -181,7 +181,7 @@ class Gateway:
             "gateways": list(urls.values()),
             "passes": {url: places[place] for place, url in urls.items()},
             "foreign": [url for place, url in urls.items() if place in foreign],
-            "address": site.places[0] if site.places else "",
+            "codeOrigin": site.places[0] if site.places else "",
             "partners": site.partners(groups),
         }
 
