@@ -157,7 +157,7 @@ def test_strangers_at_the_port_of_a_data_connection_change_nothing():
         gone.close()
         wrong.sendall(b"x" * len(proof))
         right.sendall(proof)
-        data_connection._accept([listener], offering).close()
+        data_connection._accept(lambda timeout: data_connection._next_at([listener], timeout), offering).close()
         assert accepting.check(right.recv(100))
         assert wrong.recv(100) == b""
         for place in places:

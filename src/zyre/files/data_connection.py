@@ -320,7 +320,7 @@ class DataConnections:
         self._next_try: defaultdict[PeerId, float] = defaultdict(float)
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
-        own_node.data_connections[id(self)] = self
+        own_node.follow_relays(self)
 
     def renew(self, peer: PeerId) -> None:
         """End the connections to a peer, and open new ones soon, because the way to it has changed."""

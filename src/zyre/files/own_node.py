@@ -50,11 +50,14 @@ class OwnNode:
         self._on_stop = on_stop
         self._ready: dict[PeerId, threading.Event] = {}
         """An event for each peer that was asked to load its file transfers. It is set when the peer has loaded them."""
-        self._calls = node._calls
-        self.data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
+        self._data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
         counters = node._host.machine.counters
         self.thread_priority = ThreadPriority(lambda: counters.sent + counters.received)
         node._host.subscribe(self, lambda machine: None)
+
+    def follow_relays(self, connections: DataConnections) -> None:
+        """Renew the data connections of a transfer whenever a relay changes."""
+        self._data_connections[id(connections)] = connections
 
     def begin(self, answer: object) -> None:
         """Do nothing. The node calls this when this object subscribes to its events."""
@@ -64,9 +67,9 @@ class OwnNode:
         a minute."""
         for loss in [event for event in events if type(event) is MessagesLost]:
             record = self._node._host.machine.directory.by_id.get(loss.peer)
-            if record is not None and record.was_relayed:
-                self._calls.give_up(loss.peer, SERVICE)
-                for reference in self.data_connections.valuerefs():
+            if record is not None and record.was_relayed and (calls := self._node._made_calls) is not None:
+                calls.give_up(loss.peer, SERVICE)
+                for reference in self._data_connections.valuerefs():
                     if (connections := reference()) is not None:
                         connections.renew(loss.peer)
 
