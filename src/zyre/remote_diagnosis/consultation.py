@@ -24,6 +24,7 @@ from zyre.remote_diagnosis.service import RemoteDiagnosis
 from zyre.remote_diagnosis.survey import survey
 from zyre.remote_diagnosis.views import GUARDED, ClusterMap, Obstacle, Path
 from zyre.remote_diagnosis.walls import with_obstacles
+from zyre.services.sending import EXTENSION
 
 __all__ = ["examine_cluster", "examine_with"]
 
@@ -36,6 +37,8 @@ _PATH_SECONDS: Final = 1.5
 #: Seconds in which a relay takes over if nothing forbids it, and seconds between two surveys.
 _RELAY_TIMEOUT: Final = 10.0
 _PAUSE: Final = 1.0
+#: Longest time in seconds to watch for beacons through a NAT. Other nodes on this computer miss these beacons.
+_NAT_WATCH: Final = 3.0
 #: Codes of findings that say that this computer has no network. Nothing else can be found then.
 _NO_NETWORK: Final = ("no-network", "interface-alone")
 #: Codes of findings that say that no other node accepts this one.
@@ -112,7 +115,8 @@ def _judge_path(service: RemoteDiagnosis, inquiry: Inquiry, cluster: ClusterMap)
             mine, theirs = replace(mine, connected=has_met), replace(theirs, connected=has_met)
         else:
             ends = [*map(cluster.end, cluster.residents), replace(theirs, name=inquiry.contact.label)]
-            path = Path(obstacles=_obstacles(ends))
+            third = inquiry.contact.seen_by  # an earlier version passes on questions, but has no view
+            path = Path((EndReport(name=third),), (Obstacle("plain", third),)) if third else Path((), _obstacles(ends))
         findings = judge(mine, theirs, replace(inquiry.contact, path=path))
         is_final = mine.connected or path.obstacles or not path.via or findings[0].code not in WALLS
         if is_final or time.monotonic() > deadline:
@@ -157,9 +161,9 @@ def examine_cluster(service: RemoteDiagnosis, seconds: float) -> Diagnosis:
     Raises NodeNotStarted, NodeStopped.
     """
     _begin(service)
-    if service.describe().local:
+    if service.describe().local or EXTENSION not in service.host.machine.extensions:
         return examine(service.host, seconds)
-    service.station.keep_open(seconds)  # to see beacons that come through a NAT
+    service.station.keep_open(min(seconds, _NAT_WATCH))
     own = examine(service.host, seconds)
     cluster = survey(service)
     found = list(_hidden_nodes(service, cluster))
@@ -240,9 +244,11 @@ def _hidden_nodes(service: RemoteDiagnosis, cluster: ClusterMap) -> Iterator[Fin
     """The findings about nodes behind a NAT. Their beacons have passed a router, yet have a neighbour's address."""
     own = cluster.end(cluster.me)
     near = [one for one in own.addresses if one.interface not in own.tunnels]
-    unmet = {address for uuid, address in service.station.take_forwarded().items() if uuid not in cluster.routes}
-    nats = {address for address in unmet if any(one.covers(address) for one in near)}
-    for address in sorted(nats.union(*(cluster.end(uuid).hidden for uuid in cluster.residents))):
+    forwarded = service.station.take_forwarded().items()
+    nats = {uuid: address for uuid, address in forwarded if any(one.covers(address) for one in near)}
+    nats.update(text.partition(" ")[::2] for uuid in cluster.residents for text in cluster.end(uuid).hidden)
+    known = {uuid for view in cluster.views.values() for uuid in view.links}
+    for address in sorted({address for uuid, address in nats.items() if uuid not in known}):
         yield finding_of("hidden-node", (BETWEEN,), address, address=address)
 
 

@@ -33,6 +33,7 @@ from zyre.remote_diagnosis.examination import ROUNDS, Examination, Shot
 from zyre.remote_diagnosis.messages import Probe, decode_small
 from zyre.remote_diagnosis.report import LARGE, MULTICAST, EndReport, Reply
 from zyre.wire.discovery.beacon import decode_beacon
+from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope
 from zyre.wire.discovery.sealed_beacon import sealed_uuid
 
@@ -378,6 +379,8 @@ def _receive(receiver: socket.socket) -> tuple[bytes, tuple[str, int], bool]:
 
 def _sender_of(datagram: bytes) -> bytes:
     """The uuid in a beacon. Empty for other datagrams."""
+    if is_request(datagram):
+        return b""
     _, beacon = open_envelope(datagram)
     try:
         return sealed_uuid(beacon) or decode_beacon(beacon).uuid

@@ -105,7 +105,7 @@ class EndReport:
     joins: tuple[str, ...] = ()
     """The hosts of ``join=``. Only a view has them."""
     hidden: tuple[str, ...] = ()
-    """The NATs from behind which nodes have said HELLO, without a way back. Only a view has them."""
+    """"UUID ADDRESS" for each node that has said HELLO through a NAT, without a way back. Only a view has them."""
     abstention: str = ""
     """Why the node neither relays nor uses relays: "off", "rules", "scope" or "large"."""
     confined: bool = False

@@ -76,7 +76,8 @@ class RemoteDiagnosis:
         this lock first.
         """
         self._arrived: deque[tuple[float, PeerId, Frames]] = deque(maxlen=_MOST_WAITING)
-        host.set_doctor(self._on_knocks, self._on_question)
+        if EXTENSION in host.machine.extensions:
+            host.set_doctor(self._on_knocks, self._on_question)
 
     # -- information about this end ----------------------------------------------------------------------------------
 
@@ -233,7 +234,8 @@ class RemoteDiagnosis:
 
 
 def _nats_of_hidden_nodes(machine: NodeMachine) -> tuple[str, ...]:
-    return tuple({one.translated_from for one in machine.directory if one.state is PENDING and one.translated_from})
+    pending = (one for one in machine.directory if one.state is PENDING)
+    return tuple(f"{one.peer} {one.translated_from}" for one in pending if one.translated_from)
 
 
 def _link(peer: Peer, refusal: str) -> Link:

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+import zyre
 from tests.lan.networks.remote_node import meet
 from tests.support.patience import PATIENCE
 
@@ -168,19 +169,25 @@ def test_an_open_cluster_stops_at_a_vpn(network):
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        ("access=zyre.Access(deny=['10.9.9.9'])", "Address rules forbid relays on B"),
-        ("scope='link'", "A scope forbids relays on B"),
-        ("config=zyre.NodeConfig(limits=zyre.Limits(relayed_pairs=1))", "limit of relayed pairs is reached on B"),
+        ("access=zyre.Access(certificates='*', deny=['10.9.9.9'])", "Address rules forbid relays on B"),
+        ("access='*', scope='link'", "A scope forbids relays on B"),
+        (
+            "access='*', config=zyre.NodeConfig(limits=zyre.Limits(relayed_pairs=1))",
+            "limit of relayed pairs is reached on B",
+        ),
     ],
 )
 def test_a_relay_says_why_it_refuses(network, arguments, words):
-    network.build("chain", "secret")
-    a, b, c = network["A"].node(), network["B"].node(arguments), network["C"].node()
+    network.build("chain")
+    a, c = (network[name].node("certificate=zyre.new_certificate(), access='*'") for name in "AC")
+    b = network["B"].node(f"certificate=zyre.new_certificate(), {arguments}")
+    certificate = str(a.computer.home / "doctor.cert")
+    zyre.save_certificate(zyre.new_certificate(), certificate)
     meet(a, b)
     meet(b, c)
     if "limit" in words:
         meet(a, c)
-    output = a.computer.zyre("doctor")
+    output = a.computer.zyre("doctor", "--certificate", certificate, "--access", "*")
     assert words in " ".join(output.split())
     assert "No problems found" not in output
     assert "earlier versions" not in output

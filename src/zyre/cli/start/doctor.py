@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import textwrap
 from dataclasses import asdict, replace
 
 import click
@@ -79,6 +80,12 @@ def _print_json(diagnosis: Diagnosis) -> None:
     output.result("summary", "", healthy=diagnosis.healthy, heard=diagnosis.heard, peers=diagnosis.peers)
 
 
+def _lines_of(sentence: str, width: int) -> list[str]:
+    if not sys.stdout.isatty():  # one line for grep
+        return [sentence]
+    return textwrap.wrap(sentence, max(width - 4, 1), break_long_words=False, break_on_hyphens=False)
+
+
 def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
 
     from zyre.cli.common.tables import make_console, make_table
@@ -94,7 +101,8 @@ def _print_sentences(diagnosis: Diagnosis, peer: str | None) -> None:
     for finding in diagnosis:
         console.print()
         console.print(f"{finding.severity}: {finding.code}", style=_COLOURS[finding.severity], soft_wrap=True)
-        say(f"    {finding.sentence}")
+        for line in _lines_of(finding.sentence, console.width):
+            say(f"    {line}")
         if finding.remedy:
             say(f"    try:  {finding.remedy}")
     if diagnosis.healthy and not diagnosis.codes & _NO_ALL_CLEAR:

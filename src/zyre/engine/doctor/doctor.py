@@ -23,6 +23,7 @@ from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
 from zyre.wire.discovery.beacon import decode_beacon
+from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope
 from zyre.wire.discovery.sealed_beacon import sealed_uuid
 
@@ -139,6 +140,8 @@ def _read_datagram(receiver: socket.socket, facts: NetworkFacts, back: set[bytes
         return
     if data.startswith(_PROBE):
         back.add(data[len(_PROBE) :])
+        return
+    if is_request(data):  # its UUID belongs to no node
         return
     envelope, data = open_envelope(data)
     if envelope != facts.envelope:
