@@ -6,6 +6,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from tests.lan.networks.remote_node import meet, wait_until
+
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
 FIREWALL = "table inet wall { chain in { type filter hook input priority 0; tcp flags == syn reject with tcp reset; };}"
@@ -13,7 +15,7 @@ NODE = """if True:
     import sys, zyre
 
     config = zyre.NodeConfig(timing=zyre.Timing(beacon=0.2, handshake=1.0))
-    with zyre.Node(sys.argv[1], config=config) as node:
+    with zyre.Node(sys.argv[1], config=config, relay=False) as node:
         for event in node:
             print(type(event).__name__, flush=True)
             if isinstance(event, zyre.Enter) and node.name == "walled":
@@ -38,7 +40,7 @@ def lines_before(text, lines):
     return found
 
 
-def test_the_peer_stays_out_until_its_firewall_opens(made):
+def test_without_relaying_the_peer_stays_out_until_its_firewall_opens(made):
     free, walled = made.host("free", "lan"), made.host("walled", "lan")
     walled.run("nft", FIREWALL)
     with lines_of_a_node_on(free) as lines, lines_of_a_node_on(walled):
@@ -46,3 +48,13 @@ def test_the_peer_stays_out_until_its_firewall_opens(made):
         assert lines_before("'walled' reaches this node, but gets nothing", lines) == []
         walled.run("nft", "flush ruleset")
         assert lines_before("Whisper", lines).count("Enter") == 1
+
+
+@pytest.mark.full
+def test_by_default_the_peer_connects_back(network):
+    network.lan(*network.computers("AB"))
+    network["B"].run("nft", FIREWALL.replace("tcp flags", "iifname eth0 tcp flags"))  # circuits need loopback
+    free, walled = network.start_nodes()
+    meet(free, walled)
+    free.wait("bool(node.whisper('B', 'through', mode='reliable'))")
+    wait_until(lambda: walled.whispers == ["through"], "the message")
