@@ -84,7 +84,7 @@ _NODE_COLUMNS: Final[tuple[Column[Entry], ...]] = (
     Column("LINK", 7, _link, 8),
     Column("ADDRESS", 25, lambda entry: entry.peer.address, 9, is_text=True),
 )
-_RELAY: Final[Column[Entry]] = Column("RELAYED BY", 10, lambda entry: entry.relay or UNKNOWN, is_text=True)
+_RELAY: Final[Column[Entry]] = Column("RELAYED BY", 14, lambda entry: entry.relay or UNKNOWN, is_text=True)
 
 
 def node_columns(entries: Collection[Entry]) -> tuple[Column[Entry], ...]:

@@ -123,8 +123,8 @@ class Keeper:
             return
         relays = {peer.uuid: peer.relay for peer in roster if peer.relay is not None}
         for uuid, _ in relays.items() ^ self._relays.items():
-            if uuid in self._since and uuid in roster:
-                self._put(roster[uuid])
+            if uuid in self._since and (peer := roster.get(uuid)) is not None:
+                self._put(peer)
         self._roster, self._relays = roster, relays
 
     def _settle(self) -> None:
