@@ -147,6 +147,7 @@ class Lan:
     def settle(self, within: float = 120.0) -> None:
         """Let virtual time pass until all running nodes of a cluster know each other and their groups. Raises
         CheckFailed if this takes longer than ``within`` seconds, for example because ``partition`` separates them.
+        Nodes that the layout of the network keeps apart need not meet.
         """
         try:
             self.world.run_until(lambda: _agrees(self.world), within)

@@ -126,7 +126,7 @@ class World:
 
         Args:
             routed: whether a router connects it with all other routed segments.
-            broadcasts: False for a VPN, whose interfaces have no broadcast address.
+            broadcasts: False for a VPN. Its interfaces have no broadcast address.
             nat: the computer behind which the segment is hidden. It gets an interface there, with the address
                 172.17.0.1. Connections leave the segment through this computer, and none come in.
         """

@@ -403,7 +403,7 @@ def check_leaders(world: World, unheard: Mapping[PeerId, Collection[str]] = _NOT
     Call this when the network has been quiet for a while. Raises CheckFailed. Members that are not candidates are not
     checked: if such a node joins after an election, it learns the leader only in the next one. If any running node
     lacks the extension ``news``, the groups in ``unheard`` are not checked, because the network has lost messages about
-    them. Neither are groups whose candidates are not all within each other's reach.
+    them. Neither are groups with candidates out of each other's reach.
     """
     plain = any(not _has("news", node) for node in world.alive)
     unsure = {group for groups in unheard.values() for group in groups} if plain else set()

@@ -27,7 +27,7 @@ def within_reach(node: SimNode, alive: Sequence[SimNode]) -> set[SimNode]:
     for _ in range(MOST_RELAYS):
         relays = found & willing
         found |= {far for far in willing - found if any(_are_linked(relay, far) for relay in relays)}
-    return found | {other for other in cluster if node.uuid in other.peers}
+    return found | {other for other in cluster if other.peers.get(node.uuid)}
 
 
 def are_neighbours(one: SimNode, other: SimNode) -> bool:

@@ -60,7 +60,7 @@ class Member:
     headers: tuple[tuple[str, str], ...] = ()
     """Names and values of the headers with which the node starts."""
     out_of_range: str = ""
-    """The nodes with whose computers this one exchanges no packets."""
+    """No packet passes between this computer and those of these nodes."""
     relay: bool | None = None
     """The argument ``relay`` of ``zyre.Node``."""
 
