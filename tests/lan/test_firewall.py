@@ -15,7 +15,7 @@ NODE = """if True:
     import sys, zyre
 
     config = zyre.NodeConfig(timing=zyre.Timing(beacon=0.2, handshake=1.0))
-    with zyre.Node(sys.argv[1], config=config, relay=False) as node:
+    with zyre.Node(sys.argv[1], config=config) as node:
         for event in node:
             print(type(event).__name__, flush=True)
             if isinstance(event, zyre.Enter) and node.name == "walled":
@@ -40,7 +40,7 @@ def lines_before(text, lines):
     return found
 
 
-def test_without_relaying_the_peer_stays_out_until_its_firewall_opens(made):
+def test_a_peer_that_even_blocks_loopback_stays_out_until_its_firewall_opens(made):
     free, walled = made.host("free", "lan"), made.host("walled", "lan")
     walled.run("nft", FIREWALL)
     with lines_of_a_node_on(free) as lines, lines_of_a_node_on(walled):

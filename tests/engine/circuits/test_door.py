@@ -116,6 +116,7 @@ def test_only_the_other_end_passes_a_trial(row):
     passed = SimpleQueue()
     for door in (row.first, row.relay, row.last):
         row.first.try_path(TryPath(TOKEN, HOST, door.port, 0), partial(passed.put, door))
+    row.keep(row.inbox.accept()[0]).sendall(b"!")
     assert passed.get(timeout=PATIENCE) is row.last
     row.link()
     assert passed.empty()

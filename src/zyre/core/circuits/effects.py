@@ -54,7 +54,7 @@ class DropCircuit(NamedTuple):
 
 class TryPath(NamedTuple):
     """Report PathWorks if the other end of a circuit has its door at ``host`` and the port ``door``, and something
-    answers at ``port`` there. With the port 0, only the door is tried. A failure is not reported."""
+    answers at ``port`` there. With the port 0, this node must answer instead. A failure is not reported."""
 
     token: str
     host: str

@@ -168,9 +168,10 @@ class Switchboard:
             with await self._call(Hop(path.host, path.door), Call(Purpose.TRIAL, question)) as door:
                 if await self._loop.read(door, len(answer)) != answer:
                     return
-            if path.port:
-                with await self._loop.connect(path.host, path.port) as inbox:
-                    await self._loop.read(inbox, 1)
+            # An offered circuit is useless if this computer's firewall also blocks loopback.
+            place = (path.host, path.port) if path.port else self._inbox()
+            with await self._loop.connect(*place) as inbox:
+                await self._loop.read(inbox, 1)
             on_success()
 
         if len(self._trials) >= _MOST_TRIALS:
