@@ -6,11 +6,10 @@ program. They can also replace sockets by others that work only in the thread th
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable
 from typing import Final
 
 from zyre.errors import UsageError
+from zyre.support.event_loop import ask_if_loaded
 
 __all__ = ["require_unpatched"]
 
@@ -35,10 +34,7 @@ _LIBRARIES: Final = (
 def require_unpatched() -> None:
     """Raise UsageError if threads, sockets or ``select`` were replaced."""
     for module, function, names, remedy in _LIBRARIES:
-        if (library := sys.modules.get(module)) is None:
-            continue
-        is_patched: Callable[[str], bool] = getattr(library, function)
-        if patched := [name for name in names if is_patched(name)]:
+        if patched := [name for name in names if ask_if_loaded(module, function, name)]:
             raise UsageError(
                 f"{module.partition('.')[0]} has patched {', '.join(patched)}, and no zyre node works with that: "
                 f"call {remedy}, or run the node in a process of its own"

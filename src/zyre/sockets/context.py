@@ -23,6 +23,7 @@ from typing import Final, NamedTuple
 
 import zmq
 
+from zyre.support.event_loop import ask_if_loaded
 from zyre.support.signals import install
 
 __all__ = ["MAIN_THREAD", "NAMES_THREAD", "Lease", "lease_context", "shared_context"]
@@ -95,8 +96,7 @@ def shared_context() -> Iterator[zmq.Context[zmq.Socket[bytes]]]:
 
 
 def _in_background(job: Callable[[], object]) -> None:
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey is not None and monkey.is_module_patched("threading"):
+    if ask_if_loaded("gevent.monkey", "is_module_patched", "threading"):
         # After gevent's patches, a new Thread would be a greenlet. It would block all other greenlets until the context
         # is terminated, so use a real thread of gevent's thread pool.
         sys.modules["gevent"].get_hub().threadpool.spawn(job)

@@ -16,6 +16,7 @@ from typing import Any
 from zyre.sockets.handle import Handle, Watch
 from zyre.sockets.loop_signals import duplicate, ensure_watched, release, signal_to
 from zyre.sockets.waiting import TURN, ThreadWaiter, Wants, enlisted
+from zyre.support.event_loop import ask_if_loaded
 
 __all__ = ["hub_here", "park", "taking_turns"]
 
@@ -35,8 +36,7 @@ def park(wants: Wants, timeout: float | None, descriptors: Sequence[int] = ()) -
 
 def hub_here() -> Any:
     """Return the gevent hub (event loop) of this thread, or None if the thread has no greenlets."""
-    gevent = sys.modules.get("gevent._hub_local")
-    return None if gevent is None else gevent.get_hub_if_exists()
+    return ask_if_loaded("gevent._hub_local", "get_hub_if_exists")
 
 
 def taking_turns(acquire: Callable[[], bool]) -> Callable[[], bool]:

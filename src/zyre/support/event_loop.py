@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-__all__ = ["checkpoint", "running_trio"]
+__all__ = ["ask_if_loaded", "checkpoint", "running_trio"]
 
 
 def running_trio() -> Any:
@@ -33,3 +33,10 @@ async def checkpoint() -> None:
         import asyncio
 
         await asyncio.sleep(0)
+
+
+def ask_if_loaded(module: str, function: str, *arguments: object) -> Any:
+    """Call a function of a module if the program has imported it. Otherwise return None, also while another thread is
+    still importing it."""
+    found = getattr(sys.modules.get(module), function, None)
+    return None if found is None else found(*arguments)

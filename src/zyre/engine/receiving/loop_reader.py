@@ -16,7 +16,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any, Final, Protocol
 
-from zyre.support.event_loop import running_trio
+from zyre.support.event_loop import ask_if_loaded, running_trio
 
 __all__ = ["READING", "AsyncParker", "LoopReader", "is_loop_running", "watch_in_running_loop"]
 
@@ -173,8 +173,7 @@ class _TrioReader(LoopReader):
 
 def is_loop_running() -> bool:
     """Whether the calling thread runs an event loop of asyncio or trio."""
-    asyncio = sys.modules.get("asyncio")
-    return (asyncio is not None and asyncio._get_running_loop() is not None) or running_trio() is not None
+    return ask_if_loaded("asyncio", "_get_running_loop") is not None or running_trio() is not None
 
 
 def watch_in_running_loop(descriptor: int, read: Callable[[], bool]) -> LoopReader | None:
@@ -186,10 +185,10 @@ def watch_in_running_loop(descriptor: int, read: Callable[[], bool]) -> LoopRead
     trio = running_trio()
     if trio is not None:
         return _TrioReader(trio, descriptor, read)
-    asyncio = sys.modules.get("asyncio")
-    if asyncio is None:
+    loop = ask_if_loaded("asyncio", "_get_running_loop")
+    if loop is None:
         return None
     try:
-        return _AsyncioReader(asyncio.get_running_loop(), descriptor, read)
-    except (RuntimeError, NotImplementedError):  # this thread runs no loop, or the default loop of Windows
+        return _AsyncioReader(loop, descriptor, read)
+    except (RuntimeError, NotImplementedError):  # a closed loop, or the default loop of Windows
         return None
