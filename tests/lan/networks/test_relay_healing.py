@@ -185,3 +185,21 @@ def test_journals_of_relay_and_ends_can_be_replayed(network, tmp_path):
         replay = node.computer.start("zyre", "replay", str(tmp_path / node.name))
         replay.communicate()
         assert replay.returncode == 0
+
+
+@full
+@pytest.mark.parametrize("security", ["open", "members"])
+def test_a_hidden_node_finds_its_peer_after_a_cut_although_the_joined_node_is_gone(network, security):
+    a, b, router, c = network.computers("ABxC")
+    *_, uplink = network.lan(a, b, router)
+    network.nat(router, c)
+    c.environment["ZYRE_JOIN"] = a.address
+    network.secure(security)
+    joined, other, hidden = network.start_nodes()
+    meet(joined, other, hidden)
+    hidden.wait("node.peers['B'].relay is None")
+    uplink.pull()
+    hidden.wait("not node.peers")
+    joined.stop()
+    uplink.plug_in()
+    meet(other, hidden)

@@ -8,7 +8,7 @@ to their hosts, which finds a node that was restarted with another port or key.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
@@ -100,8 +100,11 @@ class LostPeers(Part):
         self.unlisted(record.peer)
 
     def disconnected(self, record: PeerRecord) -> None:
-        if record.endpoint.is_tcp:
-            _put(self._former, record.peer, LostPeer(record.endpoint, record.found_by))
+        endpoint, circuit = record.endpoint, record.circuit
+        if circuit is not None and circuit.relay is None and circuit.position:  # this node has connected back
+            endpoint = replace(Endpoint.parse(circuit.address), key=endpoint.key)
+        if endpoint.is_tcp:
+            _put(self._former, record.peer, LostPeer(endpoint, record.found_by))
 
     def unlisted(self, peer: PeerId) -> None:
         if (lost := self._former.pop(peer, None)) is not None:
