@@ -171,17 +171,16 @@ def partition(stage):
 
 @scenario
 def one_way(stage):
-    """A peer that cannot be heard expires, even if the other direction works, and later also where it is still heard.
-    Both find each other again when both directions work."""
+    """If packets pass in only one direction, a third node relays, and no peer leaves."""
     a, b, c = stage.cast("a", "b", "c")
     stage.meet(a, b, c)
     stage.check_not_before(EXPIRED + 1.0, lambda: bool(b.saw("Exit")), lambda: stage.one_way(a.host, b.host))
-    stage.wait(lambda: b.sees == {"c"}, 3 * EXPIRED + SOON, why="b hears nothing of a")
-    assert b.saw("Exit", a, "unreachable"), stage.report()
-    assert c.sees == {"a", "b"}, stage.report()
-    stage.heal()
-    stage.meet(a, b, c)
+    stage.wait(lambda: b.saw("Returned", a), why="b hears a through c")
     talk(stage, a, b, c)
+    stage.heal()
+    stage.pass_time(EXPIRED)
+    talk(stage, a, b, c)
+    nobody_left(stage, a, b, c)
 
 
 @scenario
