@@ -130,7 +130,7 @@ class NodeHost(Host):
         self._changes: NetworkChanges | None = None
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
-            protection.attach(self._report_soon, lambda: self.roster.nodes)
+            protection.attach(self._report_soon, self._accepted_peers)
         self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
         self._kept_identity = kept_identity
@@ -632,6 +632,12 @@ class NodeHost(Host):
             return current
         with self._lock:
             return self._driver.roster
+
+    def _accepted_peers(self) -> Roster:
+        """The nodes that the access rules have accepted, including those that have not entered yet."""
+        with self._lock:
+            peers = (*self._driver.roster.nodes, *self.machine.handshake.translated.waiting_peers())
+        return Roster({peer.uuid: peer for peer in peers})
 
     def ask(self, question: Callable[[NodeMachine], T]) -> T:
         with self.sending.in_order():

@@ -7,7 +7,7 @@ import pytest
 from tests.core.rig import OWN, PORT, Foreign, Rig, names, peer_id
 from zyre.config import Limits, NodeConfig, chosen_relay
 from zyre.core.circuits.effects import CloseDoor, DoorOpened, DropCircuit, Hop, OpenDoor, Reply, SetCircuit
-from zyre.core.effects import HelloFrom, OpenLink, RouteFound
+from zyre.core.effects import HelloFrom, OpenLink, PeerJudged, RouteFound
 from zyre.core.own_addresses import Interface, Locality
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidConfig
@@ -185,6 +185,22 @@ def test_a_peer_behind_a_nat_enters_with_all_its_messages_when_it_hears_this_nod
     assert (made.events(), len(effects_of(made, Reply))) == ([], offers)
     hidden.whisper(b"first")
     assert names(made.events()) == ["Enter", "Join", "Whisper"]
+
+
+def test_a_peer_that_is_revoked_while_its_hello_is_held_does_not_enter(made):
+    hidden = greet(made, 1, "172.17.0.2", source="10.0.0.7")
+    (waiting,) = made.machine.handshake.translated.waiting_peers()
+    made.report(PeerJudged(waiting.uuid, "revoked", None))
+    hidden.whisper(b"too late")
+    assert made.events() == []
+
+
+def test_a_hidden_node_that_restarts_at_the_port_of_a_peer_does_not_replace_it(made):
+    healthy, hidden = greet(made, 1, "10.1.0.2"), Foreign(made, 2, address="10.1.0.2", port=PORT + 1)
+    made.report(HelloFrom(zre.identity_frame(hidden.id.octets), "10.0.0.7"))
+    hidden.hello(headers=HEADERS)
+    hidden.hello(headers=HEADERS, endpoint=healthy.endpoint)
+    assert names(made.events()) == ["Enter"]
 
 
 def test_a_link_local_address_is_introduced_only_in_its_network(made):

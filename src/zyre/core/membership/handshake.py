@@ -93,6 +93,8 @@ class Handshake(Part):
         """Apply changed access rules: disconnect peers that are no longer allowed, and remove peers from groups that
         they may not join any more."""
         record = self._directory.by_id.get(report.peer)
+        if record is not None and record.state is PENDING and record.held is not None:
+            self._membership.remove(record, "revoked")  # its next HELLO is checked by the new rules
         if record is None or record.state is not READY:
             return
         if report.refused is not None:

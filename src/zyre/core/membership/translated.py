@@ -15,6 +15,7 @@ from zyre.core.own_addresses import is_loopback, is_reachable_address, without_s
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY
+from zyre.roster import Peer
 from zyre.wire import zre
 
 __all__ = ["HeldHello", "TranslatedHellos"]
@@ -49,7 +50,7 @@ class TranslatedHellos(Component):
         membership.detours.on_hidden(greeting, source, now)
         if previous is not None and (previous.circuit is not None or previous.state is READY):
             return True
-        if previous is None and is_taken:
+        if is_taken and (previous is None or previous.has_moved_to(said.endpoint)):
             return True
         if (record := membership.answer_first(greeting, source, now)) is not None:
             record.name, record.translated_from = said.name, source
@@ -58,6 +59,14 @@ class TranslatedHellos(Component):
             record.held = HeldHello(greeting, [])
             self._delivery.send(record, zre.PING)
         return True
+
+    def waiting_peers(self) -> list[Peer]:
+        """The senders of the held messages. New access rules must apply to them before they enter."""
+        return [
+            Peer(one.peer, one.name, one.address, one.held.greeting.hello_fields.headers, one.groups, one.found_by)
+            for one in self._directory
+            if one.held is not None and one.state is not READY
+        ]
 
     def _warn(self, record: PeerRecord) -> None:
         text = (
@@ -82,7 +91,7 @@ class TranslatedHellos(Component):
         return holder.phase is ALIVE and holder.translated_from != source
 
     def release(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> list[Sequence[bytes]]:
-        """Take a message of a peer whose HELLO is held. Returns the messages that the node must handle now."""
+        """Take a message that follows a held HELLO. Returns the messages that the node must handle now."""
         held = record.held
         assert held is not None
         message_id, _ = zre.unpack_header(frames[1])
