@@ -25,7 +25,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from zyre.core.timers import NEVER
@@ -198,14 +198,19 @@ class DiagnosisMachine(ServiceMachine):
             if not is_guarded:
                 self.send_along(route, {**message, "trail": trail})
         elif "survey" in message:
-            view = self._view(peer)
-            if is_guarded and len(trail) > 1:
-                view = View(EndReport(local=view.end.local, abstention=self.abstention), {})
+            view = self._view(peer) if len(trail) == 1 else self._far_view(peer)
             self.send_along(trail, {"answer": _examination(message["survey"]).hex(), **view.record()})
         elif "ask" not in message:
             self.on_answer(message)
         elif not is_guarded or len(trail) == 1:
             self.send_along(trail, self.answer(message, now))
+
+    def _far_view(self, neighbour: PeerId) -> View:
+        """The view for a node that is no peer. It has only what is needed to name the wall in between."""
+        end, links = self._view(neighbour)
+        if end.local or self.abstention in GUARDED:
+            return View(EndReport(local=end.local, abstention=self.abstention), {})
+        return View(replace(end, joins=(), hidden=()), links)
 
     def _on_question(self, peer: PeerId, question: dict[str, Any], now: float) -> None:
         target, asker = question.pop("to", None), question.pop("from", None)

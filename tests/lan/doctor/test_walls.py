@@ -191,3 +191,16 @@ def test_a_relay_says_why_it_refuses(network, arguments, words):
     assert words in " ".join(output.split())
     assert "No problems found" not in output
     assert "earlier versions" not in output
+
+
+@pytest.mark.full
+def test_a_survey_from_behind_a_wall_gets_no_joined_hosts_and_nothing_of_a_node_on_loopback(network):
+    network.build("chain")["C"].environment["ZYRE_JOIN"] = "10.2.0.77"
+    a, b, c = start(network, ZYRE_RELAY="off")
+    for neighbour in (a, c, network["B"].node("interface='lo'", name="diary")):
+        meet(b, neighbour)
+    a.ask("from zyre.remote_diagnosis.survey import survey")
+    views = a.wait("len(views := survey(node._remote_diagnosis).views) == 4 and repr(views)")
+    assert "name='C'" in views
+    assert "diary" not in views
+    assert "10.2.0.77" not in views
