@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from zyre.core.own_addresses import Locality
+from zyre.core.own_addresses import Locality, without_scope
 from zyre.core.peers.groups import Groups
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
@@ -125,7 +125,9 @@ class OwnHello:
         """Whether a connection to an endpoint would lead to this node."""
         locality = self.locality
         return (
-            locality is not None and endpoint.port == locality.beacon_port and endpoint.host in locality.own_addresses
+            locality is not None
+            and endpoint.port == locality.beacon_port
+            and without_scope(endpoint.host) in locality.own_addresses
         )
 
     def hello_to(self, endpoint: Endpoint, *, answer: str | None = None) -> bytes:

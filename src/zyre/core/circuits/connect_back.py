@@ -56,7 +56,7 @@ class ConnectBack(Component):
         self._membership, self._rules, self._table = membership, rules, table
         self._read_until = -NEVER
         self._offered_on: dict[str, PeerRecord] = {}
-        """For each circuit whose door is being tried, the unanswered link on which it was offered."""
+        """The unanswered link on which each circuit was offered, while its door is being tried."""
 
     # -- the node that can be reached ----------------------------------------------------------------------------
 
@@ -139,7 +139,7 @@ class ConnectBack(Component):
     # -- both nodes ----------------------------------------------------------------------------------------------
 
     def check(self, record: PeerRecord, now: float) -> None:
-        """Handle a peer whose connection through a circuit has ended. No probe can reach it, so it must answer a PING.
+        """Handle the end of a connection through a circuit. No probe reaches the peer, so it must answer a PING.
         If no relay lies between, a peer that stays silent is removed. Nothing proves a crash: it may have only given
         up this node."""
         assert record.circuit is not None

@@ -14,7 +14,7 @@ from typing import Final
 
 from zyre.core.membership.dialling import Dial
 from zyre.core.membership.membership import Membership
-from zyre.core.own_addresses import Locality, is_address, is_link_local, is_reachable_address
+from zyre.core.own_addresses import Locality, is_link_local, is_reachable_address
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import WITHOUT_A_WORD
@@ -43,7 +43,6 @@ def retry_delay(age: float) -> float:
 @dataclass(slots=True, eq=False)
 class LostPeer:
     endpoint: Endpoint
-    found_by: str
     has_ended: bool = False
     """Whether its process has probably ended. That is not certain, because a firewall can refuse connections, too."""
     tried_at: float = -NEVER
@@ -104,7 +103,7 @@ class LostPeers(Part):
         if circuit is not None and circuit.relay is None and circuit.position:  # this node has connected back
             endpoint = replace(Endpoint.parse(circuit.address), key=endpoint.key)
         if endpoint.is_tcp:
-            _put(self._former, record.peer, LostPeer(endpoint, record.found_by))
+            _put(self._former, record.peer, LostPeer(endpoint))
 
     def unlisted(self, peer: PeerId) -> None:
         if (lost := self._former.pop(peer, None)) is not None:
@@ -117,7 +116,7 @@ class LostPeers(Part):
     def add_earlier(self, peer: PeerId, endpoint: Endpoint, now: float) -> None:
         """Look for a peer of an earlier run."""
         if peer != self._own and peer not in self._lost and not self._is_present(peer):
-            _put(self._lost, peer, LostPeer(endpoint, "remembered", has_ended=True))
+            _put(self._lost, peer, LostPeer(endpoint, has_ended=True))
             self._lacks_broadcasts = self._has_news = True
             self._schedule(now)
 
@@ -180,7 +179,7 @@ class LostPeers(Part):
         endpoint, locality, dialling = lost.endpoint, self._own_hello.locality, self._membership.dialling
         if locality is None or not locality.admits(endpoint.host) or not self._directory.is_vacant(endpoint):
             return False
-        if endpoint.port == locality.bound.port and is_address(endpoint.host) and locality.has(endpoint.text):
+        if self._own_hello.is_own(endpoint):
             return False
         return not any(dial.leads_to(endpoint.host) and dial.endpoint.port == endpoint.port for dial in dialling)
 

@@ -74,7 +74,7 @@ class KeyRotation(Part):
         self._asked_to_pause: set[PeerId] = set()
         """Peers that were asked to stop sending and have not confirmed it."""
         self._moves: dict[PeerId, Endpoint] = {}
-        """Peers whose new connection leads to another endpoint."""
+        """The new endpoint of each peer that moves."""
         self._key = ""
         """The new public key while connections are being replaced, otherwise empty. Afterwards, beacons announce the
         key."""
