@@ -59,7 +59,7 @@ from zyre.engine.transport.sender_info import need_screening, screen
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
-from zyre.roster import Roster
+from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
 
 if TYPE_CHECKING:
@@ -130,7 +130,7 @@ class NodeHost(Host):
         self._changes: NetworkChanges | None = None
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
-            protection.attach(self._report_soon, self._accepted_peers)
+            protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
         self._kept_identity = kept_identity
@@ -633,11 +633,9 @@ class NodeHost(Host):
         with self._lock:
             return self._driver.roster
 
-    def _accepted_peers(self) -> Roster:
-        """The nodes that the access rules have accepted, including those that have not entered yet."""
+    def _waiting_peers(self) -> list[Peer]:
         with self._lock:
-            peers = (*self._driver.roster.nodes, *self.machine.handshake.translated.waiting_peers())
-        return Roster({peer.uuid: peer for peer in peers})
+            return self.machine.handshake.translated.waiting_peers()
 
     def ask(self, question: Callable[[NodeMachine], T]) -> T:
         with self.sending.in_order():

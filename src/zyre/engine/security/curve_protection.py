@@ -90,15 +90,18 @@ class Protection(ABC):
         self._handshake_limiter = HandshakeLimiter(Limits().handshakes)
         self._report: Callable[[Report], object] = lambda report: None
         self._roster: Callable[[], Roster] = lambda: Roster({})
+        self._waiting: Callable[[], list[Peer]] = list
 
-    def attach(self, report: Callable[[Report], object], roster: Callable[[], Roster]) -> None:
+    def attach(
+        self, report: Callable[[Report], object], roster: Callable[[], Roster], waiting: Callable[[], list[Peer]] = list
+    ) -> None:
         """Connect this object to its node.
 
         ``report`` takes reports about refused peers and changed permissions. It may be called in any thread, and must
-        not block. ``roster`` returns the present peers.
+        not block. ``roster`` returns the present peers, and ``waiting`` accepted ones that have not entered yet.
         """
         self._report = report
-        self._roster = roster
+        self._roster, self._waiting = roster, waiting
 
     @property
     def members_are_equal(self) -> bool:
@@ -212,7 +215,7 @@ class Protection(ABC):
 
     def judge_again(self) -> None:
         """Check all present peers again, because the rules have changed, and report their permissions to the node."""
-        for peer in self._roster():
+        for peer in (*self._waiting(), *self._roster()):
             address = Endpoint.parse(peer.address).host
             standing = self.standing(address, self.key_of(peer))
             self._report(PeerJudged(peer.uuid, standing.refused, standing.groups))

@@ -177,7 +177,7 @@ class SecretProtection(Protection):
         """Return the present peers, each with the public key by which it last proved that it knows a secret of the
         cluster. Peers in this process (inproc) are left out, because connections to them have no keys.
         """
-        connected = (peer for peer in self._roster() if peer.link != "on demand")
+        connected = (peer for peer in (*self._waiting(), *self._roster()) if peer.link != "on demand")
         shown = ((peer, self._greeted_with.get(identity_frame(peer.uuid.octets))) for peer in connected)
         return [(peer, key) for peer, key in shown if key is not None]
 
