@@ -225,3 +225,10 @@ def test_the_argument_overrides_the_variable_and_a_wrong_word_is_refused(monkeyp
         chosen_relay(None, NodeConfig())
     with pytest.raises(InvalidConfig, match="True, False or None"):
         chosen_relay("off", NodeConfig())
+
+
+def test_a_peer_that_corrects_the_address_in_its_held_hello_is_greeted_there(made):
+    """A node with a VPN may greet before it has learned its route."""
+    greet(made, 1, "192.168.7.2", source="10.9.0.3")
+    peer = greet(made, 1, "10.9.0.3")
+    assert made.machine.roster[peer.id].address == peer.endpoint

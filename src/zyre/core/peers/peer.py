@@ -290,13 +290,13 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         return other_port or (self.is_presumed and endpoint != self.endpoint)
 
     def is_misplaced(self, endpoint: Endpoint, source: str) -> bool:
-        """Whether gossip or another peer has named a wrong endpoint for a peer that has not answered, and ``endpoint``
-        is the right one. That is certain if the peer's HELLO names ``endpoint`` and comes from its address
+        """Whether gossip, another peer or a held HELLO has named a wrong endpoint for a peer that has not answered, and
+        ``endpoint`` is the right one. That is certain if the peer's HELLO names ``endpoint`` and comes from its address
         (``source``), so that no port mapping is involved.
 
         A host name, which libzyre publishes by gossip, does not count as wrong if this node can resolve it. This node
         may already have sent HELLO there, and a second HELLO would look like a restart."""
-        is_hearsay = self.state is PENDING and self.found_by in ("gossip", "introduced")
+        is_hearsay = self.state is PENDING and (self.found_by in ("gossip", "introduced") or self.held is not None)
         is_hearsay = is_hearsay and (self.blocked or is_address(self.endpoint.host))
         return is_hearsay and endpoint != self.endpoint and endpoint.host == source
 
