@@ -18,6 +18,7 @@ from zyre.bridge.tls import TlsStream
 from zyre.bridge.wire import LONGEST, is_part, pack
 from zyre.engine.network.dns_lookup import is_address, resolve_beside
 from zyre.errors import AddressInUse, DecodeError, ZyreError
+from zyre.support.system.socket_options import tune
 
 __all__ = [
     "Connection", "Preface", "dial", "dial_to_pair", "listening_socket", "read_preface", "refusal_of", "welcome",
@@ -314,9 +315,7 @@ async def _secure(connected: socket.socket, context: ssl.SSLContext, *, is_serve
 
 
 def _tune(connected: socket.socket) -> None:
-    connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    if (low_water := getattr(socket, "TCP_NOTSENT_LOWAT", None)) is not None:
-        connected.setsockopt(socket.IPPROTO_TCP, low_water, _BUFFER)
+    tune(connected, TCP_NODELAY=1, TCP_NOTSENT_LOWAT=_BUFFER)
 
 
 def refusal_of(error: Exception, host: str, port: int, keys: BridgeKeys) -> str:

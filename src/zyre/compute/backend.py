@@ -10,7 +10,6 @@ connection itself is one of Dask's own, with TCP or TLS.
 from __future__ import annotations
 
 import asyncio
-import socket
 import time
 from typing import Any, Final
 
@@ -25,6 +24,7 @@ from zyre.compute.announcements import Place, Scheduler, Versions
 from zyre.compute.find_scheduler import Access, Finder
 from zyre.compute.joblib_errors import raise_errors_in_joblib
 from zyre.compute.own_modules import send_own_modules
+from zyre.support.system.socket_options import tune
 
 __all__ = ["ZyreBackend"]
 
@@ -96,8 +96,7 @@ def _notice_silence(comm: Any) -> None:
     also regard the scheduler's node as gone, so a new scheduler can take over. Dask's own timeout is 30 seconds. Only
     Linux has the necessary option.
     """
-    if hasattr(socket, "TCP_USER_TIMEOUT"):
-        comm.stream.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _SILENCE)
+    tune(comm.stream.socket, TCP_USER_TIMEOUT=_SILENCE)
 
 
 def _check_versions(scheduler: Scheduler) -> None:

@@ -46,6 +46,7 @@ from zyre.engine.direct.streams import (
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.wire import SERVICE, Message, decode, encode
+from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames
 
@@ -95,7 +96,7 @@ class _Channel:
         self._reader: Reader = self._stream
         self.is_own_user = is_own_user(connected)
         if IS_LINUX and not is_unix(connected):
-            connected.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, _BULK)
+            tune(connected, SO_PRIORITY=_BULK)
 
     def use(self, keys: Keys | None) -> None:
         """Encrypt from now on, if the handshake has ended with keys."""

@@ -16,6 +16,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -215,7 +216,8 @@ class Station:
             if not address:
                 self._join_groups(receiver, own)
             elif sys.platform == "linux":
-                receiver.setsockopt(socket.IPPROTO_IP, _IP_RECVTTL, 1)
+                with suppress(OSError):  # then the number of routers stays unknown
+                    receiver.setsockopt(socket.IPPROTO_IP, _IP_RECVTTL, 1)
         return opened + self._open_ipv6_sockets()
 
     def _open_ipv6_sockets(self) -> list[socket.socket]:

@@ -18,6 +18,7 @@ from zyre.engine.direct.streams import keep_alive
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
+from zyre.support.system.socket_options import tune
 
 __all__ = ["OPENING", "SocketLoop", "Tasks"]
 
@@ -120,9 +121,8 @@ class SocketLoop:
         return data
 
     def _prepare(self, connection: socket.socket) -> socket.socket:
-        with suppress(OSError):  # a connection that has ended already fails at its first use
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            keep_alive(connection)
+        tune(connection, TCP_NODELAY=1)
+        keep_alive(connection)
         return self.adopt(connection)
 
     def take_over(self, connection: socket.socket) -> socket.socket:

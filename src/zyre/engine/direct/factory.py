@@ -14,6 +14,7 @@ from zyre.engine.direct.handshakes import Keys
 from zyre.engine.direct.message_reader import MessageReader
 from zyre.engine.direct.records import BURST, RecordReader, RecordWriter
 from zyre.engine.direct.streams import Stream, is_unix, keep_alive, stream_of
+from zyre.support.system.socket_options import tune
 
 __all__ = ["new_connection"]
 
@@ -52,7 +53,7 @@ def new_connection(
 
 def _prepare(connected: socket.socket) -> Stream:
     if is_unix(connected):
-        connected.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _UNIX_BUFFER)
+        tune(connected, SO_SNDBUF=_UNIX_BUFFER)
     else:
         keep_alive(connected)
     return stream_of(connected, PUSH_TIMEOUT, _READ_TIMEOUT)

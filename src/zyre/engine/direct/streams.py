@@ -22,6 +22,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.transport.probing import socket_for
 from zyre.engine.transport.tcp_options import set_retry_delay
+from zyre.support.system.socket_options import probe_when_idle, tune
 
 __all__ = [
     "IS_LINUX", "NOW", "WHOLE", "Buffer", "Reader", "Stream", "Writer", "is_own_user", "is_unix", "keep_alive",
@@ -40,8 +41,7 @@ WHOLE: Final = int(socket.MSG_WAITALL)
 
 _BACKLOG: Final = 64
 #: TCP keepalive, as for the ZeroMQ inbox: seconds between probes, and the number of lost probes that ends a connection.
-#: macOS has another name for the first option.
-_KEEPALIVE: Final = {"TCP_KEEPIDLE": 10, "TCP_KEEPALIVE": 10, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
+_KEEPALIVE: Final = {"idle": 10, "interval": 10, "probes": 3}
 #: Linux's ``struct timeval``: seconds and microseconds; and its ``struct ucred``: process, user and group.
 _TIMEVAL: Final = struct.Struct("ll")
 _CREDENTIALS: Final = struct.Struct("iII")
@@ -75,7 +75,7 @@ class Stream(Writer, Reader, Protocol):
 def stream_of(connected: socket.socket, send_timeout: float, read_timeout: float) -> Stream:
     """Prepare a connected socket. Calls without the flag NOW then wait for at most these numbers of seconds."""
     if not is_unix(connected):
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        tune(connected, TCP_NODELAY=1)
     connected.setblocking(IS_LINUX)
     if not IS_LINUX:
         return _PortableStream(connected, send_timeout, read_timeout)
@@ -150,10 +150,7 @@ def _join_small(pieces: Iterable[Buffer]) -> Iterable[Buffer]:
 
 def keep_alive(connected: socket.socket) -> None:
     """Let the system notice a dead TCP connection, and continue soon after an interruption of the network."""
-    connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in _KEEPALIVE.items():
-        with suppress(AttributeError, OSError):  # not every system has each option
-            connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    probe_when_idle(connected, **_KEEPALIVE)
     if IS_LINUX:
         set_retry_delay(connected)
 

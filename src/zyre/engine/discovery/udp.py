@@ -15,6 +15,7 @@ from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
 from zyre.engine.network.packet_filter import accept_beacons_only, dropped_by_kernel
 from zyre.errors import AddressInUse, NetworkError
+from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import MAX_SIZE
 
 __all__ = ["UdpSockets", "is_dead", "close_udp", "open_receiver", "open_udp"]
@@ -133,9 +134,7 @@ def open_udp(family: int) -> socket.socket:
     """Open a UDP socket that can share its port with other sockets on this computer."""
     udp = socket.socket(family, socket.SOCK_DGRAM)
     udp.setblocking(False)
-    udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    if hasattr(socket, "SO_REUSEPORT"):  # libzyre and BSD need this option, too
-        udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    share_port(udp)
     if family == socket.AF_INET6:
         udp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
     else:

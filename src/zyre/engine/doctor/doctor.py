@@ -22,6 +22,7 @@ from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
+from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import decode_beacon
 from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope
@@ -211,9 +212,7 @@ def _udp_socket() -> socket.socket:
     udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.setblocking(False)
     udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-    udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    if hasattr(socket, "SO_REUSEPORT"):
-        udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    share_port(udp)
     return udp
 
 

@@ -29,6 +29,7 @@ from zyre.security.credential import NAME, SIGNING_KEY, credential_of
 from zyre.security.invitation_codes import read_code
 from zyre.security.keys import decode_key
 from zyre.security.revocation import NONE_REVOKED, Revocations
+from zyre.support.system.socket_options import share_port
 
 __all__ = ["enroll", "find_invitation"]
 
@@ -44,9 +45,7 @@ async def find_invitation(number: int, discovery_port: int, timeout: float) -> t
     """
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as receiver:
         receiver.setblocking(False)
-        receiver.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if hasattr(socket, "SO_REUSEPORT"):
-            receiver.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        share_port(receiver)
         try:
             receiver.bind(("", discovery_port))
         except OSError:

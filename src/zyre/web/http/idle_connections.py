@@ -12,6 +12,8 @@ from typing import Any, Final
 
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
+from zyre.support.system.socket_options import probe_when_idle
+
 __all__ = ["BACKLOG", "PageConnection", "detect_dead_peers", "report_loop_error"]
 
 #: Connections that are accepted at once. With more, the server could run out of descriptors before it closes old ones.
@@ -24,7 +26,7 @@ _SHARE: Final = 0.75
 _MOST: Final = 10_000
 #: Seconds until a connection without data is checked, seconds between two checks, and their number. A phone that has
 #: left the Wi-Fi during an upload does not answer them.
-_KEEP_ALIVE: Final = {"TCP_KEEPIDLE": 60, "TCP_KEEPINTVL": 15, "TCP_KEEPCNT": 4}
+_KEEP_ALIVE: Final = {"idle": 60, "interval": 15, "probes": 4}
 #: Seconds between two lines of the log about the same problem.
 _QUIET: Final = 60.0
 
@@ -79,10 +81,7 @@ def _most_connections() -> float:
 
 def detect_dead_peers(listener: socket.socket) -> None:
     """Let the system close the connections of phones that are gone. Accepted connections inherit these options."""
-    listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in _KEEP_ALIVE.items():
-        if hasattr(socket, name):
-            listener.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    probe_when_idle(listener, **_KEEP_ALIVE)
 
 
 def report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

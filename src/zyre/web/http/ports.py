@@ -9,6 +9,7 @@ import sys
 from typing import Final
 
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError
+from zyre.support.system.socket_options import tune
 from zyre.web.http.idle_connections import detect_dead_peers
 
 __all__ = ["listen"]
@@ -28,7 +29,7 @@ def listen(address: str, port: int | None, preferred: int = 0, interface: str = 
         listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, proto=socket.IPPROTO_TCP)
         try:
             if os.name != "nt":  # on Windows, this would share the port with another program
-                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                tune(listener, SO_REUSEADDR=1)
             detect_dead_peers(listener)
             if address == "::":  # accept IPv4, too, also where the system does not do so by default
                 listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)

@@ -137,9 +137,10 @@ class Responders:
 def _confine(reader: socket.socket, interface: Interface) -> None:
     """Let a socket hear only the questions of one network. Other systems than Linux do so by themselves."""
     if sys.platform == "linux":
-        reader.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)
+        with suppress(OSError):  # emulators lack it
+            reader.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)
         # That option alone is not enough among sockets that share a port. Before Linux 5.7, only root may do this.
-        with suppress(PermissionError):
+        with suppress(OSError):
             reader.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, os.fsencode(interface.name.partition(":")[0]))
 
 

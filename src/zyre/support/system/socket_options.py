@@ -1,0 +1,31 @@
+"""Socket options without which a socket still works.
+
+Python may know an option that the system refuses: old versions of Windows, Wine, emulators and sandboxes lack some, and
+macOS refuses all of them on a connection that has just been reset.
+"""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+
+__all__ = ["probe_when_idle", "share_port", "tune"]
+
+
+def tune(tuned: socket.socket, **options: int) -> None:
+    """Set each option that this system has and accepts. The names are ``SO_...`` and ``TCP_...`` of ``socket``."""
+    for name, value in options.items():
+        if (option := getattr(socket, name, None)) is not None:
+            with suppress(OSError):
+                tuned.setsockopt(socket.IPPROTO_TCP if name.startswith("TCP_") else socket.SOL_SOCKET, option, value)
+
+
+def probe_when_idle(tcp: socket.socket, idle: int, interval: int, probes: int) -> None:
+    """Let the system probe a connection after ``idle`` seconds, and close it after ``probes`` without an answer."""
+    # TCP_KEEPALIVE is the name of TCP_KEEPIDLE on macOS.
+    tune(tcp, SO_KEEPALIVE=1, TCP_KEEPIDLE=idle, TCP_KEEPALIVE=idle, TCP_KEEPINTVL=interval, TCP_KEEPCNT=probes)
+
+
+def share_port(udp: socket.socket) -> None:
+    """Let other sockets of this computer receive at the same UDP port. libzyre and BSD need both options."""
+    tune(udp, SO_REUSEADDR=1, SO_REUSEPORT=1)
