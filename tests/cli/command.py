@@ -55,7 +55,7 @@ class Command:
     def _read(self):
         assert self.process.stdout is not None
         for line in self.process.stdout:
-            self._queue.put(line.decode().rstrip("\n"))
+            self._queue.put(line.decode().replace(os.linesep, "\n").rstrip("\n"))
         self._queue.put(None)
 
     def _feed(self, data):
@@ -91,7 +91,7 @@ class Command:
             raise AssertionError(f"does not end: {self.process.stderr.read().decode()}") from None
         for thread in self._threads:
             thread.join(PATIENCE)
-        error = "" if self.process.stderr.closed else self.process.stderr.read().decode()
+        error = "" if self.process.stderr.closed else self.process.stderr.read().decode().replace(os.linesep, "\n")
         while not self._queue.empty():
             if (line := self._queue.get()) is not None:
                 self.lines.append(line)

@@ -133,7 +133,7 @@ def main() -> None:
     sys.unraisablehook = _repeat_signal
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:  # replace the handler that ``zyre_command`` has set
         signal.signal(signal.SIGINT, signal.default_int_handler)
-    for name in ("SIGTERM", "SIGHUP"):  # Windows has no SIGHUP
+    for name in ("SIGTERM", "SIGHUP", "SIGBREAK"):  # Windows has Ctrl-Break in place of SIGHUP
         number = getattr(signal, name, None)
         if number is not None and signal.getsignal(number) is not signal.SIG_IGN:  # nohup ignores SIGHUP
             signal.signal(number, lambda number, frame: sys.exit(ExitCode.TERMINATED))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 from collections.abc import Mapping
 from typing import Final
 
@@ -58,6 +59,8 @@ def environment_with(texts: Mapping[str, str | None], nul: str = "\ufffd") -> di
     if its text is None or too long.
     """
     environment = dict(os.environ)
+    if sys.platform == "win32":  # a Python program would read its input in the code page of the computer
+        environment.setdefault("PYTHONIOENCODING", "utf-8")
     for name, text in texts.items():
         environment.pop(_PREFIX + name, None)
         if text is not None and len(value := text.replace("\0", nul).encode("utf-8", "replace")) <= _LONGEST:

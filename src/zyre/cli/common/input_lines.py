@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Final, cast
 
 from zyre.cli.common.terminal import warn
+from zyre.cli.common.windows_streams import has_input
 
 __all__ = ["input_lines", "input_lines_and_pauses"]
 
@@ -83,18 +84,15 @@ def input_lines() -> Iterator[bytes]:
 
 def input_lines_and_pauses() -> Iterator[bytes | None]:
     """Like ``input_lines``, but also yield None whenever the next line has not arrived yet. The caller must then wait a
-    moment. Windows cannot check for input without blocking, so None is never yielded there."""
-    if os.name == "nt":
-        yield from input_lines()
-        return
+    moment."""
     _explain_terminal()
-    descriptor, splitter = sys.stdin.fileno(), _Splitter()
+    splitter, stream = _Splitter(), cast("io.BufferedReader", sys.stdin.buffer)
     data = b"?"
     while data:
-        if not select.select([descriptor], [], [], 0)[0]:
+        if not (has_input() if os.name == "nt" else select.select([stream], [], [], 0)[0]):
             yield None
             continue
-        data = os.read(descriptor, _PIECE)
+        data = stream.read1(_PIECE)  # leaves nothing in the buffer
         yield from splitter.feed(data)
 
 

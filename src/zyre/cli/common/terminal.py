@@ -12,6 +12,7 @@ from typing import IO, Any
 
 import click
 
+from zyre.cli.common.windows_streams import reopen_redirected_streams
 from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
 
@@ -50,6 +51,8 @@ def write_data(data: bytes) -> None:
 
 def guard_streams() -> None:
     """Guard the output of Python itself: uncaught exceptions, and the log lines of other packages."""
+    if sys.platform == "win32":
+        reopen_redirected_streams()
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):  # its encoding may lack characters of a peer's name
             stream.reconfigure(errors="backslashreplace")
