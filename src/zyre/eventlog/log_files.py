@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 from zyre.eventlog.reader_positions import Places
 from zyre.services.lived_time import SAVE_INTERVAL, LivedTime
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.support.disk.busy_files import is_busy, remove_file
 from zyre.support.disk.damage import report_damage, set_aside
 from zyre.support.disk.syncing import sync, sync_folder
 
@@ -130,9 +131,11 @@ class LogFiles(RecordFile):
         """Delete the files that have only records up to the position ``last``, which are not needed any more. A damaged
         file is renamed instead, because it may contain more than could be read."""
         while self._files and 0 <= self._files[0].last <= last:
+            if is_busy(self._files[0].path):  # for example during a backup: the next call tries again
+                return
             file = self._files.pop(0)
             if not file.is_damaged:
-                file.path.unlink(missing_ok=True)
+                remove_file(file.path)
                 continue
             with suppress(FileNotFoundError):
                 _log.warning("the damaged file %s was renamed to %s", file.path, set_aside(file.path).name)

@@ -12,6 +12,7 @@ from typing import Final
 from zyre.errors import UsageError
 from zyre.recording.reading import Reader
 from zyre.recording.records import VERSION, checked_line
+from zyre.support.disk.busy_files import is_busy, remove_file
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.event_json import Record
 
@@ -160,10 +161,11 @@ class RecordingFiles:
             self._file = file
         self.paths.append(path)
         self._made.append(path)
-        if self._keep is not None and len(self._made) > self._keep:
-            oldest = self._made.pop(0)
-            self.paths.remove(oldest)
-            oldest.unlink(missing_ok=True)
+        for old in self._made[: -self._keep] if self._keep else ():
+            if not is_busy(old):  # a file that is being read stays until the next one begins
+                self._made.remove(old)
+                self.paths.remove(old)
+                remove_file(old)
         self._write(self._begin())
         self._head = self._file.size
 

@@ -19,6 +19,7 @@ from typing import Final
 
 from zyre.errors import InvalidConfig, StoreError
 from zyre.services.record_file import APPEND, RecordFile, is_later_version
+from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_entries import Damage, packed, read_entries
 from zyre.support.disk.damage import keep_copy, report_damage, resembles
 from zyre.support.disk.syncing import create_private, sync, sync_folder
@@ -228,7 +229,7 @@ class ContentFile(RecordFile):
                     file.write(changes)
                     file.close()  # Windows cannot rename an open file
                     self._close_file()
-                    os.replace(fresh, self.path)
+                    replace_file(fresh, self.path)
                     self._continue(len(data) + len(changes), len(data))
                     self._has_lost = False
             sync_folder(os.path.dirname(self.path))

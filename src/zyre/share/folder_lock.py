@@ -78,3 +78,6 @@ class Claim:
             filelock.unlock(self._file)
             os.close(self._file)
             self._file = -1
+            if os.name == "nt":
+                with suppress(OSError):  # the next program has opened it already
+                    self._path.unlink()

@@ -31,6 +31,7 @@ from zyre.errors import DecodeError
 from zyre.files.partial import write_at
 from zyre.share.versions import Present, Record
 from zyre.share.wire import decode_record, encode_record
+from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
 from zyre.support.disk.syncing import replace_text
@@ -169,7 +170,7 @@ class Index:
                 self._lines += 1
             file.flush()
             os.fsync(file.fileno())
-        fresh.replace(self.path)
+        replace_file(fresh, self.path)
 
     def append(self, entries: Iterable[Entry], files: int) -> bool:
         """Append the new state of some shared files to the index. Returns whether ``rewrite`` should be called, because

@@ -43,6 +43,7 @@ from zyre.core.profile import NodeProfile
 from zyre.engine.clock import now
 from zyre.errors import InvalidConfig
 from zyre.events import Event
+from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.damage import give_up, resembles
 
 __all__ = ["JOURNAL_LIMIT", "Recorder"]
@@ -191,9 +192,9 @@ class Recorder:
             release = "(unknown version)"
         if os.path.exists(self.path):
             if os.path.getsize(self.path) > len(VERSION_LINE):
-                os.replace(self.path, f"{self.path}.1")
+                replace_file(self.path, f"{self.path}.1")
             else:  # an empty journal, for example from a full disk, must not replace a useful one
-                os.remove(self.path)
+                remove_file(self.path)
         self._file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | _BINARY, 0o600)
         self._written = os.write(self._file, VERSION_LINE)
         about = encode_profile(
@@ -228,7 +229,7 @@ class Recorder:
             self._drop_file()
             with contextlib.suppress(OSError):  # restore the former file, because the new one has no state
                 if os.path.samestat(own, os.stat(f"{self.path}.1")):
-                    os.replace(f"{self.path}.1", self.path)
+                    replace_file(f"{self.path}.1", self.path)
             raise
 
     def _flush(self) -> None:

@@ -22,6 +22,7 @@ from zyre.engine.storage.sqlite_rows import MARK_BYTES, PAGE, Damaged, is_damage
 from zyre.engine.storage.sqlite_salvage import Salvage
 from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.errors import StoreError
+from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.damage import damage_error, keep_copy, report_damage, set_aside
 from zyre.support.disk.syncing import create_private, sync_folder
 
@@ -86,7 +87,7 @@ class SqliteFile(SealedTables):
         self.connection.close()
         self._tally.close()
         if log is not None:
-            log.replace(self._log)
+            replace_file(log, self._log)
             log.unlink(missing_ok=True)  # both names are still there if they were links to one file
 
     def _keep_log(self) -> Path | None:
@@ -249,12 +250,12 @@ class SqliteFile(SealedTables):
         kept, log = None, self._keep_log()
         with suppress(OSError):  # no room, or an unreadable sector: the file itself is kept instead
             kept = keep_copy(self._path)
-        self._beside("repair").replace(self._beside("repaired"))
+        replace_file(self._beside("repair"), self._beside("repaired"))
         self._sync_folder()
         self.connection.close()
         kept = kept or set_aside(self._path)
         if log is not None:
-            log.replace(f"{kept}-wal")
+            replace_file(log, f"{kept}-wal")
             why = why if self._log.name in str(why) else f"{why}, here or in {self._log.name}"
         remedy = "Check the disk" if loss is None else self.format.remedy
         report_damage(self._name, why, loss=loss or "nothing is lost", remedy=remedy, kept=kept)
@@ -285,9 +286,9 @@ class SqliteFile(SealedTables):
     def _install_repaired(self) -> None:
         if self._beside("repaired").exists():
             self._tally.remove()
-            self._log.unlink(missing_ok=True)
+            remove_file(self._log)
             self._sync_folder()
-            self._beside("repaired").replace(self._path)
+            replace_file(self._beside("repaired"), self._path)
             self._sync_folder()
 
     def _sync_folder(self) -> None:

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import InvalidConfig, InvalidKey, StoreError
+from zyre.support.disk.busy_files import rename_file
 from zyre.support.disk.syncing import create_private, make_private, sync, write_file
 
 __all__ = [
@@ -99,7 +100,8 @@ def salvage(path: Path, why: object, content: str, *, loss: str, remedy: str) ->
 def set_aside(path: Path) -> Path:
     """Rename a damaged file, so that nothing replaces or deletes it, and return its new path. Raises OSError."""
     make_private(path)
-    return path.rename(_unused_name(path))
+    rename_file(path, kept := _unused_name(path))
+    return kept
 
 
 def keep_copy(path: Path, *, link: bool = False) -> Path:

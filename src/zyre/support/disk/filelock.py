@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
 
@@ -15,8 +16,11 @@ if sys.platform == "win32":  # pragma: no cover  (tests/support/windows.py)
         os.lseek(descriptor, 0, os.SEEK_SET)
         try:
             msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
-        except PermissionError as error:
-            raise BlockingIOError(error.errno, error.strerror) from None
+        except OSError as error:
+            if error.errno in (errno.EBADF, errno.EINVAL):
+                raise
+            # Windows gives EACCES for a refused lock, and Wine sets no number.
+            raise BlockingIOError(errno.EAGAIN, "the file is locked") from None
 
     def unlock(descriptor: int) -> None:
         os.lseek(descriptor, 0, os.SEEK_SET)

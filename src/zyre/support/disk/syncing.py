@@ -8,6 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.busy_files import remove_file, replace_file
+
 __all__ = ["create_private", "make_private", "publish", "replace_text", "sync", "sync_folder", "write_file"]
 
 _CREATE: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
@@ -51,21 +53,21 @@ def write_file(
     """
     draft = draft or path.with_name(f".{path.name[:40]}.{os.urandom(4).hex()}")
     try:
-        draft.unlink(missing_ok=True)
+        remove_file(draft)
         with open(create_private(draft) if private else os.open(draft, _CREATE, 0o666), "wb") as file:
             _inherit(file.fileno(), path, with_mode=not private)
             file.write(content.encode() if isinstance(content, str) else content)
             file.flush()
             sync(file.fileno())
         if replace:
-            os.replace(draft, path)
+            replace_file(draft, path)
         else:
             publish(draft, path)
     except OSError as error:  # name the file that the caller knows, not the temporary one
         raise OSError(error.errno, error.strerror or str(error), os.fspath(path)) from None
     finally:
         with suppress(OSError):
-            draft.unlink()
+            remove_file(draft)
     with suppress(OSError):  # some network drives cannot sync folders
         sync_folder(path.parent)
 
@@ -86,7 +88,7 @@ def publish(draft: Path, path: Path) -> None:
         os.link(draft, path)
     except OSError:  # a drive without links, unless the next line fails as well
         os.close(create_private(path))
-        os.replace(draft, path)
+        replace_file(draft, path)
 
 
 def replace_text(path: Path, text: str) -> None:

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.folders.names import is_litter, is_system_file
 
 __all__ = ["remove_emptied", "remove_if_empty"]
@@ -43,7 +44,7 @@ def remove_if_empty(folder: Path, deleted: Collection[Path] = (), keeps: Callabl
                     return False
                 litter.append(path)
         for path in litter:
-            path.unlink()
+            remove_file(path)
         folder.rmdir()
     return not os.path.lexists(folder)
 
