@@ -16,6 +16,7 @@ from zyre.metrics.port import LOOPBACK, SharedPort
 from zyre.node.base import BaseNode
 from zyre.support.closing import Closing
 from zyre.support.inherited import close_inherited
+from zyre.support.system.server_loop import run_server
 
 __all__ = ["PORT", "Metrics", "serve"]
 
@@ -132,7 +133,7 @@ class Metrics(Closing):
     # -- the thread --------------------------------------------------------------------------------------------------
 
     def _work(self) -> None:
-        asyncio.run(self._main())
+        run_server(self._main())
 
     async def _main(self) -> None:
         self._loop = asyncio.get_running_loop()

@@ -30,6 +30,7 @@ from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME
 from zyre.security.invitation_codes import read_code
 from zyre.support.plain_text import safe_join
+from zyre.support.system.server_loop import run_server
 
 __all__ = ["enroll", "invite"]
 
@@ -65,7 +66,7 @@ def invite(
         check_member_name(name)
     choose_interfaces(interface)  # refuses a misspelt name
     invitation = Invitation(authority, name=name, days=days, renew=renew, metadata=permissions(groups))
-    certificate = asyncio.run(_invite(invitation, interface, port, timeout, output))
+    certificate = run_server(_invite(invitation, interface, port, timeout, output))
     member = certificate.metadata[NAME]
     output.result(
         "enrolled",

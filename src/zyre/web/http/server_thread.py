@@ -15,6 +15,7 @@ from starlette.types import ASGIApp
 
 from zyre.errors import NetworkError
 from zyre.support.log_shield import escape_record
+from zyre.support.system.server_loop import run_server
 from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
@@ -74,7 +75,7 @@ class ServerThread(uvicorn.Server):
         self._is_ready = threading.Event()
         self._begin, self._farewell, self._tick = begin, farewell, tick
         self._certificate = None if tls is None else CertificateWatch(*tls)
-        self._thread = threading.Thread(target=lambda: asyncio.run(self.serve([listener])), name=_THREAD, daemon=True)
+        self._thread = threading.Thread(target=lambda: run_server(self.serve([listener])), name=_THREAD, daemon=True)
         self._thread.start()
         if not self._is_ready.wait(_PATIENCE):
             raise NetworkError("the web server did not start")

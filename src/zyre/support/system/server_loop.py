@@ -1,0 +1,78 @@
+"""The event loop for servers. On Windows, asyncio's own loop does not survive clients that reset their connection.
+
+After a reset during ``accept``, it closes the listening socket for good. After a later one, it logs a traceback and
+leaves the connection open. The selector loop is no way out, because it takes only 512 sockets there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import sys
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any, Final, TypeVar
+
+from zyre.support.system.socket_options import tune
+
+__all__ = ["run_server"]
+
+_Result = TypeVar("_Result")
+
+#: Errors of Windows for a client that is gone: ERROR_NETNAME_DELETED, ERROR_CONNECTION_ABORTED, WSAENOTCONN.
+_CLIENT_IS_GONE: Final = (64, 1236, 10057)
+
+
+def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:
+    """Like ``asyncio.run``."""
+    with asyncio.Runner(loop_factory=_new_loop) as runner:
+        return runner.run(main)
+
+
+class _Accepted(socket.socket):
+    def shutdown(self, how: int) -> None:
+        with suppress(OSError):  # it was reset
+            super().shutdown(how)
+
+
+def _is_reset(error: object) -> bool:
+    return isinstance(error, ConnectionError) or getattr(error, "winerror", None) in _CLIENT_IS_GONE
+
+
+async def _next_client(accept: Callable[[], Awaitable[tuple[socket.socket, Any]]]) -> tuple[socket.socket, Any]:
+    while True:
+        try:
+            connection, address = await accept()
+        except OSError as error:
+            if not _is_reset(error):
+                raise
+        else:
+            tune(connection, TCP_NODELAY=1)  # asyncio does so only on other systems
+            return connection, address
+
+
+_new_loop: Callable[[], asyncio.AbstractEventLoop] | None = None
+
+if sys.platform == "win32" and os.name == "nt":  # pragma: no cover  (tests/systems/wine)
+
+    class _Proactor(asyncio.IocpProactor):
+        def accept(self, listener: socket.socket) -> asyncio.Future[Any]:
+            accept = super().accept
+            return asyncio.ensure_future(_next_client(lambda: accept(listener)))
+
+        def _get_accept_socket(self, family: int) -> socket.socket:
+            connection = _Accepted(family)
+            connection.setblocking(False)
+            return connection
+
+    class _Loop(asyncio.ProactorEventLoop):
+        def __init__(self) -> None:
+            super().__init__(_Proactor())
+
+        def call_exception_handler(self, context: dict[str, Any]) -> None:
+            # asyncio waits for each client in a second task, too, and never reads the error of that task.
+            if not (_is_reset(context.get("exception")) and "accept_coro" in repr(context.get("future"))):
+                super().call_exception_handler(context)
+
+    _new_loop = _Loop
