@@ -27,7 +27,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, Final
 
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
@@ -290,6 +290,7 @@ class _Writer:
         self._path = path
         self.lock: asyncio.Lock = asyncio.Lock() if earlier is None else earlier.lock
         self._is_current = True
+        self._have = 0
         if earlier is not None:
             earlier._is_current = False
 
@@ -297,26 +298,30 @@ class _Writer:
         """Wait until the writer of the former connection has stopped, and return the size of the incomplete upload."""
         async with self.lock:
             self._path.touch()
-            return self._path.stat().st_size
+            self._have = self._path.stat().st_size
+            return self._have
 
     async def write(self, pieces: AsyncIterator[bytes], size: int) -> int:
         """Append received data until the file has ``size`` bytes, or until the connection breaks. Returns the size of
         the file."""
-        with self._path.open("ab") as file:
-            batch = bytearray()
-            try:
-                async for piece in pieces:
-                    batch += piece
-                    if len(batch) >= _BATCH:
-                        await self._append(file, batch, size)
-            except ClientDisconnect:
-                pass
-            await self._append(file, batch, size)
-            return file.tell()
+        batch = bytearray()
+        with suppress(ClientDisconnect):
+            async for piece in pieces:
+                batch += piece
+                if len(batch) >= _BATCH:
+                    await self._append(batch, size)
+        await self._append(batch, size)
+        return self._have
 
-    async def _append(self, file: BinaryIO, batch: bytearray, size: int) -> None:
+    async def _append(self, batch: bytearray, size: int) -> None:
         async with self.lock:
             if self._is_current and batch:
-                await asyncio.to_thread(file.write, batch[: max(0, size - file.tell())])
-                await asyncio.to_thread(file.flush)
+                await asyncio.to_thread(self._store, batch, size)
             batch.clear()
+
+    def _store(self, batch: bytearray, size: int) -> None:
+        """The file is open only during this call. On Windows, a broken connection that kept it open would prevent the
+        next connection from completing the upload."""
+        with self._path.open("r+b") as file:
+            file.write(batch[: max(0, size - file.seek(0, os.SEEK_END))])
+            self._have = file.tell()

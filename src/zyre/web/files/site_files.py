@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import re
+import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
@@ -27,14 +29,29 @@ from zyre.web.files.shared_listing import LINE_BREAK, PRIVATE, is_among
 from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import content_type
 
-__all__ = ["SiteFiles"]
+__all__ = ["LocalFiles", "SiteFiles"]
 
+#: Characters that no name of a file has on Windows.
+_NOT_ON_WINDOWS: Final = re.compile(r'[:*?"<>|\x00-\x1f]')
 _CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
 
 _log = logging.getLogger("zyre")
 
 
-class SiteFiles(StaticFiles):
+class LocalFiles(StaticFiles):
+    """Serves files, and never asks Windows for a path that means a drive, a computer or a hidden stream of a file."""
+
+    def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
+        """Return the real path of a file and its properties, or no properties if there is no such file."""
+        if sys.platform == "win32" and (path.startswith(("/", "\\")) or _NOT_ON_WINDOWS.search(path)):
+            return "", None
+        try:
+            return super().lookup_path(path)
+        except ValueError:  # a device such as NUL, or a link to another drive
+            return "", None
+
+
+class SiteFiles(LocalFiles):
     """The files of one folder. ``uploads`` is the folder that pages share, if any. Only guests can read it, also if it
     lies within the served folder."""
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from pathlib import Path
 
 from starlette.responses import Response
-from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
+from zyre.web.files.site_files import LocalFiles
 from zyre.web.http.media_types import media_type
 from zyre.web.site.fallback_page import LASTING
 
 __all__ = ["KeptPage"]
 
 
-class KeptPage(StaticFiles):
+class KeptPage(LocalFiles):
     """The page's own files and the shared ones. Browsers use their copies without asking the computer."""
 
     def __init__(self) -> None:
