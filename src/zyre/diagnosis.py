@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from shlex import quote
 from typing import Final, Literal, NamedTuple, TypeAlias, get_args
 
 from zyre.refusals import EXPLANATIONS, RefusalCode
 from zyre.support.plain_text import safe
+from zyre.support.system.command_lines import quote
 
 __all__ = ["COMPLAINTS", "Complaint", "Diagnosis", "Finding", "Severity", "worst_first"]
 

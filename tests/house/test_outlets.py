@@ -64,9 +64,17 @@ RULES = {
         ("web.site.wifi", "compute.child_processes"),  # own settings
     ),
     "start programs without a shell": Rule(
-        r"shell=True|os\.(system|popen)\(|subprocess_shell",
+        r"shell=(?!False)|os\.(system|popen)\(|subprocess_shell",
         "os.system(name)",
-        ("web.pages.door.command",),  # the host's own command, unchanged
+        ("support.system.processes",),  # the host's own command, unchanged
+    ),
+    "use support.system.command_lines, which knows the shells of Windows": Rule(
+        r"import shlex|from shlex", "import shlex", ("support.system.command_lines",)
+    ),
+    "add creationflags=WITHOUT_CTRL_C for Windows": Rule(
+        r"start_new_session=True(?!.*\s*creationflags)",
+        "Popen(command, start_new_session=True)",
+        ("web.pages.door.command", "web.pages.door.network"),  # a UserProgram; only on Linux
     ),
 }
 

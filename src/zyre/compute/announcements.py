@@ -8,7 +8,6 @@ import sys
 import time
 from collections.abc import Iterable
 from importlib.metadata import PackageNotFoundError, version
-from shlex import quote
 from typing import Final, NamedTuple
 
 from zyre.config import DISCOVERY_PORT
@@ -17,6 +16,7 @@ from zyre.errors import InvalidConfig, InvalidEndpoint
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.installation import how_to_install
+from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_cluster
 
 __all__ = [

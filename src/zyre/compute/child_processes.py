@@ -12,6 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from zyre.support.system.processes import WITHOUT_CTRL_C
+
 __all__ = ["Child"]
 
 
@@ -31,6 +33,7 @@ class Child:
             cwd=folder,
             env=_environment(folder),
             start_new_session=True,  # Ctrl-C in the terminal is for `zyre dask`, which then ends its processes in order
+            creationflags=WITHOUT_CTRL_C,
         )
         threading.Thread(target=self._read, name=f"zyre dask {role}", daemon=True).start()
 

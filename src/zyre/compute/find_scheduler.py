@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import socket
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -12,6 +11,7 @@ import zyre
 from zyre.compute.announcements import GROUP, Place, Scheduler, choose, schedulers
 from zyre.compute.authority import KEY_SIZE, Authority, secrets_given
 from zyre.config import DISCOVERY_PORT
+from zyre.support.system.command_lines import quote
 
 __all__ = ["KEY_SERVICE", "Access", "Finder"]
 
@@ -110,7 +110,7 @@ class Finder:
             return f"a node at {self._refused.address} was refused: {self._refused.explanation}"
         place, command = self._access.place, "zyre dask"
         if place.cluster:
-            command += f" --cluster {shlex.quote(place.cluster)}"
+            command += f" --cluster {quote(place.cluster)}"
         if place.port != DISCOVERY_PORT:
             command += f" --port {place.port}"
         if self._node.public_key:

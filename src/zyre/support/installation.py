@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
 import sys
 from pathlib import Path
 from typing import Any
 
 from zyre.support.plain_text import command_below
+from zyre.support.system.command_lines import command_line
 
 __all__ = ["how_to_install", "install_command", "is_one_file"]
 
@@ -28,7 +28,7 @@ def how_to_install(extra: str) -> str:
 
 def install_command(extra: str) -> str:
     """The shell command that adds an extra."""
-    return "make program" if is_one_file() else _command_line([*_installer(), *_requirement(extra)])
+    return "make program" if is_one_file() else command_line([*_installer(), *_requirement(extra)])
 
 
 def _installer() -> list[str]:
@@ -80,9 +80,3 @@ def _origin() -> dict[str, Any]:
         return dict(json.loads(distribution("zyre").read_text("direct_url.json") or "{}"))
     except PackageNotFoundError:  # a clone on PYTHONPATH
         return {"url": Path(__file__).parents[3].as_uri(), "dir_info": {"editable": True}}
-
-
-def _command_line(words: list[str]) -> str:
-    if sys.platform == "win32":  # its shells know no single quotes
-        return " ".join(f'"{word}"' if {*word} & {*" [&<>"} else word for word in words)
-    return shlex.join(words)

@@ -10,19 +10,18 @@ import os
 import secrets
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-from shlex import quote
 from typing import IO, Any, Final
 
 from zyre.errors import InvalidConfig
 from zyre.events import Refused
-from zyre.support.environment import environment_with
+from zyre.support.system.command_lines import quote
+from zyre.support.system.processes import UserProgram
 from zyre.triggers.machine import Batch
 from zyre.triggers.rule import KINDS
 
@@ -34,6 +33,7 @@ _GRACE: Final = 2.0
 _LONGEST_PAUSE: Final = 0.05
 #: Longest message in bytes that is also passed in the environment, which has little room.
 _LONGEST_CONTENT: Final = 32 * 1024
+_WINDOWS_PROGRAMS: Final = (".exe", ".com", ".bat", ".cmd")
 _BOM: Final = b"\xef\xbb\xbf"
 
 
@@ -73,16 +73,8 @@ class Program:
             with _input_file() as lines:
                 lines.write(b"".join(item.line for item in batch.items))
                 lines.seek(0)
-                process = subprocess.Popen(
-                    self._command,
-                    stdin=lines,
-                    stdout=self._stdout,
-                    env=environment_with(variables, nul=""),  # C programs end their messages with NUL
-                    # A new process group, so that the program can be ended together with its children. A new session
-                    # would delay the start on a busy computer: Linux schedules each session like one program, and a new
-                    # session comes last.
-                    process_group=0,
-                )
+                # C programs end their messages with NUL.
+                process = UserProgram(self._command, variables, nul="", stdin=lines, stdout=self._stdout)
         except OSError as error:
             return Run(len(batch.items), batch.dropped, 0.0, None, f"cannot be started: {error.strerror}")
         trouble = ""
@@ -96,7 +88,7 @@ class Program:
             trouble = f"failed with exit code {code}" if code > 0 else f"was ended by {signal_name(-code)}"
         return Run(len(batch.items), batch.dropped, time.monotonic() - began, code, trouble)
 
-    def _wait(self, process: subprocess.Popen[bytes], deadline: float) -> bool:
+    def _wait(self, process: UserProgram, deadline: float) -> bool:
         """Wait for the end of the program. Returns False if it must be ended: at the deadline, after ``stop``, or
         because it waits for the terminal."""
         pause = 0.001
@@ -120,6 +112,10 @@ def runnable(command: Sequence[str]) -> list[str]:
     path = shutil.which(command[0])
     if path is None:
         raise InvalidConfig(f"{command[0]}: {_why_not_found(command[0])}")
+    if os.name == "nt":
+        if not path.lower().endswith(_WINDOWS_PROGRAMS):
+            raise InvalidConfig(f"{command[0]}: {_needs_interpreter(command[0])}")
+        return [os.path.abspath(path), *command[1:]]
     try:
         with open(path, "rb") as file:
             first = file.readline(4096)
@@ -134,7 +130,7 @@ def runnable(command: Sequence[str]) -> list[str]:
             raise InvalidConfig(f"{command[0]} has line ends of Windows; save it with line ends of Unix (LF)")
         if not os.path.exists(interpreter):
             raise InvalidConfig(f"{command[0]} needs {interpreter!r}, which does not exist")
-    elif b"\0" not in first and sys.platform != "win32":
+    elif b"\0" not in first:
         return ["/bin/sh", os.path.abspath(path), *command[1:]]
     return [os.path.abspath(path), *command[1:]]
 
@@ -143,10 +139,17 @@ def _why_not_found(name: str) -> str:
     if os.path.isdir(name):
         return "this is a folder, not a program"
     if os.path.isfile(name):
+        if os.name == "nt" and not name.lower().endswith(_WINDOWS_PROGRAMS):
+            return _needs_interpreter(name)
         if os.path.basename(name) == name:
             return f"no such command; for the file in this folder, write ./{name}"
         return f"the file may not be run; allow it with: chmod +x {quote(name)}"
     return "no such program"
+
+
+def _needs_interpreter(name: str) -> str:
+    interpreter = "powershell -File" if name.lower().endswith(".ps1") else "python"
+    return f"Windows starts only programs and batch files; name the interpreter, as in: {interpreter} {quote(name)}"
 
 
 def _input_file() -> IO[bytes]:
@@ -184,10 +187,10 @@ def signal_name(number: int) -> str:
         return f"signal {number}"
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
+def _end(process: UserProgram) -> None:
     """End a program and its children: first with SIGTERM, then with SIGKILL."""
     if sys.platform == "win32":
-        process.kill()
+        process.kill_all()
         return
     _signal_group(process.pid, signal.SIGTERM)
     _signal_group(process.pid, signal.SIGCONT)  # a stopped program handles SIGTERM only after this
@@ -196,11 +199,11 @@ def _end(process: subprocess.Popen[bytes]) -> None:
     # number to no other process. So the SIGKILL below cannot hit a wrong process.
     while time.monotonic() < deadline and not _has_ended(process):
         time.sleep(0.01)
-    _signal_group(process.pid, signal.SIGKILL)
+    process.kill_all()
 
 
-def _has_ended(process: subprocess.Popen[bytes]) -> bool:
-    if sys.platform == "win32":
+def _has_ended(process: UserProgram) -> bool:
+    if not hasattr(os, "waitid"):  # Windows, and macOS before Python 3.13
         return process.poll() is not None
     try:
         return os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
@@ -208,9 +211,9 @@ def _has_ended(process: subprocess.Popen[bytes]) -> bool:
         return True
 
 
-def _waits_for_terminal(process: subprocess.Popen[bytes]) -> bool:
+def _waits_for_terminal(process: UserProgram) -> bool:
     """Whether the system has stopped a program because it tried to use the terminal, which belongs to this process."""
-    if sys.platform == "win32":
+    if not hasattr(os, "waitid"):
         return False
     try:
         found = os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT)

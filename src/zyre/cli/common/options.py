@@ -8,7 +8,6 @@ import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from shlex import quote
 from typing import Any, TypeAlias
 
 import click
@@ -21,6 +20,7 @@ from zyre.config import DISCOVERY_PORT
 from zyre.support.disk.textfiles import user_path
 from zyre.support.environment import TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
+from zyre.support.system.command_lines import quote
 
 __all__ = [
     "NodeSettings",
@@ -301,7 +301,11 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print one JS
 def setting_of(variable: str, path: str | Path) -> str:
     """The shell command that sets an environment variable to a path, made absolute so that it stays valid."""
     absolute = os.path.abspath(path)
-    return f"set {variable}={absolute}" if os.name == "nt" else f"export {variable}={quote(absolute)}"
+    if os.name != "nt":
+        return f"export {variable}={quote(absolute)}"
+    if "PROMPT" in os.environ:  # only cmd.exe sets it
+        return f'set "{variable}={absolute}"'
+    return "$env:{} = '{}'".format(variable, absolute.replace("'", "''"))
 
 
 def seconds_option(*names: str, help: str, default: float | None = None) -> Decorator:

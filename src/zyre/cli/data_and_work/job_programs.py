@@ -10,7 +10,7 @@ import threading
 import time
 from contextlib import suppress
 from subprocess import PIPE
-from typing import IO, Any, Final
+from typing import IO, Final
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
@@ -19,8 +19,8 @@ from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import deadline_after
 from zyre.jobs import Job, Jobs
-from zyre.support.environment import environment_with
 from zyre.support.plain_text import safe_join
+from zyre.support.system.processes import UserProgram
 from zyre.triggers.program import runnable, signal_name
 
 __all__ = ["JobPrograms"]
@@ -48,7 +48,7 @@ class JobPrograms:
         self._left = count
         self._guard = threading.Lock()
         """Lock for the output, for ``_left`` and for ``_running``."""
-        self._running: set[subprocess.Popen[bytes]] = set()
+        self._running: set[UserProgram] = set()
         self._is_over = False
         self._error: OSError | SystemFailure | None = None
         """The error that has ended a thread, such as a closed output, a full disk or a missing program."""
@@ -109,21 +109,17 @@ class JobPrograms:
                 return
             self._report(job, code, reason, result)
 
-    def _start(self, job: Job, given: IO[bytes], result: IO[bytes]) -> subprocess.Popen[bytes]:
+    def _start(self, job: Job, given: IO[bytes], result: IO[bytes]) -> UserProgram:
         text = job.text if len(job.text) <= _LONGEST_VARIABLE else None
         variables = {"JOB": text, "JOB_ID": job.id, "JOB_TRIES": str(job.tries), "JOB_FROM": job.name}
-        # In a process group of its own, because a program that Ctrl-C ends would be reported as failed.
-        group: dict[str, Any] = {"process_group": 0} if os.name == "posix" else {}
         with self._guard:  # so that ``_end_all`` misses no program
             if self._is_over:
                 raise zyre.NodeStopped("jobs")
-            process = subprocess.Popen(
-                self._command, stdin=given, stdout=result, stderr=PIPE, env=environment_with(variables), **group
-            )
+            process = UserProgram(self._command, variables, stdin=given, stdout=result, stderr=PIPE)
             self._running.add(process)
         return process
 
-    def _wait(self, process: subprocess.Popen[bytes], job: Job, deadline: float | None, result: IO[bytes]) -> int:
+    def _wait(self, process: UserProgram, job: Job, deadline: float | None, result: IO[bytes]) -> int:
         is_too_long = False
         while True:
             try:
@@ -170,17 +166,17 @@ class JobPrograms:
             _end(process)
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
+def _end(process: UserProgram) -> None:
     """End a program and the processes that it has started: first with SIGTERM, then with SIGKILL."""
     if os.name != "posix":
-        process.terminate()
+        process.kill_all()
         return
     for number in (signal.SIGTERM, signal.SIGKILL):
         try:
             os.killpg(process.pid, number)
             process.wait(_GRACE)
             return
-        except ProcessLookupError:
+        except (ProcessLookupError, PermissionError):  # all have ended; macOS gives the second one
             return
         except subprocess.TimeoutExpired:
             pass
@@ -189,7 +185,7 @@ def _end(process: subprocess.Popen[bytes]) -> None:
 class _Errors:
     """Copies the standard error of a program to that of this command, and keeps the last bytes."""
 
-    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+    def __init__(self, process: UserProgram) -> None:
         assert process.stderr is not None
         self._stream = process.stderr
         self._tail = b""

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from shlex import quote
 from typing import Any
 
 import click
@@ -34,6 +33,7 @@ from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.system.command_lines import quote
 
 __all__ = ["jobs"]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import time
 from datetime import UTC, datetime
-from shlex import quote
 
 import click
 
@@ -19,6 +18,7 @@ from zyre.cli.common.sending import TURN, forget_events, messages
 from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
 from zyre.support.event_json import content_record, timestamp
+from zyre.support.system.command_lines import quote
 
 __all__ = ["log"]
 

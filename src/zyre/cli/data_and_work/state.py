@@ -9,7 +9,6 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from shlex import quote
 from typing import Any
 
 import click
@@ -25,6 +24,7 @@ from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.services.feed import Feed
 from zyre.state import Change, State
 from zyre.support.event_json import read_json
+from zyre.support.system.command_lines import quote
 
 __all__ = ["state"]
 

@@ -7,7 +7,6 @@ import os
 import time
 from functools import partial
 from pathlib import Path
-from shlex import quote
 from typing import Final
 
 import click
@@ -21,6 +20,7 @@ from zyre.cli.files.paths import existing
 from zyre.cli.files.receive import ask
 from zyre.errors import IdentityInUse, InvalidPeer
 from zyre.localsend import Device, Offer, RemoteDevice
+from zyre.support.system.command_lines import quote
 
 __all__ = ["localsend"]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from shlex import quote
 
 import click
 
@@ -18,6 +17,7 @@ from zyre.cli.common.terminal import warn
 from zyre.cli.common.waiting import let_others_answer, wait_for
 from zyre.cli.files.paths import existing
 from zyre.files.values import RECEIVES_NO_FILES
+from zyre.support.system.command_lines import quote
 
 __all__ = ["send"]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 import time
 from contextlib import suppress
-from shlex import quote
 from typing import Any
 
 import click
@@ -24,6 +23,7 @@ from zyre.errors import InvalidConfig
 from zyre.security.invitation_codes import read_code
 from zyre.support.environment import from_environment
 from zyre.support.plain_text import counted, safe_join
+from zyre.support.system.command_lines import quote
 
 __all__ = ["bridge", "default_keys", "read_place"]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from contextlib import suppress
 
@@ -14,6 +13,7 @@ from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, 
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
+from zyre.support.system.command_lines import command_line
 from zyre.triggers import Rule, Run, Trigger
 from zyre.triggers.rule import KINDS
 
@@ -77,7 +77,7 @@ def on(
     trigger = Trigger(command, rule, timeout=timeout, on_run=reporter.take, stdout=sys.stderr if as_json else None)
     with trigger, settings.node("on", rule.groups_to_join) as node, refusals_reported(node):
         reporter.node = node
-        output.hint(f"{node.name} waits for {events}, to run {shlex.join(command)}; press Ctrl-C to stop")
+        output.hint(f"{node.name} waits for {events}, to run {command_line(command)}; press Ctrl-C to stop")
         with suppress(zyre.NodeStopped):
             for event in events_until(node, None):
                 trigger.take(event)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import base64
 import json
-import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -26,6 +25,7 @@ from zyre.sockets import TYPES, Fault, InvalidOption, Kind, Message, OptionValue
 from zyre.sockets.option_types import find
 from zyre.support.event_json import json_line
 from zyre.support.plain_text import safe_join
+from zyre.support.system.command_lines import split_command
 
 __all__ = ["sockets"]
 
@@ -234,7 +234,7 @@ def rep(setup: Setup, reply: str | None, program: str | None) -> None:
             setup.show(message)
             if program is not None:
                 done = subprocess.run(
-                    shlex.split(program), input=b"\t".join(message), stdout=subprocess.PIPE, check=False
+                    split_command(program), input=b"\t".join(message), stdout=subprocess.PIPE, check=False
                 )
                 if done.returncode:
                     warn(f"zyre: {program} has ended with exit code {done.returncode}")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 from pathlib import Path
-from shlex import quote
 
 import click
 
@@ -18,6 +17,7 @@ from zyre.cli.common.waiting import deadline_after
 from zyre.recording.capture import Capture
 from zyre.recording.reading import Reader
 from zyre.recording.writing import RecordingFiles, free_path
+from zyre.support.system.command_lines import quote
 
 __all__ = ["SIZE", "record"]
 

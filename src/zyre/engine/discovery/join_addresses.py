@@ -19,7 +19,6 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from importlib.util import find_spec
-from shlex import quote
 from typing import Final, Protocol, TypeAlias
 
 from zyre.core.timers import NEVER
@@ -30,6 +29,7 @@ from zyre.engine.network.dns_lookup import look_up, look_up_services
 from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped
 from zyre.support.environment import from_environment
 from zyre.support.installation import how_to_install
+from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_collection
 
 __all__ = ["JOIN_VARIABLE", "SeedHost", "Seed", "SeedName", "Seeds", "SeedServices", "parse_seeds"]

@@ -1,1 +1,1 @@
-"""Hides differences between operating systems: socket options, child processes, command lines and texts."""
+"""Hides differences between operating systems: socket options, child processes, command lines, event loops."""

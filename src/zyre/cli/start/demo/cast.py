@@ -16,6 +16,7 @@ from typing import IO, Any, Self
 
 from zyre.cli.start.demo.chronicle import Report
 from zyre.support.closing import Closing
+from zyre.support.system.processes import WITHOUT_CTRL_C
 
 __all__ = ["NAMES", "Actor", "Cast"]
 
@@ -42,6 +43,7 @@ class Actor:
             stdout=subprocess.PIPE,
             stderr=self._errors,
             start_new_session=True,
+            creationflags=WITHOUT_CTRL_C,
         )
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
@@ -62,7 +64,7 @@ class Actor:
     def do(self, verb: str, **fields: Any) -> None:
         """Send a command to the node, for example to join a group."""
         assert self._process.stdin is not None
-        with suppress(BrokenPipeError):  # the process has ended; the demo reports the events that are missing
+        with suppress(OSError):  # the process has ended; the demo reports the events that are missing
             self._process.stdin.write(json.dumps({"do": verb, **fields}).encode() + b"\n")
             self._process.stdin.flush()
 
@@ -81,7 +83,7 @@ class Actor:
     def release(self) -> None:
         """Close the input of the process. Without input, the process ends."""
         assert self._process.stdin is not None
-        with suppress(BrokenPipeError):
+        with suppress(OSError):
             self._process.stdin.close()
 
     def end(self, deadline: float) -> None:

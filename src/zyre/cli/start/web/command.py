@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from difflib import get_close_matches
 from pathlib import Path
-from shlex import quote
 from typing import Any, Final
 
 import click
@@ -15,6 +14,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.start.web.options import SiteSettings, site_options
 from zyre.cli.start.web.ready_pages import COMMANDS
 from zyre.support.plain_text import safe
+from zyre.support.system.command_lines import quote
 
 __all__ = ["web"]
 

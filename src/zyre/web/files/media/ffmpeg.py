@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import subprocess
+import sys
 from collections import defaultdict
 from functools import lru_cache
 from pathlib import Path
@@ -16,7 +17,8 @@ from zyre.support.folders.changes import file_state
 __all__ = ["FFMPEG", "MISSING", "Media", "Packet", "Track", "ffmpeg", "has_ffmpeg", "input_of", "packets", "probe"]
 
 FFMPEG: Final = ("ffmpeg", "-nostdin", "-hide_banner", "-loglevel", "error")
-MISSING: Final = "ffmpeg is not installed; install it, for example with 'apt install ffmpeg' or 'brew install ffmpeg'"
+_INSTALLER: Final = {"win32": "winget", "darwin": "brew"}.get(sys.platform, "apt")
+MISSING: Final = f"ffmpeg is not installed; install it, for example with '{_INSTALLER} install ffmpeg'"
 #: Timeout in seconds for a picture or a few seconds of a film, on a small computer with a disk that sleeps.
 _PATIENCE: Final = 120.0
 #: The containers that are read. Guests upload files, and a playlist among them could name any file of this computer.

@@ -12,6 +12,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
+from zyre.support.system.processes import WITHOUT_CTRL_C
+
 __all__ = ["IDLE_SECONDS", "Unreadable", "close_readers", "read_apart"]
 
 _Result = TypeVar("_Result")
@@ -36,6 +38,7 @@ class _Reader:
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             start_new_session=True,  # Ctrl-C is for the server; the child ends with its input
+            creationflags=WITHOUT_CTRL_C,
         )
         self._used_at = time.monotonic()
 
@@ -72,7 +75,7 @@ _idle: list[_Reader] = []
 
 def read_apart(function: Callable[..., _Result], *arguments: Any, seconds: float = 10.0) -> _Result:
     """Call a function of a module in a child process, and return its result. Paths must be absolute. Raises Unreadable,
-    also for other errors of the function, after ``seconds``, and on Linux if it needs too much memory."""
+    also for other errors of the function, after ``seconds``, and, except on macOS, if it needs too much memory."""
     with _slots:
         reader = _ready_reader()
         try:

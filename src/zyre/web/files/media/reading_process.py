@@ -24,6 +24,10 @@ def _limit_memory() -> None:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # libraries in C abort at the limit
         with suppress(ValueError):  # a lower limit is set already
             resource.setrlimit(resource.RLIMIT_DATA, (_MOST_MEMORY, _MOST_MEMORY))
+    elif sys.platform == "win32":
+        from zyre.support.system.windows_jobs import limit_own_memory
+
+        limit_own_memory(_MOST_MEMORY)
 
 
 def _end_after(seconds: float) -> None:

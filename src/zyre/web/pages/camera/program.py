@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import sys
 import time
 from collections import deque
 from itertools import count
@@ -44,6 +45,7 @@ _RESERVED: Final = 5.0
 
 _SOURCE_FAILS: Final = Obstacle("The camera sends no picture.", "Check its cable or its address.")
 _PHONE_STOPPED: Final = Obstacle("The phone that was the camera has stopped.", "Unlock it, and open the page there.")
+_DEVICE: Final = '--format dshow "video=NAME"' if sys.platform == "win32" else "/dev/video0"
 
 _log = logging.getLogger("zyre")
 
@@ -56,7 +58,7 @@ def start(page: Page, source: str = "", format: str = "") -> None:
         raise InvalidConfig(f"the camera cannot be read: {MISSING}")
     if source and not format and ":" not in source and not os.path.exists(source):
         raise InvalidConfig(
-            f"there is no camera {source!r}; give a device such as /dev/video0, an address such as rtsp://..., or a "
+            f"there is no camera {source!r}; give a device such as {_DEVICE}, an address such as rtsp://..., or a "
             "file. Other sources of ffmpeg need --format, as in '--format lavfi testsrc'"
         )
     secret = _secret(page) if page.surroundings.is_direct and not page.surroundings.is_encrypted else ""

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import IO, Final
 
+from zyre.support.system.processes import WITHOUT_CTRL_C
 from zyre.web.files.media.ffmpeg import FFMPEG
 
 __all__ = ["Source", "default_webcam", "inputs_of"]
@@ -92,7 +93,9 @@ class Source:
                 if self._end.is_set():
                     return False, ""
                 self._heard = time.monotonic()
-                self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+                self._process = subprocess.Popen(
+                    command, stdout=subprocess.PIPE, stderr=log, start_new_session=True, creationflags=WITHOUT_CTRL_C
+                )
             with self._process as process:
                 assert process.stdout is not None
                 for name, data in _chunks(process.stdout):

@@ -6,13 +6,12 @@ import logging
 import os
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
 from functools import cache
 from typing import IO, Final
 
-from zyre.support.environment import environment_with
+from zyre.support.system.processes import UserProgram
 from zyre.web.pages.door.network import hardware_address
 from zyre.web.site.page import Caller, Obstacle, Refusal
 
@@ -43,15 +42,12 @@ def _is_word_of_shell(word: str) -> bool:
 def run_command(command: str, guest: Caller) -> str:
     """Run the command, and return its output. The guest is only in its environment, never in its text. Raises
     Refusal."""
-    # cmd.exe reads the value of %NAME% as part of the command.
-    name = "".join(char for char in guest.name if os.name != "nt" or char not in '&|<>^%"!()')
-    about = {"NAME": name, "UUID": guest.uuid, "ADDRESS": guest.address, "MAC": hardware_address(guest.address)}
+    about = {"NAME": guest.name, "UUID": guest.uuid, "ADDRESS": guest.address, "MAC": hardware_address(guest.address)}
     # Files, not pipes: the command may leave a program behind, such as one that locks the door again.
     with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
-        process = subprocess.Popen(
+        process = UserProgram(
             command,
-            shell=True,
-            env=environment_with({f"GUEST_{field}": value for field, value in about.items()}),
+            {f"GUEST_{field}": value for field, value in about.items()},
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=errors,
@@ -60,7 +56,7 @@ def run_command(command: str, guest: Caller) -> str:
         try:
             problem = f"ended with the code {code}" if (code := process.wait(_PATIENCE)) else ""
         except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGKILL) if hasattr(os, "killpg") else process.kill()
+            process.kill_all()
             process.wait()
             problem = f"did not end within {_PATIENCE:.0f} s"
         said, complaint = (_beginning(file) for file in (output, errors))

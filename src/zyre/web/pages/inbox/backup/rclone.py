@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
+from zyre.support.system.processes import WITHOUT_CTRL_C
 from zyre.web.pages.inbox.backup.target import Problem, Proceed
 
 __all__ = ["REMOTE", "Outcome", "Rclone"]
@@ -135,6 +136,7 @@ def _run(arguments: tuple[str, ...], proceed: Proceed) -> Outcome:
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         start_new_session=True,  # Ctrl-C would look like a failure of the cloud
+        creationflags=WITHOUT_CTRL_C,
     ) as process:
         try:
             while True:

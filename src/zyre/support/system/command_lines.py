@@ -1,0 +1,43 @@
+"""Writes and reads command lines in the way of this system's shells."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import sys
+from collections.abc import Iterable
+from typing import Final
+
+__all__ = ["command_line", "in_double_quotes", "quote", "split_command"]
+
+#: A word that cmd.exe and PowerShell both take as it is.
+_PLAIN: Final = re.compile(r"[\w+:./\\~-]+")
+#: Characters that one of them obeys even between double quotes. They have no escape in common. A single "%" is
+#: harmless, and so are the escapes of a URL.
+_ACTIVE: Final = re.compile(r'["\u201c-\u201e`\r\n]|\$(?=[^\\ ])|%(?![0-9A-F]{2}|[^%]*$)')
+
+
+def quote(word: str) -> str:
+    """A text as one word of a command that people copy. On Windows, ``?`` replaces what no quotes make harmless."""
+    if sys.platform != "win32":
+        return shlex.quote(word)
+    return word if _PLAIN.fullmatch(word) else in_double_quotes(_ACTIVE.sub("?", word))
+
+
+def in_double_quotes(word: str) -> str:
+    """A word for a program on Windows, where a backslash is an escape only before a quote."""
+    return '"' + re.sub(r'(\\+)(?="|\Z)', r"\1\1", word).replace('"', '""') + '"'
+
+
+def command_line(words: Iterable[str]) -> str:
+    """A command that people copy."""
+    return " ".join(map(quote, words))
+
+
+def split_command(line: str) -> list[str]:
+    """The words of a command that the user has given as one text. Raises ValueError if a quote is not closed."""
+    words = shlex.shlex(line, posix=True)
+    words.whitespace_split, words.commenters = True, ""
+    if sys.platform == "win32":
+        words.escape = ""  # backslashes separate folders
+    return list(words)
