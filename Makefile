@@ -8,7 +8,7 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test program program-check docs npm install-check lowest lab full test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test program program-check docs npm install-check lowest lab full windows test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
@@ -16,6 +16,7 @@ help:
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
 	@echo "make full    the long runs: chaos, large clusters, the one file, further systems; ZYRE_TEST_SEEDS=all plays more"
+	@echo "make windows  the quick tests with Python for Windows under Wine, and its talks with Linux"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
 	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
@@ -96,10 +97,17 @@ lab: $(VENV)/.compiled test-peers
 # All tests that `make test` and `make lab` leave out.
 full: $(VENV)/.compiled test-peers program-check
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
-	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE)
+	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE) --ignore tests/systems/wine
 	$(BIN)/python -m pytest $(ALONE)
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
 	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
+	$(MAKE) windows
+
+# Needs Wine and micromamba, and says how to get them. Python for Windows and its packages go into .cache.
+windows: $(VENV)/.test
+	$(BIN)/python -m tests.systems.wine.setup
+	$(PYTEST) -m full tests/systems/wine
+	$(BIN)/python -m tests.systems.wine
 
 lint: $(VENV)/.dev node_modules/.installed
 	$(BIN)/ruff check .

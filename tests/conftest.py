@@ -16,8 +16,9 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 from zmq.utils.garbage import gc as frame_collector
 
-from tests.support.network import enter_private_network
+from tests.support.network import enter_private_network, is_disposable, sees_only_private_network
 from tests.support.patience import PATIENCE
+from tests.systems import left_out
 
 # Hundreds of tests start a Python process. Keep compiled modules, also where containers disable that: compiling zyre
 # takes longer than most of these tests.
@@ -50,7 +51,10 @@ os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
 
 # Before any thread exists and before anything can send: from here on, the machine's real interfaces are out of reach.
 NETWORK = enter_private_network()
-if not NETWORK:  # tests with the mark "lan" are skipped, and all other nodes stay on this computer
+HAS_VETH = bool(NETWORK) or (left_out.UNDER_WINE and sees_only_private_network())
+# On Linux, tests would also change the machine's interfaces.
+MAY_BROADCAST = HAS_VETH or (is_disposable() and sys.platform != "linux")
+if not MAY_BROADCAST:  # tests with the mark "lan" are skipped, and all other nodes stay on this computer
     os.environ["ZYRE_INTERFACE"] = "lo"
 
 if os.environ.get("ZYRE_TEST_SYSTEM") == "windows":
@@ -80,8 +84,12 @@ def what_libzmq_keeps_for_good():
         frame_collector.start()
 
 
+def pytest_configure(config):
+    config.pluginmanager.register(left_out)
+
+
 def pytest_report_header():
-    return "private network: " + ("yes" if NETWORK else f"no, {NETWORK.reason}")
+    return "private network: " + ("yes" if HAS_VETH else f"no, {NETWORK.reason}")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -89,8 +97,10 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if item.get_closest_marker("full"):
             item.add_marker(pytest.mark.slow)
-    if not NETWORK:
+    if not MAY_BROADCAST:
         _skip(items, {"lan", "interop"}, f"needs a private network: {NETWORK.reason}")
+    if not HAS_VETH:
+        _skip(items, {"veth"}, f"{left_out.SYSTEM}: this machine lacks the interfaces va and vb of a private network")
 
 
 def _skip(items, marks, reason):
@@ -130,7 +140,7 @@ def port():
 
 
 def _descriptors():
-    return len(os.listdir(DESCRIPTORS)) if DESCRIPTORS.exists() else 0
+    return len(os.listdir(DESCRIPTORS)) if DESCRIPTORS.exists() and not left_out.UNDER_WINE else 0
 
 
 def _open_files():

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.systems.left_out import only_on_linux
+
 from . import lab
 from .lab import Lab
 from .networks.network import Network
@@ -10,6 +12,7 @@ from .networks.network import Network
 @pytest.fixture(scope="session")
 def laboratory():
     """Skips the test if no lab can be built."""
+    only_on_linux("has no network namespaces, of which the lab is built")
     if reason := lab.missing():
         pytest.skip(reason)
 

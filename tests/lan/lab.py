@@ -21,8 +21,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 from ..support.network import CLONE_NEWNET, enter_private_network, in_private_network
 
-_libc = ctypes.CDLL(None, use_errno=True)
-
 TABLE = "zyre_lab"
 # "paths" has a priority below 0: the kernel's module br_netfilter adds a hook with priority 0 for the first bridge of a
 # namespace, and packets that this hook has handled skip later rules of priority 0.
@@ -151,7 +149,7 @@ class Host:
         def make():
             # a namespace belongs to a thread, and this thread ends at once
             with open(f"/proc/{self.pid}/ns/net") as namespace:
-                if _libc.setns(namespace.fileno(), CLONE_NEWNET) != 0:
+                if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) != 0:
                     raise OSError(ctypes.get_errno(), "setns")
             return socket.socket(socket.AF_INET, kind)
 

@@ -28,6 +28,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.patience import PATIENCE, patience
+from tests.systems.left_out import only_on_linux
 
 from ..support.network import in_private_network
 from . import libzyre, zyrejs_setup
@@ -63,6 +64,7 @@ def missing(kind):
 
 def require(*kinds):
     """Skip the calling test unless peers of all these kinds can run here."""
+    only_on_linux("has no network namespaces, in which the reference peers run")
     for kind in kinds:
         if reason := missing(kind):
             pytest.skip(reason)

@@ -5,6 +5,10 @@ a Linux network namespace before it starts a second thread. The namespace contai
 Ethernet interfaces, ``va`` (10.77.0.1/24) and ``vb`` (10.77.1.1/24). Both have a broadcast address, which loopback
 lacks, and which other implementations need. Child processes inherit the namespace, and nothing in it can reach a real
 interface.
+
+Other systems have no namespaces. Under Wine, `tests.systems.wine` creates one around the whole Windows computer.
+Elsewhere, tests that broadcast run only with ``ZYRE_TEST_NETWORK=disposable``, on the machine's own network. That is
+meant for the virtual machines of a CI service.
 """
 
 import ctypes
@@ -13,6 +17,8 @@ import shutil
 import subprocess
 import sys
 from dataclasses import dataclass
+
+import ifaddr
 
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWNET = 0x40000000
@@ -48,15 +54,31 @@ def enter_private_network():
     if obstacle := _obstacle():
         return PrivateNetwork(False, obstacle)
     try:
-        _unshare()
-        _skip_duplicate_address_detection()
-        set_link("lo", up=True)
-        add_veth("va", "vb", "10.77.0.1/24", "10.77.1.1/24")
+        enter_new_network()
     except OSError as error:
         return PrivateNetwork(False, f"this system does not give a test a network of its own: {error}.")
     os.environ[MARK] = _namespace()
     os.environ[WORKER] = os.environ.get("PYTEST_XDIST_WORKER", "")
     return PrivateNetwork(True)
+
+
+def enter_new_network():
+    """Move the calling thread and its future children into a new private network. Raises OSError."""
+    _unshare()
+    _skip_duplicate_address_detection()
+    set_link("lo", up=True)
+    add_veth("va", "vb", "10.77.0.1/24", "10.77.1.1/24")
+
+
+def sees_only_private_network():
+    """Whether the addresses of a private network are the only ones here. Under Wine, no other evidence exists."""
+    addresses = {ip.ip for adapter in ifaddr.get_adapters() for ip in adapter.ips if ip.is_IPv4}
+    return MARK in os.environ and addresses == {"127.0.0.1", "10.77.0.1", "10.77.1.1"}
+
+
+def is_disposable():
+    """Whether the user allows broadcasts on this machine's own network."""
+    return os.environ.get(MARK) == "disposable"
 
 
 def _shares_the_suite():
@@ -146,6 +168,10 @@ def _namespace():
 
 
 def _ip(*arguments):
+    if not hasattr(os, "uname") or os.uname().sysname != "Linux":
+        from tests.systems.left_out import only_on_linux  # benchmarks use this module without pytest
+
+        only_on_linux("has no `ip` command, with which the test changes interfaces")
     result = subprocess.run(["ip", *arguments], capture_output=True, text=True, check=False)
     if result.returncode != 0:
         raise OSError(f"`ip {' '.join(arguments)}` said {result.stderr.strip()!r}")

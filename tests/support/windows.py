@@ -5,7 +5,6 @@ tests start are not affected. docs/compatibility.md lists what was tried on whic
 """
 
 import errno
-import fcntl
 import os
 import select
 import selectors
@@ -77,6 +76,8 @@ def stat_like_windows(replace=setattr):
 
 
 def _lock_region(descriptor, mode, size):
+    import fcntl  # tests import this module on Windows, too
+
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB if mode else fcntl.LOCK_UN)
     except BlockingIOError:

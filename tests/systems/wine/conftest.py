@@ -1,0 +1,28 @@
+"""Fixtures for tests on Linux that talk to a Windows computer. Mark those tests with ``full``."""
+
+import pytest
+
+from tests.lan.conftest import laboratory, made  # noqa: F401, fixtures
+
+from . import setup
+from .computer import WindowsComputer
+
+
+@pytest.fixture(scope="session")
+def wine():
+    """Skips the test if Windows programs cannot run."""
+    if reason := setup.missing():
+        pytest.skip(reason)
+
+
+@pytest.fixture
+def linux(wine, made):  # noqa: F811
+    """A host of the lab, in the same LAN as ``windows``."""
+    return made.host("linux", "lan")
+
+
+@pytest.fixture
+def windows(wine, made):  # noqa: F811
+    """A Windows computer on a host of its own."""
+    with WindowsComputer(made.host("windows", "lan")) as computer:
+        yield computer
