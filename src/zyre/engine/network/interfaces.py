@@ -63,6 +63,10 @@ __all__ = [
 INTERFACE_VARIABLE: Final = "ZYRE_INTERFACE"
 
 _ANY: Final = "*"
+#: Selects loopback on every system. macOS calls it lo0, and Windows "Loopback Pseudo-Interface 1".
+_LOOPBACK: Final = "lo"
+#: Interfaces of macOS whose link-local IPv6 addresses lead to no LAN: loopback, AirDrop, tunnels and inner devices.
+_APPLE_ONLY: Final = re.compile(r"(lo|awdl|llw|utun|anpi)\d+")
 #: Longest network prefix, in bits, with which an interface has a broadcast address. Networks of one or two addresses
 #: have none.
 _LONGEST_PREFIX: Final = 30
@@ -176,7 +180,7 @@ def _interface(
 ) -> Interface | None:
     if not isinstance(address, str):
         # sockets of Windows do not accept addresses with an interface name
-        usable = is_link_local(address[0]) and sys.platform != "win32"
+        usable = is_link_local(address[0]) and sys.platform != "win32" and not _APPLE_ONLY.fullmatch(name)
         return Interface(name, f"{address[0]}%{name}", prefix, None, kind) if usable else None
     broadcast = None
     if prefix <= _LONGEST_PREFIX:
@@ -212,6 +216,8 @@ def selection_words(wanted: Selection) -> tuple[str, ...]:
 def _matches(word: str, interface: Interface) -> bool:
     if word in (interface.name, interface.address, interface.address.partition("%")[0]):
         return True
+    if word == _LOOPBACK:
+        return interface.is_loopback
     if "/" in word:
         try:
             return ipaddress.ip_address(interface.address) in ipaddress.ip_network(word, strict=False)
