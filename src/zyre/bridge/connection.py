@@ -17,6 +17,7 @@ from zyre.bridge.site import Site
 from zyre.bridge.tls import TlsStream
 from zyre.bridge.wire import LONGEST, is_part, pack
 from zyre.engine.network.dns_lookup import is_address, resolve_beside
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, DecodeError, ZyreError
 from zyre.support.system.socket_options import tune
 
@@ -207,6 +208,7 @@ def listening_socket(port: int) -> socket.socket:
     """Return a socket that accepts connections by IPv4 and IPv6. Raises AddressInUse, OSError."""
     is_dual = socket.has_dualstack_ipv6()
     try:
+        refuse_overlap("", port)
         listener = socket.create_server(
             ("", port), family=socket.AF_INET6 if is_dual else socket.AF_INET, dualstack_ipv6=is_dual
         )

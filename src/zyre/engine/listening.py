@@ -26,12 +26,14 @@ import zmq
 from zyre.config import NodeConfig, peer_ports
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind
 
 __all__ = [
     "Listener",
     "bind_again",
+    "bind_alone",
     "bind_first",
     "cannot_bind",
     "is_in_use",
@@ -94,12 +96,26 @@ def is_in_use(error: OSError | zmq.ZMQError) -> bool:
     )
 
 
+def bind_alone(listener: zmq.Socket[bytes], place: str) -> None:
+    """Bind a socket to an endpoint that no other listener has, not even in part. Raises ZMQError."""
+    endpoint = Endpoint.parse(place)
+
+    def bind(place: str) -> None:
+        try:
+            refuse_overlap(endpoint.host, endpoint.port)
+        except OSError as error:
+            raise zmq.ZMQError(error.errno) from error
+        listener.bind(place)
+
+    rebind.bind(bind, place)
+
+
 def bind_first(inbox: zmq.Socket[bytes], wanted: Sequence[str]) -> None:
     """Bind a socket to the first endpoint that is free. Raises AddressInUse or NetworkError if none is free."""
     for place in wanted:
         try:
             inbox.ipv6 = _is_ipv6(place)
-            rebind.bind(inbox.bind, place)
+            bind_alone(inbox, place)
             return
         except zmq.ZMQError as error:  # the endpoint is in use, or not permitted
             last = error

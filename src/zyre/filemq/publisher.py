@@ -13,6 +13,7 @@ from typing import Final
 import zmq
 
 from zyre.endpoint import Endpoint
+from zyre.engine.listening import bind_alone
 from zyre.errors import AddressInUse, NetworkError, UsageError
 from zyre.filemq.folder import Scan
 from zyre.filemq.server import Read, Send, Server
@@ -105,7 +106,7 @@ class Publisher(Worker):
         self._socket.sndhwm = _QUEUE
         self._socket.maxmsgsize = MOST_FRAME
         self._socket.ipv6 = place.is_ipv6
-        rebind.bind(self._socket.bind, str(place))
+        bind_alone(self._socket, str(place))
         return self._socket.get_string(zmq.LAST_ENDPOINT).rstrip("\0")
 
     @property

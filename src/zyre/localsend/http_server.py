@@ -14,6 +14,7 @@ from io import BufferedIOBase
 from typing import Any, Final, TypeAlias
 from urllib.parse import parse_qsl, urlsplit
 
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import DecodeError
 from zyre.support.http_server import LocalHandler, LocalHttpServer
 
@@ -178,6 +179,7 @@ class HttpServer(LocalHttpServer):
         self._connections: set[socket.socket] = set()
         if not address[0] and socket.has_dualstack_ipv6():
             self.address_family = socket.AF_INET6
+        refuse_overlap(*address)
         super().__init__(address, _Handler)
         self.socket.setblocking(False)  # otherwise ``accept`` blocks if the client has already disconnected
 

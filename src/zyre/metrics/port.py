@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable
 from contextlib import AsyncExitStack, suppress
 from typing import Final
 
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError, ZyreError
 from zyre.metrics.collector import PORT_HEADER, collect
 from zyre.metrics.families import Report
@@ -112,6 +113,7 @@ class SharedPort:
         try:
             for host in (wide,) if wide else (LOOPBACK, *self.hosts):
                 family = socket.AF_INET6 if ":" in host else socket.AF_INET
+                refuse_overlap(host, self.port)
                 opened.append(socket.create_server((host, self.port), family=family, dualstack_ipv6=host == "::"))
         except OSError as error:
             for sock in opened:

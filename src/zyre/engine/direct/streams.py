@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol, TypeAlias
 
 from zyre.endpoint import Endpoint
 from zyre.engine.network.dns_lookup import socket_address
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.engine.transport.probing import socket_for
 from zyre.engine.transport.tcp_options import set_retry_delay
 from zyre.support.system.socket_options import probe_when_idle, tune
@@ -203,6 +204,7 @@ def _listen_at_all(hosts: Sequence[str], port: int) -> list[socket.socket]:
 
 
 def _listen_at(host: str, port: int) -> socket.socket:
+    refuse_overlap(host, port)
     is_both = host == "*" and socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if is_both or ":" in host else socket.AF_INET
     place = socket_address("" if host == "*" else host, port)

@@ -24,7 +24,7 @@ from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import Engine
 from zyre.engine.context import free_pending, new_socket
 from zyre.engine.gossip.access import HubSecurity, guard_remote
-from zyre.engine.listening import bind_again, cannot_bind, is_in_use
+from zyre.engine.listening import bind_again, bind_alone, cannot_bind, is_in_use
 from zyre.engine.network.dns_lookup import AddressChoice, is_address, resolve_beside
 from zyre.engine.network.interfaces import list_interfaces
 from zyre.engine.security.zap_handler import shared_zap_handler
@@ -121,7 +121,7 @@ class GossipSockets:
         router = self._current_router() or self._open_router()
         try:
             router.socket.ipv6 = _is_ipv6(endpoint)
-            rebind.bind(router.socket.bind, str(endpoint))
+            bind_alone(router.socket, str(endpoint))
         except zmq.ZMQError as error:
             if is_in_use(error):
                 raise AddressInUse(str(endpoint)) from error

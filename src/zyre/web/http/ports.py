@@ -8,6 +8,7 @@ import socket
 import sys
 from typing import Final
 
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError
 from zyre.support.system.socket_options import tune
 from zyre.web.http.idle_connections import detect_dead_peers
@@ -35,6 +36,7 @@ def listen(address: str, port: int | None, preferred: int = 0, interface: str = 
                 listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
             if interface and sys.platform == "linux":
                 listener.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, interface.encode())
+            refuse_overlap(address, candidate)
             listener.bind((address, candidate))
             listener.listen()  # two programs that start at once can both bind to a port, but only one can listen
             return listener
