@@ -6,6 +6,7 @@ The sentences are for people.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, NamedTuple, TypeAlias, get_args
@@ -20,6 +21,17 @@ __all__ = ["COMPLAINTS", "Complaint", "Diagnosis", "Finding", "Severity", "worst
 #: know.
 Severity: TypeAlias = Literal["error", "warning", "note"]
 
+#: Remedies with programs that only Linux has, and their equivalents.
+_ON_MACOS: Final = {
+    "ip link set NAME up; ip address": "ifconfig",
+    "ip link set {subject} up": "sudo ifconfig {subject} up",
+    "ip link show {subject}": "ifconfig {subject}",
+    "ip link set {interface} mtu": "sudo ifconfig {interface} mtu",
+    "ip -4 address": "ifconfig -a inet",
+    "ss -ulpn 'sport = :{port}'": "sudo lsof -nP -iUDP:{port}",
+    "timedatectl status": "sudo systemsetup -getusingnetworktime",
+}
+
 
 class Complaint(NamedTuple):
     """The severity of a problem and its description. ``sentence`` and ``remedy`` are templates, into which details are
@@ -33,6 +45,9 @@ class Complaint(NamedTuple):
     def fill(self, details: Mapping[str, object]) -> tuple[str, str]:
         """The sentence and the remedy. People paste the remedy into a shell, so each detail is one word there."""
         command, mark, comment = self.remedy.partition("#")
+        if sys.platform == "darwin":
+            for of_linux, of_macos in _ON_MACOS.items():
+                command = command.replace(of_linux, of_macos)
         command = command.format_map({name: quote(str(value)) for name, value in details.items()})
         return safe(self.sentence.format_map(details)), safe(command + mark + comment.format_map(details))
 
@@ -73,6 +88,12 @@ COMPLAINTS: Final[Mapping[str, Complaint]] = {
         "error",
         "Beacons cannot be sent on {subject} ({address}): {detail}.",
         "zyre ports    # prints what a firewall must allow",
+    ),
+    "local-network-denied": Complaint(
+        "error",
+        'macOS refuses broadcasts with "No route to host", so this program probably lacks the permission for the local '
+        "network. In System Settings > Privacy & Security > Local Network, allow Python or the app that has started "
+        "it. Programs in Apple's Terminal need no permission: there, look for a VPN or a firewall.",
     ),
     "beacon-not-heard": Complaint(
         "error",

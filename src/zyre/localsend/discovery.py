@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from zyre.engine.discovery.udp import open_udp
+from zyre.engine.network.local_network import warn_if_denied
 from zyre.errors import AddressInUse, DecodeError, NetworkError
 from zyre.localsend.wire import GROUP, RemoteDevice, decode_device, decode_object
 
@@ -66,8 +67,8 @@ class Multicast:
                     sender.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(address))
                     sender.bind((address, 0))
                     sender.sendto(message, (GROUP, self._port))
-            except OSError:  # ignored, because each announcement is sent several times
-                pass
+            except OSError as error:  # no retry, because each announcement is sent several times
+                warn_if_denied(error)
 
     def receive(self, encrypted: bool = True) -> list[tuple[RemoteDevice, bool]]:
         """Return the devices that have sent their description, each with a flag: whether it expects an answer.

@@ -200,8 +200,8 @@ def test_only_changes_of_ports_and_owners_in_the_own_cluster_are_noted():
 
 @pytest.mark.parametrize(("code", "reason"), [(errno.EPERM, "firewall"), (errno.ENETDOWN, os.strerror(errno.ENETDOWN))])
 def test_a_probe_that_cannot_be_sent_has_a_reason(code, reason, monkeypatch):
-    monkeypatch.setattr(doctor, "_udp_socket", Mock(side_effect=OSError(code, "")))
-    assert reason in doctor._send_probes(Interface("lo", "127.0.0.1", 8), 5, b"")
+    monkeypatch.setattr(doctor, "send_broadcast", Mock(side_effect=OSError(code, "")))
+    assert reason in doctor._send_probes(Interface("lo", "127.0.0.1", 8), 5, b"").error
 
 
 def test_the_doctor_waits_for_the_next_beacon_of_a_node_that_it_has_heard(virtual, monkeypatch):

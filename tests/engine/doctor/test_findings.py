@@ -70,6 +70,7 @@ CASES = {
         know(),
     ),
     "port-taken": (facts(port_error="Address already in use", echoes=[]), know()),
+    "local-network-denied": (facts(echoes=[Echo(ETH, error="No route to host", is_denied=True)]), know()),
     "beacon-not-sent": (facts(echoes=[Echo(ETH, error="Network is unreachable")]), know()),
     "beacon-not-heard": (facts(echoes=[Echo(ETH)]), know()),
     "peer-unreachable": (facts(reached={UNREACHED.endpoint: Reach.NOTHING}), know(UNREACHED)),

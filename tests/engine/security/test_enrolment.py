@@ -15,7 +15,8 @@ import zyre
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 from zyre.core.own_addresses import Interface
-from zyre.engine.security import enrolling, inviting
+from zyre.engine.discovery.udp import send_broadcast
+from zyre.engine.security import enrolling
 from zyre.engine.security.authority import load_member, new_request, save_revoked
 from zyre.engine.security.enrolling import enroll, find_invitation
 from zyre.engine.security.enrolment import (
@@ -249,7 +250,7 @@ async def test_an_invitation_is_found_by_its_number_among_other_broadcasts(lab, 
     tcp = await invitation.listen(port)
     finding = asyncio.create_task(find_invitation(int(invitation.code.partition("-")[0]), port, PATIENCE))
     await asyncio.sleep(0)
-    inviting._broadcast(HERE[0], b"something else", port)
+    send_broadcast(b"something else", HERE[0], port)
     waiting = asyncio.create_task(invitation.wait(lambda: HERE, port, PATIENCE))
     assert await finding == ("10.77.0.1", tcp)
     waiting.cancel()
@@ -263,7 +264,7 @@ def test_an_announcement_is_a_broadcast(port):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as ear:
         ear.settimeout(PATIENCE)
         ear.bind((HERE[0].broadcast, port))
-        inviting._broadcast(HERE[0], b"news", port)
+        send_broadcast(b"news", HERE[0], port)
         assert ear.recv(9) == b"news"
 
 

@@ -47,9 +47,7 @@ class Multicast:
         self._names: dict[int, str] = {}
 
     def use(self, interfaces: Iterable[Interface]) -> None:
-        """Send and receive beacons on these interfaces from now on. Loopback is also used for multicast, because on
-        macOS it has no broadcast.
-        """
+        """Send and receive beacons on these interfaces from now on."""
         self._interfaces = tuple(one for one in interfaces if not (one.is_loopback and one.is_ipv6))
         self._links = frozenset(one.name for one in self._interfaces if one.is_ipv6)
         self._names.clear()

@@ -9,16 +9,22 @@ from __future__ import annotations
 
 import errno
 import socket
+import sys
 from collections.abc import Iterable
+from typing import Final
 
 from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
+from zyre.engine.network.local_network import warn_if_denied
 from zyre.engine.network.packet_filter import accept_beacons_only, dropped_by_kernel
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import MAX_SIZE
 
-__all__ = ["UdpSockets", "is_dead", "close_udp", "open_receiver", "open_udp"]
+__all__ = ["UdpSockets", "is_dead", "close_udp", "open_receiver", "open_udp", "send_broadcast"]
+
+#: The multicast group of all hosts (RFC 1112). As with a broadcast, each socket at the port receives without joining.
+_ALL_HOSTS: Final = "224.0.0.1"
 
 
 class UdpSockets:
@@ -73,9 +79,7 @@ class UdpSockets:
     def say(self, payload: bytes, interface: Interface) -> bool:
         """Broadcast a datagram on one interface. Returns False if that failed."""
         try:
-            with open_udp(socket.AF_INET) as sender:
-                sender.bind((interface.address, 0))
-                sender.sendto(payload, (interface.broadcast, self._port))
+            send_broadcast(payload, interface, self._port)
         except OSError:  # no retry, because the next beacon follows soon, and by then the network may work again
             self.failed += 1
             return False
@@ -97,6 +101,22 @@ class UdpSockets:
     def close(self) -> None:
         self._dropped = self.dropped
         close_udp(self.receiver)
+
+
+def send_broadcast(payload: bytes, interface: Interface, port: int) -> None:
+    """Send a datagram to all sockets at a port in the network of an interface. Raises OSError."""
+    with open_udp(socket.AF_INET) as sender:
+        target = interface.broadcast
+        if sys.platform == "darwin" and interface.is_loopback:  # lo0 has multicast, but no broadcast
+            sender.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(interface.address))
+            target = _ALL_HOSTS
+        sender.bind((interface.address, 0))
+        try:
+            sender.sendto(payload, (target, port))
+        except OSError as error:
+            if interface.kind != "vpn":  # a VPN needs no permission, and most refuse broadcasts
+                warn_if_denied(error)
+            raise
 
 
 def is_dead(udp: socket.socket) -> bool:

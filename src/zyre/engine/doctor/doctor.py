@@ -13,16 +13,17 @@ import selectors
 import socket
 import time
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, cast
 
 from zyre.core.own_addresses import Interface
 from zyre.endpoint import Endpoint
+from zyre.engine.discovery.udp import open_udp, send_broadcast
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import ChoiceReason, InterfaceChoice
+from zyre.engine.network.local_network import is_denied
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError
-from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import decode_beacon
 from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope
@@ -41,12 +42,13 @@ _PROBES: Final = 3
 @dataclass(frozen=True, slots=True)
 class Echo:
     """The result of the test datagrams on one interface. ``error`` says why the datagrams could not be sent, and
-    ``heard`` whether at least one came back.
+    ``heard`` whether at least one came back. ``is_denied`` blames the permission of macOS for the local network.
     """
 
     interface: Interface
     error: str = ""
     heard: bool = False
+    is_denied: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +101,7 @@ class NetworkFacts:
 def listen(facts: NetworkFacts) -> None:
     """Send test datagrams on every interface in use, and then receive all broadcasts for ``facts.seconds`` seconds."""
     interfaces = [one.interface for one in facts.considered if one.is_used and one.interface.broadcast]
-    receiver = _udp_socket()
+    receiver = open_udp(socket.AF_INET)
     try:
         try:
             receiver.bind(("", facts.port))
@@ -107,7 +109,7 @@ def listen(facts: NetworkFacts) -> None:
             facts.port_error = os.strerror(error.errno or 0)
             return
         tokens = {interface: os.urandom(_TOKEN_SIZE) for interface in interfaces}
-        errors = {interface: _send_probes(interface, facts.port, token) for interface, token in tokens.items()}
+        sent = [_send_probes(interface, facts.port, token) for interface, token in tokens.items()]
         back: set[bytes] = set()
         deadline = time.monotonic() + facts.seconds
         with selectors.DefaultSelector() as selector:  # not ``select()``, which accepts no file descriptor above 1023
@@ -115,23 +117,21 @@ def listen(facts: NetworkFacts) -> None:
             # also read what has arrived by the deadline, because a busy computer may have stood still
             while selector.select(max(0.0, deadline - time.monotonic())):
                 _read_datagram(receiver, facts, back)
-        facts.echoes = [Echo(interface, errors[interface], tokens[interface] in back) for interface in interfaces]
+        facts.echoes = [replace(echo, heard=tokens[echo.interface] in back) for echo in sent]
     finally:
         receiver.close()
 
 
-def _send_probes(interface: Interface, port: int, token: bytes) -> str:
-    """Send test datagrams on one interface. Returns an empty text, or the reason if they could not be sent."""
+def _send_probes(interface: Interface, port: int, token: bytes) -> Echo:
+    """Send test datagrams on one interface."""
     try:
-        with _udp_socket() as sender:
-            sender.bind((interface.address, 0))
-            for _ in range(_PROBES):
-                sender.sendto(_PROBE + token, (interface.broadcast, port))
+        for _ in range(_PROBES):
+            send_broadcast(_PROBE + token, interface, port)
     except OSError as error:
         if error.errno in (errno.EPERM, errno.EACCES):
-            return "a firewall on this computer forbids it"
-        return os.strerror(error.errno or 0)
-    return ""
+            return Echo(interface, "a firewall on this computer forbids it")
+        return Echo(interface, os.strerror(error.errno or 0), is_denied=is_denied(error))
+    return Echo(interface)
 
 
 def _read_datagram(receiver: socket.socket, facts: NetworkFacts, back: set[bytes]) -> None:
@@ -206,14 +206,6 @@ def _reach_of(error: int) -> str:
     if not error:
         return Reach.ANSWERS
     return Reach.REFUSES if error == errno.ECONNREFUSED else Reach.NOTHING
-
-
-def _udp_socket() -> socket.socket:
-    udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    udp.setblocking(False)
-    udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-    share_port(udp)
-    return udp
 
 
 def used(facts: NetworkFacts) -> list[Interface]:

@@ -118,10 +118,15 @@ def _lacks_cable(facts: NetworkFacts, name: str) -> bool:
 def _sockets(facts: NetworkFacts) -> Iterator[Finding]:
     if facts.port_error:
         yield Finding.of("port-taken", port=facts.port)
-    for echo in facts.echoes:
+    # most VPNs refuse broadcasts
+    echoes = [
+        one for one in facts.echoes if facts.carriers.get(one.interface.name, True) and one.interface.kind != "vpn"
+    ]
+    if any(echo.is_denied for echo in echoes):
+        yield Finding.of("local-network-denied")
+        return
+    for echo in echoes:
         interface = echo.interface
-        if not facts.carriers.get(interface.name, True) or interface.kind == "vpn":  # most VPNs refuse broadcasts
-            continue
         if echo.error:
             yield Finding.of("beacon-not-sent", interface.name, address=interface.address, detail=echo.error)
         elif not echo.heard:

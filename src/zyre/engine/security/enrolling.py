@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import sys
 from pathlib import Path
 from typing import Any, Final
 
@@ -37,6 +38,7 @@ _WRONG: Final = (
     "the codes are not the same, or the invitation has ended: ask for a new one. An invitation ends after three wrong "
     "codes"
 )
+_ON_A_MAC: Final = ". A Mac also needs the permission for the local network, which 'zyre doctor' tests"
 
 
 async def find_invitation(number: int, discovery_port: int, timeout: float) -> tuple[str, int]:
@@ -62,6 +64,7 @@ async def find_invitation(number: int, discovery_port: int, timeout: float) -> t
             raise EnrolmentFailed(
                 f"no invitation with the number {number} was heard: is 'zyre invite' still waiting, and in this "
                 "network? If broadcasts do not reach from there to here, give its address: --host HOST:PORT"
+                + (_ON_A_MAC if sys.platform == "darwin" else "")
             ) from None
 
 

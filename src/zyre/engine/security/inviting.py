@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-import socket
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 from zyre.config import peer_ports
 from zyre.core.own_addresses import Interface
+from zyre.engine.discovery.udp import send_broadcast
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.engine.security.authority import DAYS, Authority
 from zyre.engine.security.enrolment import ELEMENT_SIZE, EnrolmentFailed, Exchange, encode_announcement, receive, send
 from zyre.errors import DecodeError, InvalidConfig, InvalidKey, NetworkError
@@ -74,6 +76,7 @@ class Invitation:
         """Start to accept connections. Returns the TCP port. Raises NetworkError if no port is free."""
         for port in (*peer_ports(discovery_port), 0):
             try:
+                refuse_overlap("0.0.0.0", port)
                 self._server = await asyncio.start_server(self._on_connection, "0.0.0.0", port, backlog=_MOST)
             except OSError:
                 continue
@@ -108,7 +111,8 @@ class Invitation:
         while True:
             for interface in interfaces():
                 if interface.broadcast:
-                    _broadcast(interface, datagram, discovery_port)
+                    with suppress(OSError):  # the next announcement follows soon
+                        send_broadcast(datagram, interface, discovery_port)
             await asyncio.sleep(_EVERY)
 
     async def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -191,15 +195,3 @@ class Invitation:
             self._outcome.set_result(outcome)
         else:
             self._outcome.set_exception(outcome)
-
-
-def _broadcast(interface: Interface, datagram: bytes, port: int) -> None:
-    """Broadcast an announcement on one interface. Errors are ignored, because the next announcement follows soon."""
-    try:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
-            udp.setblocking(False)
-            udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-            udp.bind((interface.address, 0))
-            udp.sendto(datagram, (interface.broadcast or "", port))
-    except OSError:
-        pass
