@@ -5,13 +5,13 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import socket
 from pathlib import Path
 from typing import Final
 
 from zyre.engine.network.interface_kinds import default_routes
+from zyre.support.system.identifiers import boot_id, lasting_host_id
 
-__all__ = ["boot_id", "computer_id", "forwards_packets", "usual_nat"]
+__all__ = ["computer_id", "forwards_packets", "usual_nat"]
 
 #: The default gateways of Docker, Podman, QEMU and VirtualBox, LXC, libvirt, and hotspots of NetworkManager.
 _NAT_GATEWAYS: Final = ("172.17.0.1", "10.88.0.1", "10.0.2.2", "10.0.3.1", "192.168.122.1", "10.42.0.1")
@@ -26,18 +26,13 @@ def _read(path: str) -> bytes:
         return b""
 
 
-def boot_id() -> bytes:
-    """Random bytes that all programs on this computer share. Empty if the system has none."""
-    return _read("/proc/sys/kernel/random/boot_id")
-
-
 def computer_id() -> str:
     """A text that is equal for all nodes with the same interfaces. Addresses are not enough: containers repeat them."""
     try:
         place = os.readlink("/proc/self/ns/net")
     except OSError:
-        place = socket.gethostname()
-    return hashlib.sha256(boot_id() + os.fsencode(place)).hexdigest()[:16]
+        place = lasting_host_id()
+    return hashlib.sha256(os.fsencode(boot_id() + place)).hexdigest()[:16]
 
 
 def forwards_packets() -> bool | None:

@@ -24,7 +24,7 @@ from zyre.engine.network.routes import own_address_toward
 from zyre.engine.node_host import NodeHost
 from zyre.errors import DecodeError, InvalidPeer, UsageError
 from zyre.identity import PeerId
-from zyre.remote_diagnosis.computer import boot_id, computer_id, forwards_packets, usual_nat
+from zyre.remote_diagnosis.computer import computer_id, forwards_packets, usual_nat
 from zyre.remote_diagnosis.examination import Examination
 from zyre.remote_diagnosis.machine import DiagnosisMachine
 from zyre.remote_diagnosis.messages import encode_json, name_tag, read_json
@@ -34,6 +34,7 @@ from zyre.remote_diagnosis.views import MOST_LINKS, Link, View
 from zyre.roster import Peer
 from zyre.services.machine import Frames
 from zyre.services.sending import EXTENSION, send_outbox
+from zyre.support.system.identifiers import boot_id
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -65,7 +66,7 @@ class RemoteDiagnosis:
         self.prove = prove
         self.port = host.transport.beacon_port
         self.station = Station(self.port, self._on_datagram, host.pass_on_beacon, lambda: host.life.over)
-        cookie_key = boot_id() or os.urandom(16)  # all nodes on this computer share the port, and so need one key
+        cookie_key = boot_id().encode() or os.urandom(16)  # all nodes of this computer share the port, and so the key
         self._machine = DiagnosisMachine(
             *(node.uuid, node.name, cookie_key, self.find, self.describe, self.view),
             secured=bool(self._security),

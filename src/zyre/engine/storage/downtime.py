@@ -4,15 +4,13 @@ the past, and gets the right date later."""
 from __future__ import annotations
 
 import time
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from zyre.engine import clock
 from zyre.support.kernel_clock import read_kernel
+from zyre.support.system.identifiers import boot_id
 
 __all__ = ["Moment", "downtime", "this_moment"]
-
-_BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
 
 
 class Moment(NamedTuple):
@@ -28,11 +26,7 @@ class Moment(NamedTuple):
 
 def this_moment() -> Moment:
     kernel = read_kernel()
-    try:
-        boot = _BOOT_ID.read_text(encoding="ascii").strip()
-    except OSError:
-        boot = ""
-    return Moment(kernel is not None and kernel.synchronised, time.time(), clock.now(), boot)
+    return Moment(kernel is not None and kernel.synchronised, time.time(), clock.now(), boot_id())
 
 
 def downtime(then: Moment, now: Moment) -> float:

@@ -10,7 +10,6 @@ import logging
 import os
 import re
 import secrets
-import socket
 import unicodedata
 import uuid
 from contextlib import ExitStack, suppress
@@ -23,6 +22,7 @@ from zyre.support.closing import Closing
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.textfiles import user_path
+from zyre.support.system.identifiers import lasting_host_id
 
 __all__ = ["LocalName", "Naming"]
 
@@ -59,7 +59,7 @@ class LocalName(Closing):
             self._load(self._path)
         except OSError:  # on a disk that is only readable, the hardware address must tell computers apart
             self._path = None
-            self._tag = _tag_of(os.fsencode(f"{socket.gethostname()} {uuid.getnode()} ") + identity)
+            self._tag = _tag_of(os.fsencode(f"{lasting_host_id()} {uuid.getnode()} ") + identity)
 
     @property
     def label(self) -> str:

@@ -10,7 +10,6 @@ from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
 from hashlib import blake2b
 from pathlib import Path
-from socket import gethostname
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from zyre.errors import ZyreError
@@ -19,6 +18,7 @@ from zyre.node.node import Node
 from zyre.services.circles import Circles
 from zyre.support.deadline import require_seconds
 from zyre.support.folders.left_out import LeftOut
+from zyre.support.system.identifiers import lasting_host_id
 from zyre.web.access.ties import PAGE, Contents, Standing, Ties
 from zyre.web.files.shared_folder import SharedFolder, Sharing
 from zyre.web.half_characters import with_stand_ins
@@ -155,7 +155,7 @@ class Page:
         """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
         gets a group of its own, so call this before the first use of ``state``."""
         self.is_private = True
-        self.group += " " + blake2b(f"{gethostname()} {self.data!r}".encode(), digest_size=3).hexdigest()
+        self.group += " " + blake2b(f"{lasting_host_id()} {self.data!r}".encode(), digest_size=3).hexdigest()
         self.ties.close(self.group, is_private=True)
 
     def keep_personal(self) -> None:

@@ -6,11 +6,11 @@ import errno
 import json
 import os
 import re
+import sys
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
-from socket import gethostname
 from typing import Final
 
 from zyre.files.names import forbids_characters
@@ -21,6 +21,7 @@ from zyre.support.folders.changes import state_of
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.names import OWN, readable
 from zyre.support.folders.walk import Walk
+from zyre.support.system.identifiers import lasting_host_id
 from zyre.web.pages.inbox.backup.target import Problem, Proceed, Stamp, Upload, blocks_of, digest_of, escaped, overlap
 
 __all__ = ["FolderTarget"]
@@ -45,7 +46,7 @@ class FolderTarget:
         )
         self.mount: str = json.loads(known) if known else ""
         # The name is the same at each start, so that crashes leave at most one behind.
-        writer = blake2b(ascii((gethostname(), data)).encode(), digest_size=8).hexdigest()
+        writer = blake2b(ascii((lasting_host_id(), data)).encode(), digest_size=8).hexdigest()
         self._draft_name = f"{OWN}{writer}.part"
         self._is_fat: bool | None = None
 
@@ -126,6 +127,11 @@ class FolderTarget:
         draft.unlink(missing_ok=True)
         try:
             with draft.open("xb") as file:
+                if sys.platform == "darwin":  # it cannot drop a file from its cache afterwards
+                    import fcntl
+
+                    with suppress(OSError):
+                        fcntl.fcntl(file, fcntl.F_NOCACHE, 1)
                 file.writelines(blocks_of(upload.source, self._proceed))
                 file.flush()
                 sync(file.fileno())
