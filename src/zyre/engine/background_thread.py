@@ -13,9 +13,11 @@ import os
 import select
 import selectors
 import socket
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from heapq import heappop, heappush
 from typing import TypeAlias
 
@@ -127,6 +129,12 @@ class Engine:
                 self._by_id.pop(id(alarm), None)
             self._users -= 1
         self.wake()
+
+    def abandon(self) -> None:
+        """In a forked child process, give up the selector. The child inherits no kqueue, so its number is free for
+        other files. Python 3.11 would close such a file when it collects the selector."""
+        with suppress(OSError):
+            self._selector.close()
 
     @property
     def watched(self) -> int:
@@ -340,6 +348,8 @@ def _forget_after_fork() -> None:
     exist there, and its file descriptors must not be touched.
     """
     global _shared, _shared_guard
+    if _shared is not None and sys.platform == "darwin":
+        _shared.abandon()
     _shared = None
     _shared_guard = threading.Lock()
 

@@ -55,7 +55,7 @@ def check_reader() -> None:
         return
     try:
         poll = select.poll()
-        poll.register(sys.stdout.fileno(), 0)
+        poll.register(sys.stdout.fileno(), select.POLLOUT)  # without an event, macOS reports no errors either
         found = poll.poll(0)
     except (OSError, ValueError):  # standard output is closed, or is no file
         return

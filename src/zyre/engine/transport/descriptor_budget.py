@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import errno
 import os
+import sys
 import threading
 import time
 from collections import deque
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
 
 from zyre.errors import NetworkError
@@ -49,6 +50,9 @@ _FRESH = 1.0
 #: Seconds for which a reserved file descriptor may still be unopened, because libzmq connects in the background. After
 #: that, it is open, or will never be opened.
 _SETTLED = 5.0
+#: The default limits for descriptors. That of macOS suffices for about 60 peers. That of Linux is the highest one with
+#: which ``select`` still works in the program.
+_LIMIT_OF_MACOS, _LIMIT_OF_LINUX = 256, 1024
 
 
 @contextmanager
@@ -103,6 +107,7 @@ class DescriptorBudget:
 
     def take_for_node(self) -> None:
         """Reserve the file descriptors of a node. Raises NetworkError if too few are left."""
+        _raise_default_limit()
         if not self.take(NODE):
             raise NetworkError(_TOO_FEW)
 
@@ -134,6 +139,15 @@ class DescriptorBudget:
         free = limit - used - max(0, coming)
         self.are_scarce = free < _SCARCE_SHARE * limit
         return free - _RESERVE
+
+
+def _raise_default_limit() -> None:
+    """Give a process on macOS as many descriptors as on Linux, unless the user has chosen a limit."""
+    if sys.platform == "darwin":
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if soft == _LIMIT_OF_MACOS:
+            with suppress(ValueError, OSError):  # the hard limit is lower
+                resource.setrlimit(resource.RLIMIT_NOFILE, (_LIMIT_OF_LINUX, hard))
 
 
 def open_limit() -> int:
