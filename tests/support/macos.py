@@ -1,33 +1,138 @@
-"""Gives Python on Linux the sockets of Python on macOS, as far as direct connections depend on them.
+"""Gives Python on Linux the behaviour of Python on macOS, as docs/topics/macos.md describes it.
 
 ``ZYRE_TEST_SYSTEM=macos pytest ...`` runs tests with it. ``selectors`` keeps epoll, which stands in for kqueue: both
-are descriptors that become readable. Programs that tests start are not affected.
+are descriptors that become readable. libzmq, and programs that tests start, are not affected.
 """
 
+import ctypes
+import errno
+import fcntl
 import os
 import select
 import socket
 import sys
+import sysconfig
+import time
+from contextlib import suppress
+from dataclasses import dataclass, field
+from importlib import import_module
 
-__all__ = ["behave_like_macos"]
+import ifaddr
 
-#: What the documentation of Python marks as available on Linux, but not on macOS.
+__all__ = ["MAC", "behave_like_macos"]
+
+#: Names that Python 3.11 has on Linux, but not on macOS.
 _MISSING = {
-    os: ("eventfd", "sched_getaffinity"),
+    os: ("eventfd", "memfd_create", "posix_fadvise", "posix_fallocate", "sched_getaffinity", "waitid"),
     select: ("epoll",),
-    socket: ("SO_PEERCRED", "SO_PRIORITY", "TCP_KEEPIDLE"),
+    socket: ("AF_NETLINK", "AF_PACKET", "SO_PEERCRED", "SO_PRIORITY", "TCP_KEEPIDLE", "TCP_USER_TIMEOUT"),
+    time: ("CLOCK_BOOTTIME",),
 }
+#: Modules that choose a part for the system when they are imported.
+_CHOOSING = ("asyncio", "multiprocessing.connection", "urllib.request", "uuid", "psutil", "trio")
+_F_NOCACHE, _F_FULLFSYNC = 48, 51
+
+
+@dataclass
+class Mac:
+    """The state of the imitated computer, which tests change and read."""
+
+    allows_local_network: bool = True
+    listeners: set = field(default_factory=set)
+    """IPv4 addresses and TCP ports of other programs."""
+    flushed: set = field(default_factory=set)
+    """Inodes of the files that got F_FULLFSYNC."""
+    uncached: set = field(default_factory=set)
+    """Inodes of the files that got F_NOCACHE."""
+    boot_session: bytes = b"0B1E5A70-0000-4000-8000-000000000001"
+
+
+MAC = Mac()
 
 
 def behave_like_macos():
     """Change the modules of the standard library. Call this before zyre's engine is imported."""
-    import asyncio  # noqa: F401  # modules that choose a part for the system when they are imported
-    import multiprocessing.connection  # noqa: F401
-
-    import trio  # noqa: F401
-
+    sysconfig.get_config_vars()
+    for name in _CHOOSING:
+        with suppress(ImportError):
+            import_module(name)
+    socket.TCP_KEEPALIVE = socket.TCP_KEEPIDLE
     for module, names in _MISSING.items():
         for name in names:
             if hasattr(module, name):
                 delattr(module, name)
+    socket.socket.bind, socket.socket.sendto = _bind, _sendto
+    select.poll = _Poll
+    fcntl.F_NOCACHE, fcntl.F_FULLFSYNC, fcntl.fcntl = _F_NOCACHE, _F_FULLFSYNC, _fcntl
+    ctypes.CDLL.sysctlbyname, ctypes.CDLL.gethostuuid, ctypes.CDLL.syncfs = _sysctlbyname, _gethostuuid, None
+    ifaddr.get_adapters = _get_adapters
     sys.platform = "darwin"
+
+
+def _fail(number):
+    raise OSError(number, os.strerror(number))
+
+
+def _bind(self, address, bind=socket.socket.bind):
+    """Loopback has one address. With SO_REUSEADDR, only a listener at the very same address is in the way."""
+    if self.family == socket.AF_INET:
+        host, port = address[0] or "0.0.0.0", address[1]
+        if host.startswith("127.") and host != "127.0.0.1":
+            _fail(errno.EADDRNOTAVAIL)
+        others = {other for other, taken in MAC.listeners if taken == port and self.type == socket.SOCK_STREAM}
+        overlaps = others and "0.0.0.0" in {host, *others}
+        if host in others or (overlaps and not self.getsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR)):
+            _fail(errno.EADDRINUSE)
+    bind(self, address)
+
+
+def _sendto(self, data, *rest, sendto=socket.socket.sendto):
+    host = rest[-1][0]
+    if host == "127.255.255.255":  # no broadcast, and no address of this computer
+        return len(data)
+    if not MAC.allows_local_network and host != "127.0.0.1":
+        _fail(errno.EHOSTUNREACH)
+    return sendto(self, data, *rest)
+
+
+class _Poll:
+    """Ignores descriptors without events. Linux reports their errors."""
+
+    def __init__(self, new=select.poll):
+        self._real = new()
+        self.poll, self.modify, self.unregister = self._real.poll, self._real.modify, self._real.unregister
+
+    def register(self, descriptor, *events):
+        if events != (0,):
+            self._real.register(descriptor, *events)
+
+
+def _fcntl(file, command, argument=0, real=fcntl.fcntl):
+    if command not in (_F_FULLFSYNC, _F_NOCACHE):
+        return real(file, command, argument)
+    if command == _F_FULLFSYNC:
+        os.fsync(file)
+    inode = os.fstat(file if isinstance(file, int) else file.fileno()).st_ino
+    (MAC.flushed if command == _F_FULLFSYNC else MAC.uncached).add(inode)
+    return 0
+
+
+def _sysctlbyname(library, name, value, size, new, new_size):
+    assert name == b"kern.bootsessionuuid"
+    value.value = MAC.boot_session
+    return 0
+
+
+def _gethostuuid(library, uuid, timeout):
+    uuid.raw = bytes(range(16))
+    return 0
+
+
+def _get_adapters(real=ifaddr.get_adapters, **options):
+    """Loopback is called lo0, and has a link-local address, as AirDrop's interface has."""
+    adapters = list(real(**options))
+    for adapter in adapters:
+        if adapter.name == "lo":
+            adapter.name = adapter.nice_name = "lo0"
+            adapter.ips.append(ifaddr.IP(("fe80::1", 0, 1), 64, "lo0"))
+    return [*adapters, ifaddr.Adapter("awdl0", "awdl0", [ifaddr.IP(("fe80::a1", 0, 99), 64, "awdl0")], 99)]
