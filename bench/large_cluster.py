@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import resource
 import signal
 import subprocess
 import sys
@@ -234,6 +233,8 @@ class _Process:
 
     def plug(self, *setup: Any) -> None:
         self._setup = Setup(*setup)
+        import resource  # Windows lacks it, and imports this module for tests
+
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (self._setup.descriptors or most, most))
         _ip("link", "set", "lo", "up")

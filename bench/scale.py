@@ -14,7 +14,6 @@ import argparse
 import gc
 import json
 import os
-import resource
 import statistics
 import sys
 import threading
@@ -113,6 +112,8 @@ def _needed(count: int, of_end: int = _OF_END) -> int:
 
 def _may_open(needed: int) -> bool:
     """Raise the limit of descriptors if necessary; return whether it suffices."""
+    import resource  # Windows lacks it, and imports this module for tests
+
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == resource.RLIM_INFINITY or needed <= soft:
         return True

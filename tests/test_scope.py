@@ -59,7 +59,7 @@ def test_scope_host_admits_only_this_computer(nodes, port):
     assert all(peer.address.startswith("tcp://127.0.0.1:") for peer in one.peers)
 
 
-@pytest.mark.skipif(not hasattr(socket, "AF_PACKET"), reason="needs a look at every frame")
+@pytest.mark.only_on_linux("has no packet sockets")
 def test_scope_host_sends_nothing_to_the_network(nodes, port):
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_EVERYTHING)) as tap:
         tap.bind(("va", 0))

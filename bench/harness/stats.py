@@ -6,7 +6,6 @@ affects all of them. A ratio is taken within a round; the report shows the media
 
 from __future__ import annotations
 
-import resource
 import statistics
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -90,4 +89,6 @@ def size_label(size: int) -> str:
 
 def peak_memory() -> int:
     """Peak memory of this process in MiB."""
+    import resource  # Windows lacks it, and imports this module for tests
+
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10

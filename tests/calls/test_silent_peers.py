@@ -53,7 +53,7 @@ def test_a_request_ends_only_when_the_process_of_its_silent_peer_is_known_to_be_
 
 
 @pytest.mark.full
-@pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="the system cannot suspend a process")
+@pytest.mark.not_on_windows("has no SIGSTOP")
 def test_a_request_waits_for_a_service_that_keeps_the_global_lock():
     """After a while the peer counted as gone, and the next member did the same work."""
     timing = zyre.Timing.within(1)  # a silent node is gone after 3 s

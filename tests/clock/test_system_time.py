@@ -1,7 +1,6 @@
 """Nodes that follow the clocks of their operating systems."""
 
 import math
-import sys
 import time
 from types import SimpleNamespace
 
@@ -129,7 +128,7 @@ def test_the_reported_error_counts_if_it_is_credible():
     assert error(Kernel(False, 16.0), 0.001) is None
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports it")
+@pytest.mark.only_on_linux("has no adjtimex")
 def test_linux_reports_the_state_of_its_clock():
     kernel = read_kernel()
     if kernel is None:

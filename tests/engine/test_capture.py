@@ -1,7 +1,6 @@
 """A packet capture of secured nodes contains no messages, names, headers or groups."""
 
 import socket
-import sys
 import threading
 from contextlib import contextmanager
 
@@ -11,7 +10,7 @@ import zyre
 from tests.support.clusters import LabCluster
 from tests.support.nodes import expect, maker, until
 
-pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform != "linux", reason="packets are captured as Linux does")]
+pytestmark = [pytest.mark.lan, pytest.mark.only_on_linux("has no packet sockets")]
 
 _ALL = 3
 """ETH_P_ALL: every frame, in both directions."""

@@ -20,7 +20,7 @@ def test_the_clock_is_monotonic_and_not_wall_time():
     assert abs(readings[0] - time.time()) > 86400
 
 
-@pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="another system")
+@pytest.mark.only_on_linux("has no CLOCK_BOOTTIME")
 def test_the_clock_runs_while_the_computer_sleeps():
     before = time.clock_gettime(time.CLOCK_BOOTTIME)
     assert before <= MonotonicClock().now() <= time.clock_gettime(time.CLOCK_BOOTTIME)

@@ -63,7 +63,7 @@ def test_libzmq_ends_only_after_the_last_node_has_said_goodbye(monkeypatch):
     assert [name for name, _, _ in steps.mock_calls] == ["engine.acquire", "node.stop_at_exit", "engine.call"]
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="this system has no fork")
+@pytest.mark.not_on_windows("has no fork")
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_gives_up_the_sockets_and_the_history_of_a_node(port):
     with zyre.Node(port=port, interface="lo") as node:

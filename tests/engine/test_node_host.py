@@ -2,12 +2,11 @@
 
 import gc
 import logging
+import mmap
 import os
 import random
-import resource
 import select
 import socket
-import sys
 import threading
 import time
 from contextlib import suppress
@@ -296,7 +295,7 @@ class TestSlowPeer:
 def resident():
     """Return the memory in use, in kilobytes."""
     with open("/proc/self/statm") as file:
-        return int(file.read().split()[1]) * resource.getpagesize() // 1024
+        return int(file.read().split()[1]) * mmap.PAGESIZE // 1024
 
 
 class TestGarbage:
@@ -664,7 +663,7 @@ def test_a_dropped_node_looks_for_unsent_messages_until_its_deadline(virtual, un
     assert (host.stop.called, host._dropping.deadline) == (does_stop, NEVER if does_stop else 100.01)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells of changes")
+@pytest.mark.only_on_linux("has no rtnetlink")
 def test_a_node_relies_on_notices_of_the_system_only_after_its_start(port):
     node = zyre.Node(port=port, interface="lo")
     assert not node._host.transport._is_told()

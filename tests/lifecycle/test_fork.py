@@ -14,7 +14,7 @@ from zyre import Exit, Whisper
 
 pytestmark = [
     pytest.mark.lan,
-    pytest.mark.skipif(not hasattr(os, "fork"), reason="this system has no fork"),
+    pytest.mark.not_on_windows("has no fork"),
     pytest.mark.slow,
 ]
 

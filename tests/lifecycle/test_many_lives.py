@@ -1,8 +1,8 @@
 """Repeated starts and stops, and nodes without a reference, leave no threads, descriptors or memory behind."""
 
 import gc
+import mmap
 import os
-import resource
 import threading
 import weakref
 
@@ -21,7 +21,7 @@ _OTHERS = 5
 def resident():
     """Resident memory in KiB."""
     with open("/proc/self/statm") as file:
-        return int(file.read().split()[1]) * resource.getpagesize() // 1024
+        return int(file.read().split()[1]) * mmap.PAGESIZE // 1024
 
 
 def threads():

@@ -17,7 +17,7 @@ from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.state.machine import StateMachine
 from zyre.support import signals
 
-pytestmark = pytest.mark.skipif(not hasattr(signal, "SIGUSR1"), reason="this system has no such signals")
+pytestmark = pytest.mark.not_on_windows("has no SIGUSR1")
 
 
 class Interrupted(Exception):

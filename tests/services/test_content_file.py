@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 import zyre
@@ -31,7 +29,7 @@ def test_a_change_while_the_file_is_being_replaced_is_written_after_it(tmp_path)
     file.close()
 
 
-@pytest.mark.skipif(os.name != "posix", reason="Windows has no fcntl")
+@pytest.mark.not_on_windows("has no fcntl")
 def test_a_drive_without_full_sync_is_synced_as_far_as_it_can(tmp_path, monkeypatch) -> None:
     """macOS has a special call for this, which network drives refuse."""
     import fcntl

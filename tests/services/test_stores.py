@@ -95,7 +95,7 @@ with zyre.Node("stage", store=sys.argv[1], interface="lo", port=0) as node:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@pytest.mark.not_on_windows("has no fork")
 def test_the_child_of_a_fork_neither_locks_nor_changes_the_files(tmp_path):
     path = str(tmp_path / "stage.db")
     program = [sys.executable, "-c", FORKING, path]

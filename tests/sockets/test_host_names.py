@@ -36,7 +36,7 @@ os._exit(0)  # libzmq still waits for the name server
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="needs network namespaces")
+@pytest.mark.only_on_linux("has no network namespaces")
 def test_a_name_server_that_does_not_answer_stops_no_other_socket():
     """libzmq asks in an I/O thread, which stood still for ten seconds with all sockets of the process."""
     command = ["unshare", "--map-root-user", "--net", "--mount", "--fork", "--kill-child", "sh", "-c", SETUP, "-"]

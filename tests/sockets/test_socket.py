@@ -11,7 +11,7 @@ from tests.support.patience import PATIENCE
 from zyre.sockets import LINGER, TYPES, Socket, SocketClosed
 from zyre.sockets.context import _shared, shared_context
 
-needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+needs_fork = pytest.mark.not_on_windows("has no fork")
 
 
 @pytest.mark.parametrize("name", TYPES)

@@ -11,6 +11,8 @@ from . import network
 
 ROOT = Path(__file__).resolve().parents[2]
 
+pytestmark = pytest.mark.only_on_linux("has no network namespaces")
+
 
 @pytest.fixture(autouse=True)
 def private():

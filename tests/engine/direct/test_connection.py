@@ -15,7 +15,6 @@ from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
 from zyre.engine.direct.message_reader import MessageReader
 from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST
-from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.wire.direct_stream import ASK, HEADER, TWO_SIZES, encode
 
 IDENTITY = b"\x01" + bytes(16)
@@ -157,7 +156,7 @@ def test_a_full_connection_finds_confirmations_that_nobody_reads_yet(connect):
     assert one.reader.read() == [[IDENTITY, b"first message of", b"the peer"]]
 
 
-@pytest.mark.skipif(not InboxReader.POSSIBLE, reason="only the engine's thread reads on this system")
+@pytest.mark.not_on_windows("has no select.poll, so only the engine's thread reads")
 def test_a_thread_that_waits_looks_whether_connections_are_watched_again():
     """Regression test: a reader that emptied a full queue waited until the next sign of life."""
     limits = zyre.Limits(mailbox_messages=100, inbox_messages=50, link_messages=50)

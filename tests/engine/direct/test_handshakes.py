@@ -107,7 +107,7 @@ def test_the_nodes_agree_on_a_cipher_or_do_not_connect(monkeypatch, one, other, 
     assert (offering.keys and offering.keys.cipher) == used
 
 
-@pytest.mark.skipif(not streams.IS_LINUX, reason="only Linux vouches for the other end")
+@pytest.mark.only_on_linux("has no SO_PEERCRED, which names the user at the other end")
 def test_the_system_vouches_only_for_a_known_user_on_a_unix_socket(listener, monkeypatch, tmp_path):
     one, other = socket.socketpair()
     with one, other, socket.create_connection(listener.getsockname()) as by_tcp:
@@ -118,7 +118,7 @@ def test_the_system_vouches_only_for_a_known_user_on_a_unix_socket(listener, mon
         assert not streams.is_own_user(one)
 
 
-@pytest.mark.skipif(not streams.IS_LINUX, reason="only Linux vouches for the other end")
+@pytest.mark.only_on_linux("has no SO_PEERCRED, which names the user at the other end")
 def test_the_system_does_not_vouch_for_another_user():
     listener, name = streams.listen_unix()
     program = f"import os, socket; os.setuid(4321); socket.socket(socket.AF_UNIX).connect(chr(0) + {name!r})"

@@ -3,7 +3,6 @@
 import asyncio
 import errno
 import socket
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -21,13 +20,12 @@ from zyre.engine.direct import links
 from zyre.engine.direct import opening as meetings
 from zyre.engine.direct.handshakes import Accepting, Offering
 from zyre.engine.direct.states import ACCEPTING, WATCHED
-from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.sending import large_sending
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.wire.direct_offers import GREETING, SECRET_SIZE, decode_offer
 
 pytestmark = pytest.mark.lan
-only_linux = pytest.mark.skipif(not links.IS_LINUX, reason="only Linux has this mechanism")
+spins = pytest.mark.only_on_linux("has no sched_getaffinity, so threads sleep without checking first")
 
 
 def answer_all(node):
@@ -54,7 +52,7 @@ def test_peers_can_connect_while_others_do_not_answer(alice, bob, monkeypatch):
         del attempts[silent.fileno()]
 
 
-@only_linux
+@spins
 def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(alice, bob, monkeypatch):
     connected(alice, bob)
     connected(bob, alice)
@@ -73,7 +71,7 @@ def test_a_thread_checks_for_a_quick_reaction_before_it_sleeps(alice, bob, monke
     until(often_found, "quick reactions")
 
 
-@only_linux
+@spins
 def test_slow_peers_cost_few_checks(alice, bob, monkeypatch):
     connection = connected(alice, bob)
     direct = alice._host._direct
@@ -92,7 +90,7 @@ def test_slow_peers_cost_few_checks(alice, bob, monkeypatch):
     assert 1 <= checks <= 12
 
 
-@only_linux
+@spins
 def test_quick_reactions_do_not_hold_up_other_tasks(port, monkeypatch):
     # In a longer time, the engine could read the answer, and the task would look for it in vain.
     monkeypatch.setattr(links, "_REACTION", 0.005)
@@ -193,7 +191,7 @@ def test_a_goodbye_comes_after_the_last_messages(alice, bob):
     assert expect(bob, zyre.Exit).reason == "left"
 
 
-@only_linux
+@pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 def test_strangers_cannot_use_an_offer(alice, bob, monkeypatch):
     """Connections without the secret are closed, and the right one still comes about."""
     made = []
@@ -293,7 +291,7 @@ def test_a_peer_that_cannot_be_accepted_stays_on_zeromq(alice, bob, monkeypatch)
     assert receive(bob, 2) == [0, 1]
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="relies on Linux, which drops packets for a full listener")
+@pytest.mark.only_on_linux("does not drop packets for a full listener")
 def test_a_node_waits_for_a_connection_that_takes_time(engine):
     """Regression test: the node gave up unless the connection was there at once, as only on one computer."""
     offering, accepting, results = Offering(), Accepting(), []
@@ -314,7 +312,7 @@ def test_a_node_waits_for_a_connection_that_takes_time(engine):
         until(lambda: results == [1])
 
 
-@pytest.mark.skipif(not InboxReader.POSSIBLE, reason="only the engine's thread reads on this system")
+@pytest.mark.not_on_windows("has no select.poll, so only the engine's thread reads")
 def test_a_sender_of_large_messages_reads_the_acknowledgements_itself(alice, bob, monkeypatch):
     connected(alice, bob)
     settle, threads = links.DirectLinks.settle, set()

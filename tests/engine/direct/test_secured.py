@@ -27,7 +27,7 @@ from zyre.wire import zre
 from zyre.wire.direct_offers import decode_secured_offer
 
 pytestmark = pytest.mark.lan
-only_linux = pytest.mark.skipif(not links.IS_LINUX, reason="only Linux uses Unix domain sockets")
+only_linux = pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 
 MODES = ["secret", "certificates", "authority"]
 

@@ -4,7 +4,6 @@ import errno
 import json
 import socket
 import stat
-import sys
 import threading
 import time
 from unittest.mock import Mock
@@ -89,7 +88,7 @@ def test_one_remaining_peer_introduces_new_ones(tmp_path):
         assert new.statistics().violations == {}
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs a private network")
+@pytest.mark.only_on_linux("has no network namespaces")
 def test_peers_are_found_when_the_network_comes_after_the_node(tmp_path):
     """Regression test: a service that started together with its computer tried the addresses once, and too early."""
     file = tmp_path / "peers"

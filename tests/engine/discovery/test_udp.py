@@ -40,7 +40,7 @@ def udp(port):
         yield lambda *interfaces: stack.enter_context(closing(UdpSockets(port, interfaces)))
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems measure their buffers in another way")
+@pytest.mark.only_on_linux("measures the buffers of sockets in another way")
 def test_the_kernel_can_keep_only_a_few_beacons(port, udp):
     sender = udp(LO)
     with closing(BeaconSockets(port, [LO])) as sockets:

@@ -6,7 +6,6 @@ import math
 import os
 import selectors
 import socket
-import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -168,7 +167,7 @@ def test_a_duration_must_be_a_number():
         assert "beacon-not-heard" not in node.diagnose(0).codes
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="sockets are not descriptors there")
+@pytest.mark.not_on_windows("has no limit for descriptors that covers sockets")
 def test_beyond_the_descriptors_that_select_accepts():
     """A cluster of 340 peers has that many open."""
     import resource

@@ -1,7 +1,6 @@
 """Network changes: real interfaces of a private network are added and removed."""
 
 import errno
-import sys
 from unittest.mock import Mock
 
 import pytest
@@ -15,7 +14,7 @@ from zyre.engine.background_thread import shared_engine
 from zyre.engine.network import changes
 from zyre.engine.network.changes import NetworkChanges, shared_news
 
-pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform != "linux", reason="rtnetlink is Linux's")]
+pytestmark = [pytest.mark.lan, pytest.mark.only_on_linux("has no rtnetlink")]
 
 
 @pytest.fixture

@@ -3,14 +3,13 @@
 import itertools
 import select
 import socket
-import sys
 
 import pytest
 
 from zyre.engine.network.packet_filter import accept_addresses_only
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has such filters")
+@pytest.mark.only_on_linux("has no packet filters on sockets")
 def test_packets_pass_if_their_sender_or_receiver_is_wanted():
     """A Unix socket gives the filter each datagram from its first byte on, as a packet socket does."""
     *wanted, other = addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]

@@ -23,9 +23,7 @@ from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.engine.receiving.inbox_reader import InboxReader
 
-pytestmark = pytest.mark.skipif(
-    not InboxReader.POSSIBLE, reason="this system has no select.poll, so the engine reads alone"
-)
+pytestmark = pytest.mark.not_on_windows("has no select.poll, so only the engine's thread reads")
 
 
 def whispers(node):

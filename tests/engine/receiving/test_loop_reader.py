@@ -169,7 +169,7 @@ class TestLoops:
                 assert loop.run(partial(loops.expect, bob, Whisper)).content == (text,)
             loop.run(bob.stop)
 
-    @pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="counts open descriptors")
+    @pytest.mark.only_on_linux("has no /proc")
     async def test_the_loops_descriptor_is_closed(self, loop):
         async with loops.meeting(extensions=("empty",)) as (alice, bob):  # a direct connection takes a descriptor, too
             before = len(os.listdir("/proc/self/fd"))

@@ -95,7 +95,7 @@ def growth(port, budget):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+@pytest.mark.only_on_linux("has no /proc")
 def test_a_flooded_node_with_slow_peers_stays_within_its_budget(port):
     with_budget, without = growth(port, "32 MB"), growth(port, "")
     print(with_budget, without)

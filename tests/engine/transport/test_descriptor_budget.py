@@ -14,7 +14,7 @@ from tests.support.nodes import expect, until
 from zyre.engine.transport import descriptor_budget
 from zyre.engine.transport.descriptor_budget import DescriptorBudget
 
-pytestmark = [pytest.mark.lan, pytest.mark.skipif(sys.platform == "win32", reason="no such limit there")]
+pytestmark = [pytest.mark.lan, pytest.mark.not_on_windows("has no limit for descriptors that covers sockets")]
 
 #: Defines functions that count the open descriptors, and that set the limit to some more.
 LIMIT = """

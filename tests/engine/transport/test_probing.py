@@ -2,7 +2,6 @@
 
 import errno
 import socket
-import sys
 from contextlib import closing
 from unittest.mock import Mock
 
@@ -175,7 +174,7 @@ def test_only_a_refusal_proves_that_a_process_is_gone(pending, raised, result):
     assert probes.look(1) == result
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has abstract sockets")
+@pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 def test_an_abstract_socket_is_found_by_its_name():
     made, address = socket_for(Endpoint("ipc", "@name"))
     made.close()

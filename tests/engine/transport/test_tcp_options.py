@@ -4,7 +4,6 @@ import contextlib
 import errno
 import os
 import socket
-import sys
 
 import pytest
 import zmq
@@ -18,7 +17,7 @@ from zyre.engine.transport.tcp_options import end_connection, inode_of, limit_re
 
 pytestmark = [
     pytest.mark.lan,
-    pytest.mark.skipif(sys.platform != "linux", reason="Linux only"),
+    pytest.mark.only_on_linux("lacks the TCP options of Linux"),
 ]
 
 NAME = b"\x01" + bytes(16)
@@ -128,7 +127,7 @@ def test_without_a_free_descriptor_nothing_is_changed(monkeypatch):
     limit_retry_delay({("127.0.0.1", 1)})
 
 
-@pytest.mark.skipif(not hasattr(os, "eventfd"), reason="only Linux has eventfd")
+@pytest.mark.only_on_linux("has no eventfd")
 def test_a_number_that_another_file_has_got_costs_no_descriptor(monkeypatch):
     """libzmq may close a connection just before it is duplicated."""
     reused = os.eventfd(0)
