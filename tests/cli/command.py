@@ -36,10 +36,12 @@ class Command:
     """Runs ``zyre ARGUMENTS`` during a ``with`` block, and kills it at the end. ``first`` is code that the process runs
     before the command."""
 
+    line_end = os.linesep
+
     def __init__(self, *arguments, stdin=None, first=""):
         self.lines = []
         self._queue = queue.SimpleQueue()
-        self.process = subprocess.Popen(
+        self.process = self._start(
             [*([PROGRAM] if PROGRAM and not first else [sys.executable, "-c", first + _ZYRE]), *map(str, arguments)],
             stdin=subprocess.DEVNULL if stdin is None else subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -52,11 +54,17 @@ class Command:
         for thread in self._threads:
             thread.start()
 
+    def _start(self, command, **options):
+        return subprocess.Popen(command, **options)
+
     def _read(self):
         assert self.process.stdout is not None
         for line in self.process.stdout:
-            self._queue.put(line.decode().replace(os.linesep, "\n").rstrip("\n"))
+            self._queue.put(self._text(line).rstrip("\n"))
         self._queue.put(None)
+
+    def _text(self, data):
+        return data.decode().replace(self.line_end, "\n")
 
     def _feed(self, data):
         with suppress(BrokenPipeError):
@@ -91,7 +99,7 @@ class Command:
             raise AssertionError(f"does not end: {self.process.stderr.read().decode()}") from None
         for thread in self._threads:
             thread.join(PATIENCE)
-        error = "" if self.process.stderr.closed else self.process.stderr.read().decode().replace(os.linesep, "\n")
+        error = "" if self.process.stderr.closed else self._text(self.process.stderr.read())
         while not self._queue.empty():
             if (line := self._queue.get()) is not None:
                 self.lines.append(line)

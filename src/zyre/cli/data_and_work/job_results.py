@@ -11,6 +11,7 @@ import click
 
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.jobs import JobInfo, Result
+from zyre.support.disk.busy_files import remove_file, replace_file
 
 __all__ = ["ResultFiles"]
 
@@ -57,10 +58,10 @@ class ResultFiles:
         partial = Path(path + _PARTIAL)
         try:
             partial.write_bytes(b"".join(result.content[-1:]))
-            partial.replace(path)
+            replace_file(partial, path)
         except OSError as error:
             with suppress(OSError):
-                partial.unlink(missing_ok=True)
+                remove_file(partial)
             raise SystemFailure(
                 f"{path} cannot be written: {error.strerror}. Jobs with --store keep their results: run the command "
                 "again with --store and --results, and without a TEXT"

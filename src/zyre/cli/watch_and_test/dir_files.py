@@ -11,11 +11,15 @@ import os
 import re
 import stat
 import sys
+import tempfile
 from collections.abc import Mapping
 from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
 from typing import Any, Self
 
+from zyre.support.disk.busy_files import remove_file, replace_file
+from zyre.support.disk.filelock import lock
 from zyre.support.event_json import json_line
 from zyre.support.folders.walk import Walk
 
@@ -24,6 +28,7 @@ __all__ = ["NodeFiles"]
 _OURS = re.compile(r"[0-9A-F]{32}\.json\Z|\.[0-9A-F]{32}\.json\.new\Z")
 #: Flags for opening a file to write. Symbolic links are not followed: another user could have put one in place of a
 #: file.
+_TAKEN = "another `zyre dir` uses it"
 _CREATE = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_NOFOLLOW", 0)
 
 
@@ -94,7 +99,7 @@ class NodeFiles:
     def _settle_one(self, uuid: str) -> None:
         text = self._wanted.get(uuid)
         if text is None:
-            (self.path / f"{uuid}.json").unlink(missing_ok=True)
+            remove_file(self.path / f"{uuid}.json")
         else:
             self._write(uuid, text)
 
@@ -103,30 +108,30 @@ class NodeFiles:
         try:
             with open(os.open(temporary, _CREATE, 0o644), "wb") as file:
                 file.write(text)
-            os.replace(temporary, self.path / f"{uuid}.json")
+            replace_file(temporary, self.path / f"{uuid}.json")
         except OSError:
             with suppress(OSError):  # raise the first error, which says more
-                temporary.unlink(missing_ok=True)
+                remove_file(temporary)
             raise
 
     def _probe(self) -> None:
         """Check now that files can be written here, not when the first node appears."""
         placeholder = "0" * 32
         self._write(placeholder, b"{}\n")
-        (self.path / f"{placeholder}.json").unlink()
+        remove_file(self.path / f"{placeholder}.json")
 
     def _clear(self) -> None:
         """Remove all files created by this module, including those of a crashed run."""
         for name, about in Walk(self.path, is_deep=False, links="kept"):
             if _OURS.match(name) and not stat.S_ISDIR(about.st_mode):
-                (self.path / name).unlink(missing_ok=True)
+                remove_file(self.path / name)
 
     # -- locking -------------------------------------------------------------------------------------------------
 
     def _take(self) -> int | None:
         """Lock the directory itself: this needs no lock file, and a crash releases the lock."""
-        if sys.platform == "win32":  # Windows has no such locks: two processes could use one directory
-            return None
+        if sys.platform == "win32":
+            return self._take_by_name()
         import fcntl
 
         descriptor = os.open(self.path, os.O_RDONLY)
@@ -134,10 +139,22 @@ class NodeFiles:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             os.close(descriptor)
-            raise OSError(None, "another `zyre dir` uses it") from None
+            raise OSError(None, _TAKEN) from None
         except OSError:  # the file system does not support locks
             os.close(descriptor)
             return None
+        return descriptor
+
+    def _take_by_name(self) -> int:
+        """Windows cannot lock a directory. Lock a temporary file that is named after it, which Windows deletes."""
+        name = sha256(os.fsencode(self.path.resolve())).hexdigest()[:32]
+        flags = os.O_RDWR | os.O_CREAT | getattr(os, "O_TEMPORARY", 0)
+        descriptor = os.open(Path(tempfile.gettempdir(), f"zyre-dir-{name}"), flags, 0o600)
+        try:
+            lock(descriptor)
+        except BlockingIOError:
+            os.close(descriptor)
+            raise OSError(None, _TAKEN) from None
         return descriptor
 
     def _release(self) -> None:

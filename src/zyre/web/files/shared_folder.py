@@ -36,6 +36,7 @@ from starlette.routing import Route
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.files.landing import take_name
 from zyre.files.names import numbered, place
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import State
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -107,7 +108,7 @@ class SharedFolder:
         for path in files_in(self._partial):
             if time.time() - path.stat().st_mtime > _FORGOTTEN:
                 with suppress(OSError):  # the folder is locked
-                    path.unlink()
+                    remove_file(path)
 
     @property
     def is_common(self) -> bool:
@@ -224,7 +225,7 @@ class SharedFolder:
             async with writer.lock:
                 final = self._done.get(id) or await self._finish(id, path, request.query_params)
         except Withheld as reason:
-            (self._partial / id).unlink(missing_ok=True)
+            remove_file(self._partial / id)
             return PlainTextResponse(f"This file is not accepted: {reason}.\n", 415)
         except OSError as error:
             return PlainTextResponse(f"The file cannot be stored: {error.strerror}.\n", 507)
@@ -279,7 +280,7 @@ class SharedFolder:
         equal = equal_file(upload, dict.fromkeys(others), hides_place=self._rules.cleans_uploads)
         if equal is None:
             return ""
-        upload.unlink()
+        remove_file(upload)
         return equal.relative_to(self.folder).as_posix()
 
 

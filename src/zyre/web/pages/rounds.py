@@ -18,6 +18,7 @@ from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.filelock import lock
 from zyre.support.plain_text import safe_join
@@ -120,7 +121,7 @@ class Round:
     def _begin(self, is_fresh: bool) -> None:
         last = self._record = read_record(self._folder) or self._record
         if is_fresh or last.until is None or time.time() > last.until:
-            (self._folder / "answers.state").unlink(missing_ok=True)
+            remove_file(self._folder / "answers.state")
             if is_fresh or last.has_answers:
                 self._begin_next(last)
         self._record = self._record._replace(until=time.time() + _AFTER_CRASH)

@@ -17,6 +17,7 @@ from typing import BinaryIO, Final
 import pi_heif
 from PIL import Image, ImageOps, UnidentifiedImageError
 
+from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 from zyre.web.files.media.colours import for_screens, with_8_bits
@@ -92,7 +93,7 @@ class Previews:
         room = _CACHE
         for path, about in sorted(((path, path.stat()) for path in files_in(folder)), key=lambda one: -one[1].st_mtime):
             if (room := room - about.st_size) < 0:
-                path.unlink()
+                remove_file(path)
 
     def get(self, path: Path, is_large: bool = False) -> bytes:
         """Return a JPEG that shows a photo or film upright, or nothing for a film without ffmpeg. Raises Unreadable."""
@@ -109,7 +110,7 @@ class Previews:
             if picture:
                 with suppress(OSError):  # the disk is full
                     (draft := cached.with_suffix(f".{threading.get_ident()}")).write_bytes(picture)
-                    draft.replace(cached)
+                    replace_file(draft, cached)
         return picture
 
 

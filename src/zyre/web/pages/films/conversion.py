@@ -23,6 +23,7 @@ from urllib.parse import quote
 
 from starlette.responses import Response
 
+from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.web.files.media.ffmpeg import FFMPEG, Media, Packet, ffmpeg, has_ffmpeg, input_of, packets, probe
 from zyre.web.site.page import Caller, Page, Refusal
@@ -235,9 +236,9 @@ class WholeFilms:
         target, self._running = self._running[0], None
         if code:
             self._failed.add(target)
-            target.with_suffix(".part").unlink(missing_ok=True)
+            remove_file(target.with_suffix(".part"))
         else:
-            target.with_suffix(".part").replace(target)
+            replace_file(target.with_suffix(".part"), target)
             self._used_at[target] = time.monotonic()
 
     def _start(self, coding: tuple[str, ...], target: Path) -> subprocess.Popen[bytes]:

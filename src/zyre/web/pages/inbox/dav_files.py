@@ -20,6 +20,7 @@ from wsgidav.dav_error import HTTP_BAD_REQUEST, HTTP_CONFLICT, HTTP_FORBIDDEN, H
 from wsgidav.dav_provider import _DAVResource
 from wsgidav.fs_dav_provider import FileResource, FilesystemProvider, FolderResource
 
+from zyre.support.disk.busy_files import remove_file, rename_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.walk import Walk
@@ -106,7 +107,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
 
     def handle_move(self, dest_path: str) -> bool:
         if self._is_also(dest_path):
-            self.place.rename(self.place.with_name(Path(dest_path.translate(_ORIGINALS)).name))
+            rename_file(self.place, self.place.with_name(Path(dest_path.translate(_ORIGINALS)).name))
             self.provider.storage.contents.expire()
             return True
         if self.is_collection or not self.provider.place_of(dest_path, self.environ).is_file():
@@ -147,7 +148,7 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
             else:
                 self._store()
         finally:
-            self._draft.unlink(missing_ok=True)
+            remove_file(self._draft)
 
     def _store(self) -> None:
         headers, storage = self.environ[ANSWER_HEADERS], self.provider.storage

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import free_name, numbered
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import sync_folder
 from zyre.support.folders.names import is_litter
 from zyre.web.pages.inbox.contents import Contents
@@ -77,7 +78,7 @@ class Storage:
                     place.rmdir()
                     return
             if not is_folder and (is_litter(place.name) or not place.stat().st_size):
-                place.unlink()
+                remove_file(place)
             else:
                 kept = inbox / _REPLACED / date.today().isoformat()
                 for part in place.parent.relative_to(inbox).parts:  # a deleted file may have had the name of a folder

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import free_name
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.syncing import sync_folder, write_file
@@ -96,7 +97,7 @@ class Originals:
             replace_unchanged(path, old, new)
         finally:
             if original.samefile(path):
-                original.unlink()
+                remove_file(original)
 
     def revert(self, name: str) -> None:
         """Put the original in the place of a changed photo."""
@@ -106,8 +107,8 @@ class Originals:
             text = f"the original of {name} was kept without a checksum; for now, the replaced photo is"
             _log.warning("%s", f"{text} {self._keep_replaced(name)}")
         replace_unchanged(path, current, original.read_bytes())
-        original.unlink()
-        self._check_of(original).unlink(missing_ok=True)
+        remove_file(original)
+        remove_file(self._check_of(original))
 
     def delete(self, name: str) -> str:
         """Take a photo out of the folder, and return the text with which it is restored."""
@@ -161,7 +162,7 @@ class Originals:
             with suppress(Refusal, FileNotFoundError, NotADirectoryError):
                 self._require_original(name, (self._folder / name).read_bytes())
         for path in _files_in(self.root):
-            path.unlink()
+            remove_file(path)
         with suppress(OSError):
             for name in reversed(["", *dict(Walk(self.root))]):
                 remove_if_empty(self.root / name)
@@ -206,14 +207,14 @@ class Originals:
 
     def _bring_back(self, kept: Path, wanted: Path) -> str:
         _rename(kept, target := free_name(wanted))
-        self._check_of(kept).unlink(missing_ok=True)
+        remove_file(self._check_of(kept))
         return target.relative_to(self._folder).as_posix()
 
     def _move(self, kept: Path, target: Path) -> None:
         if kept.is_file() and not target.exists():
             self._write_check(target, self._read_check(kept))
             _rename(kept, target)
-            self._check_of(kept).unlink(missing_ok=True)
+            remove_file(self._check_of(kept))
 
     def _attached(self, ticket: str, kind: str) -> Path:
         return self.root / "attached" / ticket / kind

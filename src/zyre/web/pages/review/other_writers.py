@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.disk.syncing import write_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.writers import open_for_writing
@@ -46,9 +47,9 @@ def replace_unchanged(path: Path, old: bytes, new: bytes, *, keeps_time: bool = 
             os.chown(draft, about.st_uid, about.st_gid)
         if _has_writer(path) or path.read_bytes() != old:
             raise Refusal(_BUSY.format(path.name))
-        draft.replace(path)
+        replace_file(draft, path)
     finally:
-        draft.unlink(missing_ok=True)
+        remove_file(draft)
 
 
 def _has_writer(path: Path) -> bool:
