@@ -15,11 +15,13 @@ import logging
 import os
 from collections.abc import Collection
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
-from zyre.files.names import forbids_characters, free_name, place
+from zyre.files.names import forbids_characters, free_name, numbered, place
+from zyre.support.disk.busy_files import is_busy, remove_file, rename_file, replace_file
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
@@ -28,6 +30,7 @@ from zyre.support.disk.syncing import replace_text
 from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.litter import remove_emptied
 from zyre.support.folders.marks import COPIED, marks_in, without_echo
+from zyre.support.folders.other_names import folded, is_other_name
 from zyre.support.folders.walk import DEEPEST
 
 __all__ = ["Inbox"]
@@ -63,6 +66,8 @@ class _Received(NamedTuple):
     mtime_ns: int
     digest: str
     origin: str = ""
+    own_name: str = ""
+    """The name of the file in its folder, if the disk takes the server's name for that of another file."""
 
 
 class Inbox:
@@ -89,6 +94,10 @@ class Inbox:
         self._is_saved = not (folder / _EARLIER_RECORD).exists()
         self._part: IO[bytes] | None = None
         self._remaining: set[Path] = set()
+        self._names: dict[str, str] = {}
+        """The names of the received files, by their paths without case."""
+        self._undeleted: dict[str, str] = {}
+        """Files that were open when the server deleted them, and their origins."""
         kind = f"filemq {folder.stat().st_ino} "  # a copy of the folder gets a mark of its own
         marks = marks_in(folder)
         self._marks = marks if marks and marks[0][0].startswith(kind) else []
@@ -122,9 +131,10 @@ class Inbox:
         self.digests.clear()
         for name, received in self._received.items():
             try:
-                about = self._place(name).lstat()
+                about = (path := self._place(name)).lstat()
             except (OSError, DecodeError):
                 continue
+            self._names[folded(str(path))] = name
             if is_unchanged(about, *received[:2]):
                 self.digests[name] = received.digest
 
@@ -132,7 +142,9 @@ class Inbox:
         """Write the list of received files to the disk, if it has changed. Raises OSError."""
         if not self._is_saved:
             self._drive.make()
-            write_records(self.folder / _RECORD, _TITLE, self._received)
+            # Earlier versions can read rows without the last field.
+            rows = {name: row if row.own_name else row[:-1] for name, row in self._received.items()}
+            write_records(self.folder / _RECORD, _TITLE, rows)
             (self.folder / _EARLIER_RECORD).unlink(missing_ok=True)
             self._is_saved = True
 
@@ -163,26 +175,40 @@ class Inbox:
         self._drive.make()
         path, part = self._place(name), self.folder / _PART
         if digest and _digest(part) != digest:
-            part.unlink()
+            remove_file(part)
             raise OSError(errno.EIO, "another program has changed the file before it was complete")
         is_echo = self.digests.get(without_echo(name, self._real_name)) == digest
         if is_echo or any(place and mark == self._mark for mark, place in marks):
-            part.unlink()
+            remove_file(part)
             raise DecodeError(f"the server publishes the copies in {self.folder} again, so choose a folder outside")
         self._note_marks(marks)
+        if name not in self._received and self._is_taken(name, path):
+            path = free_name(path)
+            _log.warning("%s is stored as %s, because this disk takes its name for that of another file", name, path)
         # An equal file keeps its modification time. Otherwise a server that publishes this very folder would notice a
         # change, and send the file again without end.
         if _are_equal(part, path):
-            part.unlink()
+            remove_file(part)
         else:
             path.parent.mkdir(parents=True, exist_ok=True)
             self._keep_own(name, path, origin)
-            os.replace(part, path)
+            replace_file(part, path)
         about = path.stat()
-        self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest, origin)
+        own_name = "" if path.name == self._usual_place(name).name else path.name
+        self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest, origin, own_name)
+        self._names[folded(str(path))] = name
+        self._undeleted.pop(name, None)
         self.digests[name] = digest
         self._is_saved = False
         return path
+
+    def _is_taken(self, name: str, path: Path) -> bool:
+        """Whether a new name leads to the file of another one, for example on a disk that ignores case."""
+        other = self._names.get(folded(str(path)), name)
+        with suppress(OSError):
+            if other in self._received and path.samefile(self._place(other)):
+                return True
+        return self._forbids and is_other_name(path)
 
     def _note_marks(self, marks: Collection[tuple[str, str]]) -> None:
         """Store marks before their file appears, so that no reader finds the file without them."""
@@ -210,7 +236,7 @@ class Inbox:
         if path.is_dir() or not (is_foreign or self._is_changed(name, path)):
             return
         kept = free_name(path)
-        os.rename(path, kept)
+        rename_file(path, kept)
         _log.warning("%s comes from the server now; the file that was here is %s", path, kept.name)
 
     def discard(self) -> None:
@@ -231,22 +257,49 @@ class Inbox:
         if self._is_of_other_server(name, origin):
             _log.warning("%s stays, because it came from another server or folder", path)
             return None
-        is_changed = self._is_changed(name, path)
+        if is_busy(path):
+            _log.warning("%s was deleted by the server, but stays as long as a program has it open", path)
+            self._undeleted[name] = origin
+            return None
+        if not (is_changed := self._is_changed(name, path)):
+            remove_file(path)
         del self._received[name]
         self.digests.pop(name, None)
         self._is_saved = False
         if is_changed:
             _log.warning("%s was deleted by the server, but stays, because it was changed here", path)
             return None
-        path.unlink(missing_ok=True)
+        self._pass_name_on(path)
         self._remaining |= remove_emptied(self.folder, [path], self._is_received)
         return path
+
+    def _pass_name_on(self, deleted: Path) -> None:
+        """Take the number from a file that has it because of a deleted one, as after a rename of ``a`` to ``A``."""
+        name = self._names.get(folded(next(islice(numbered(str(deleted)), 1, None))), "")
+        if name in self._received and not os.path.lexists(usual := self._usual_place(name)):
+            with suppress(OSError):  # it is open, and keeps its number
+                rename_file(self._place(name), usual)
+                self._received[name] = self._received[name]._replace(own_name="")
+                self._names[folded(str(usual))] = name
+
+    def take_closed(self) -> list[tuple[str, str]]:
+        """Return the arguments for ``delete`` of the files that had to stay, and are no longer open."""
+        closed = []
+        for name in list(self._undeleted):
+            with suppress(OSError, DecodeError):
+                if not is_busy(self._place(name)):
+                    closed.append((name, self._undeleted.pop(name)))
+        return closed
 
     def drop_empty_folders(self) -> None:
         """Delete the deleted folders that had to stay because a document was open."""
         self._remaining = remove_emptied(self.folder, self._remaining, self._is_received)
 
     def _place(self, name: str) -> Path:
+        path, received = self._usual_place(name), self._received.get(name)
+        return path.with_name(received.own_name) if received and received.own_name else path
+
+    def _usual_place(self, name: str) -> Path:
         if any(part.startswith(".") for part in name.split("/")):  # a server never publishes hidden files
             raise DecodeError(f"the name {name!r} is that of a hidden file")
         if name.count("/") > DEEPEST:

@@ -117,6 +117,8 @@ class Subscriber(Worker):
                 if time.monotonic() >= tick_at:
                     tick_at = time.monotonic() + _TICK
                     self._perform(self._client.tick(time.monotonic()))
+                    for closed in self._inbox.take_closed():
+                        self._change(Delete(*closed))
                     self._inbox.drop_empty_folders()
                     self._save()
             if self._socket is not None:

@@ -41,7 +41,7 @@ from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
 from zyre.identity import PeerId
 from zyre.support.disk.drives import DriveFolder
-from zyre.support.folders.left_out import LeftOut
+from zyre.support.folders.left_out import LeftOut, reason_of
 
 if TYPE_CHECKING:
     from zyre.files.film import Film
@@ -275,7 +275,7 @@ class Incoming(Tracked):
         the whole folder cannot be written."""
         if error.errno in _FULL or not (self._drive.is_here and allows(self.folder / f".zyre-{os.getpid()}")):
             raise error
-        why = f"{self._own_node.name} cannot write {entry.name}: {error.strerror or error}"
+        why = f"{self._own_node.name} cannot write {entry.name}: {reason_of(error)}"
         self._skip(entry.name, _Skipped(why))
 
     def _pull(self) -> bool:
@@ -447,12 +447,13 @@ class Incoming(Tracked):
         target = os.path.normpath(os.path.join(os.path.dirname(entry.name), entry.link))
         if os.path.isabs(entry.link) or target.split(os.sep)[0] != entry.name.split("/")[0]:
             raise DecodeError(f"the link {entry.name!r} leads out of the folder that was sent")
+        link = entry.link.replace("/", os.sep)  # Windows follows no link with "/"
         for name in numbered(path):
             with suppress(FileExistsError):
-                os.symlink(entry.link, name)
+                os.symlink(link, name)
                 self._landed[name] = ""
                 return
-            if os.path.islink(name) and os.readlink(name) == entry.link:
+            if os.path.islink(name) and os.readlink(name) == link:
                 return
 
     def _entries(self) -> Iterator[Entry]:

@@ -20,6 +20,8 @@ from typing import Final
 
 from zyre.files.names import numbered, similar_names
 from zyre.files.wire import Entry
+from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
+from zyre.support.disk.syncing import sync, sync_folder
 
 __all__ = ["Landing", "hidden_name", "is_here", "set_time", "sync_disk", "take_name", "write_small"]
 
@@ -28,6 +30,8 @@ __all__ = ["Landing", "hidden_name", "is_here", "set_time", "sync_disk", "take_n
 _UNSYNCED_SECONDS: Final = 1.0
 #: Largest difference in nanoseconds between the time of a file and the time that a disk stores for it.
 _COARSEST_TIME: Final = 2 * 10**9
+#: Windows rounds the times of files down to a multiple of this number of nanoseconds.
+_WINDOWS_TICK: Final = 100
 #: Number of attempts to give a file its name, if another program replaces the file at the same moment.
 _ATTEMPTS: Final = 100
 #: Number of bytes that are compared at a time.
@@ -57,7 +61,7 @@ def _time_on_disk(path: str, entry: Entry) -> int:
     try:
         write_small(probe, b"", entry.mtime_ns)
         time_ns = os.stat(probe).st_mtime_ns
-        os.unlink(probe)
+        remove_file(probe)
     except OSError:
         return -1
     return time_ns
@@ -75,8 +79,9 @@ def take_name(part: str, path: str, entry: Entry | None = None, former: str = ""
     hidden name of an earlier version that this transfer has written to ``path``, and that is replaced if nobody has
     changed it. If the disk refuses a name, the file gets a similar one. Returns the new path. Raises OSError."""
     if former and entry is not None and _is_version(path, former, entry):
-        os.replace(part, path)
-        return path
+        with suppress(FileBusy):  # then both versions stay
+            replace_file(part, path)
+            return path
     try:
         return _take_free_name(part, path, entry)
     except OSError:
@@ -90,7 +95,7 @@ def take_name(part: str, path: str, entry: Entry | None = None, former: str = ""
 def _take_free_name(part: str, path: str, entry: Entry | None) -> str:
     for final in numbered(path):
         try:
-            _link(part, final)  # unlike a rename, this fails if the name is taken
+            _link(part, final)  # this fails if the name is taken
         except (FileExistsError, FileNotFoundError) as error:
             if not _is_received(part, final, entry):
                 if isinstance(error, FileNotFoundError) and not os.path.lexists(final):
@@ -99,11 +104,11 @@ def _take_free_name(part: str, path: str, entry: Entry | None) -> str:
         except OSError:  # a file system without hard links, such as FAT
             with _renaming:
                 final = next(name for name in numbered(path) if _is_free(name) or _is_received(part, name, entry))
-                os.replace(part, final)
+                replace_file(part, final)
             return final
         break
-    with suppress(FileNotFoundError):  # the other program has the same hidden name for the file
-        os.unlink(part)
+    with suppress(FileBusy):  # the file has arrived, and ``remove_forgotten`` deletes its second name
+        remove_file(part)
     return final
 
 
@@ -117,15 +122,17 @@ def _is_version(path: str, former: str, entry: Entry) -> bool:
         about = os.lstat(path)
     except OSError:
         return False
-    return former == hidden_name(entry._replace(size=about.st_size, mtime_ns=about.st_mtime_ns))
+    times = range(about.st_mtime_ns, about.st_mtime_ns + _WINDOWS_TICK)
+    return any(former == hidden_name(entry._replace(size=about.st_size, mtime_ns=time_ns)) for time_ns in times)
 
 
 def _link(part: str, final: str) -> None:
-    """Call ``os.link``, and repeat the call if it fails because another program has just replaced ``part``. Some disks
+    """Give a file a free name, and try again if another program has just replaced ``part``. Some disks
     raise the same error for a name that they do not allow."""
     for _ in range(_ATTEMPTS):
         try:
-            return os.link(part, final)
+            # On Windows, a rename replaces nothing, and a second name could not be removed while the file is open.
+            return rename_file(part, final) if os.name == "nt" else os.link(part, final)
         except FileNotFoundError:
             if not (os.path.lexists(part) and os.path.isdir(os.path.dirname(final))):
                 raise
@@ -240,10 +247,10 @@ def _is_changed(part: str, before: os.stat_result) -> bool:
 
 
 def write_small(
-    part: str, data: bytes | memoryview, mtime_ns: int, *, executable: bool = False, sync: bool = False
+    part: str, data: bytes | memoryview, mtime_ns: int, *, executable: bool = False, is_single: bool = False
 ) -> None:
-    """Create or replace a file, and set its modification time. With ``sync``, wait until it is on the disk. Raises
-    OSError."""
+    """Create or replace a file, and set its modification time. It is on the disk after ``sync_disk``, or at once if it
+    ``is_single``. Raises OSError."""
     try:
         descriptor = os.open(part, _NEW_FILE, 0o666)
     except FileExistsError:
@@ -251,8 +258,8 @@ def write_small(
         # the user has changed since. Another program that writes the same file now must not find an incomplete one.
         fresh = f"{part}-{secrets.token_hex(4)}.part"
         try:
-            write_small(fresh, data, mtime_ns, executable=executable, sync=sync)
-            os.replace(fresh, part)
+            write_small(fresh, data, mtime_ns, executable=executable, is_single=is_single)
+            replace_file(fresh, part)
         except OSError:
             Path(fresh).unlink(missing_ok=True)
             raise
@@ -265,7 +272,9 @@ def write_small(
             os.fchmod(descriptor, os.fstat(descriptor).st_mode | 0o111)
         if _HAS_FUTIME:
             set_time(descriptor, mtime_ns)
-        if sync:
+        if is_single:
+            sync(descriptor)
+        elif _syncfs() is None:  # Windows and macOS cannot wait for a whole disk
             os.fsync(descriptor)
     finally:
         os.close(descriptor)
@@ -280,15 +289,15 @@ def set_time(file: str | Path | int, mtime_ns: int) -> None:
 
 
 def sync_disk(folder: Path) -> None:
-    """Sync the whole file system that contains ``folder``, which is faster than a sync of each file."""
-    sync = _syncfs()
-    if sync is None:
-        if hasattr(os, "sync"):
-            os.sync()
+    """Sync the files of ``write_small``. Linux syncs the whole disk with ``folder``, which is faster than each file."""
+    syncfs = _syncfs()
+    if syncfs is None:
+        with suppress(OSError):  # some network drives cannot sync folders
+            sync_folder(folder)  # on macOS, only this empties the drive's cache
         return
     descriptor = os.open(folder, os.O_RDONLY)
     try:
-        sync(descriptor)
+        syncfs(descriptor)
     finally:
         os.close(descriptor)
 

@@ -14,13 +14,15 @@ from pathlib import Path
 from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.folders.names import as_text
+from zyre.support.folders.other_names import refuse_short_names
 
 __all__ = ["Places", "allows", "forbids_characters", "free_name", "numbered", "place", "similar_names"]
 
 #: Characters that Windows and most USB drives do not allow in names, and names that Windows reserves for devices.
 _FORBIDDEN: Final = re.compile(r'[<>:"|?*\\\x00-\x1f]|[. ]$')
-_RESERVED: Final = re.compile(r"(?i)(con|prn|aux|nul|com\d|lpt\d)(\..*)?$")
+_RESERVED: Final = re.compile(r"(?i)(con(in\$|out\$)?|prn|aux|nul|(com|lpt)[\d¹²³]) *(\..*)?$")
 
 #: Longest name of a file in bytes that all common file systems allow, and that eCryptfs allows.
 _LONGEST_NAME: Final = 255
@@ -43,7 +45,7 @@ def allows(path: Path) -> bool:
     """Whether an empty file can be created at ``path``. It is deleted again."""
     try:
         path.touch()
-        path.unlink(missing_ok=True)
+        remove_file(path)
     except OSError:
         return False
     return True
@@ -103,6 +105,8 @@ class Places:
 
     def _check(self, folder: str, name: str) -> str:
         path = self._inbox.joinpath(*(self._part(part, name) for part in folder.split("/")) if folder else ())
+        if self._windows and folder:
+            refuse_short_names(self._inbox, path.relative_to(self._inbox).as_posix())
         if not path.resolve().is_relative_to(self._inbox.resolve()):
             raise DecodeError(f"the name {name!r} leads through a link out of the folder for received files")
         return str(path)
@@ -110,7 +114,7 @@ class Places:
     def _part(self, part: str, name: str) -> str:
         if part in ("", ".", "..") or "\0" in part:
             raise DecodeError(f"the name {name!r} does not lie in the folder for received files")
-        return _escaped(part) if self._windows else part
+        return _windows_name(part) if self._windows else part
 
 
 def place(inbox: Path, name: str, *, windows: bool = os.name == "nt") -> Path:
@@ -118,10 +122,16 @@ def place(inbox: Path, name: str, *, windows: bool = os.name == "nt") -> Path:
     return Path(Places(inbox, windows=windows).look(name)[0])
 
 
+def _windows_name(part: str) -> str:
+    """Return the name that a file or folder gets on Windows, and on most USB drives."""
+    part = _escaped(part)
+    # Windows counts units of UTF-16, and has no error code of its own for a name that is too long.
+    return _shortened(part) if len(part.encode("utf-16-le", "surrogatepass")) > 2 * _LONGEST_NAME else part
+
+
 def _escaped(part: str) -> str:
-    if _RESERVED.match(part):
-        return f"%{ord(part[0]):02X}{part[1:]}"
-    return _FORBIDDEN.sub(lambda match: f"%{ord(match[0]):02X}", part)
+    part = _FORBIDDEN.sub(lambda match: f"%{ord(match[0]):02X}", part)
+    return f"%{ord(part[0]):02X}{part[1:]}" if _RESERVED.match(part) else part
 
 
 def _is_made(folder: str) -> bool:

@@ -23,7 +23,9 @@ from zyre.files.landing import hidden_name, set_time, take_name
 from zyre.files.outside_changes import Seal
 from zyre.files.pieces import PIECE, Pieces, is_zeros
 from zyre.files.wire import Entry
+from zyre.support.disk.busy_files import is_busy, remove_file, replace_file
 from zyre.support.disk.filelock import lock, unlock
+from zyre.support.disk.syncing import sync
 from zyre.support.forks import abandon_in_child
 
 __all__ = ["PartialFile", "is_in_use", "open_part", "read_piece", "remove_forgotten", "write_at"]
@@ -42,6 +44,7 @@ _FRAGMENTS: Final = 100
 #: Partly received files are deleted after this number of days without new data. Only days on which other files arrive
 #: in the folder are counted, because a clock can be wrong by years.
 _FORGOTTEN: Final = 30
+_OCCUPIED: Final = "another program receives it into the same folder"
 #: Windows cannot write at an offset in one step. This lock keeps other threads from moving the file position between
 #: the seek and the write.
 _SEEKING: Final = threading.Lock()
@@ -59,6 +62,8 @@ class PartialFile:
         self._guard = threading.Lock()
         self._syncing = threading.Lock()
         path.parent.mkdir(parents=True, exist_ok=True)
+        if is_busy(self.part):
+            raise OSError(errno.EBUSY, _OCCUPIED)
         self._drop_second_name()
         try:
             self._file = open_part(self.part)
@@ -97,7 +102,7 @@ class PartialFile:
     def _require_alone(self) -> None:
         """Raise OSError if another program receives the same file into this folder. Each would delete what the other
         one has written."""
-        if os.name == "nt":  # a lock there would also keep other threads from reading the file
+        if os.name == "nt":  # an open file is busy there, and a lock would keep other threads from reading it
             return
         try:
             lock(self._file.fileno())
@@ -108,7 +113,7 @@ class PartialFile:
             return
         if not is_alone:
             self._file.close()
-            raise OSError(errno.EBUSY, "another program receives it into the same folder")
+            raise OSError(errno.EBUSY, _OCCUPIED)
 
     def _read_journal(self) -> list[tuple[int, int]]:
         """Return the pieces that an earlier transfer may have left on the disk, as ranges."""
@@ -180,7 +185,9 @@ class PartialFile:
         """Bytes that the file already occupies on the disk. After a crash, these can be more than the pieces in the
         journal."""
         about = os.fstat(self._file.fileno())
-        return max(self.stored, min(self.entry.size, getattr(about, "st_blocks", 0) * 512))
+        # Windows counts no blocks, and reserves the whole size at once.
+        size = about.st_blocks * 512 if hasattr(about, "st_blocks") else about.st_size
+        return max(self.stored, min(self.entry.size, size))
 
     def read(self, number: int) -> bytes:
         """Return a piece for another receiver. Raises LookupError if the piece has not arrived."""
@@ -204,7 +211,7 @@ class PartialFile:
     def _sync(self) -> None:
         with self._guard:
             pieces, unsynced = self._written.ranges(), self._unsynced
-        os.fsync(self._file.fileno())
+        sync(self._file.fileno())
         self._synced = pieces
         self._note()
         with self._guard:
@@ -233,29 +240,29 @@ class PartialFile:
 
     def discard(self) -> None:
         """Delete the received pieces of an incomplete file, because the sender has deleted it."""
-        self.part.unlink(missing_ok=True)
-        self._journal.unlink(missing_ok=True)
+        remove_file(self.part)
+        remove_file(self._journal)
 
     def leave_to(self, entry: Entry) -> None:
         """Leave the received pieces to another version of the file. Those that have not changed are used again. Raises
         OSError."""
         part = self.path.with_name(hidden_name(entry))
         with suppress(FileNotFoundError):
-            self.part.replace(part)
-            self._journal.replace(part.with_suffix(".json"))
+            replace_file(self.part, part)
+            replace_file(self._journal, part.with_suffix(".json"))
 
     def complete(self) -> Path:
         """Give the complete file its final name; see ``take_name``. Returns the new path. Raises OSError. Raises
         Disturbed if another program has changed the file: its pieces must be compared again."""
         with self._syncing:
             if not self._file.closed:
-                os.fsync(self._file.fileno())
+                sync(self._file.fileno())
                 self._seal.check()
             if os.name == "nt":  # an open file cannot be renamed there
                 self._file.close()
             self.path = _land(self.part, self.path, self.entry, self.former)
             self._file.close()  # until here, the lock has kept other programs from emptying the file
-        self._journal.unlink(missing_ok=True)
+        remove_file(self._journal)
         return self.path
 
 
@@ -271,6 +278,8 @@ def is_in_use(path: Path, entry: Entry) -> bool:
 
 
 def _is_locked(path: Path) -> bool:
+    if os.name == "nt":
+        return is_busy(path)
     try:
         with open(path, "r+b") as part:
             lock(part.fileno())
@@ -305,7 +314,7 @@ def remove_forgotten(folder: str) -> None:
 def _write_journal(journal: Path, fields: dict[str, object]) -> None:
     fresh = journal.with_suffix(".new")
     fresh.write_text(json.dumps(fields))
-    fresh.replace(journal)
+    replace_file(fresh, journal)
 
 
 def _land(part: Path, path: Path, entry: Entry, former: str) -> Path:

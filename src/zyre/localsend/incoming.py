@@ -24,6 +24,7 @@ from zyre.files.partial import write_at
 from zyre.files.values import Begun, Tracked
 from zyre.localsend.http_server import Body, Refusal
 from zyre.localsend.wire import File, RemoteDevice
+from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.left_out import LeftOut, reason_of
@@ -224,7 +225,7 @@ class Incoming(Tracked):
         except Disturbed as reason:
             raise _Damaged(str(reason)) from None
         finally:
-            part.unlink(missing_ok=True)
+            remove_file(part)
 
 
 def _visible(name: str) -> str:

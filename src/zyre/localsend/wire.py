@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from typing import Any, Final
 
@@ -116,8 +116,9 @@ class File:
         """Return the description of the file, as it is sent in JSON."""
         fields: dict[str, Any] = {"id": self.id, "fileName": self.name, "size": self.size, "fileType": self.type}
         if self.mtime_ns is not None:
-            with suppress(ValueError, OverflowError, OSError):  # a damaged file system can yield the year 292277
-                changed = datetime.fromtimestamp(self.mtime_ns // 10**9, UTC)
+            with suppress(OverflowError):  # a damaged file system can yield the year 292277
+                # On Windows, ``fromtimestamp`` refuses times before 1970.
+                changed = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=self.mtime_ns // 10**9)
                 fields["metadata"] = {"modified": changed.strftime("%Y-%m-%dT%H:%M:%SZ")}
                 if self.stamp:
                     fields["metadata"]["stamp"] = self.stamp

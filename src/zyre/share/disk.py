@@ -11,7 +11,7 @@ import filecmp
 import os
 import shutil
 import stat
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -24,11 +24,13 @@ from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
 from zyre.share.replica import Task
 from zyre.share.versions import Present, Version, folders_of
 from zyre.share.wire import PIECE, digest_of, piece_digest
+from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file, replace_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.changes import Changed, State, is_unchanged, read_part, state_of
 from zyre.support.folders.litter import remove_emptied, remove_if_empty
 from zyre.support.folders.marks import CONTROL, without_echo
 from zyre.support.folders.names import composed, is_system_file
+from zyre.support.folders.other_names import folded, refuse_short_names
 from zyre.support.folders.walk import Walk, is_link
 
 __all__ = ["Disk"]
@@ -56,6 +58,10 @@ class Disk:
         """Folders without a symbolic link in their paths, as checked since the last scan."""
         self.removed: set[Path] = set()
         """Files that were removed. Their folders are deleted if they are empty."""
+        self.moved: set[str] = set()
+        """Files that have got another name on this disk, which the index does not know yet."""
+        self._written: set[str] = set()
+        """Files that were changed since the last scan began, which may have seen their former names."""
         self._mounted: dict[str, str] = {}
         """Folders of the last scan in which another disk is mounted, and these disks; see ``disk_at``."""
         self.has_modes = _has_modes(self.control)
@@ -77,7 +83,7 @@ class Disk:
         for path in self.control.iterdir():
             journal = path.with_suffix(".pieces")
             if path.suffix == ".copy" or (path.suffix == ".part" and journal not in journals):
-                path.unlink()
+                remove_file(path)
         for journal in journals:
             if journal.stat().st_mtime < before:
                 journal.with_suffix(".part").unlink(missing_ok=True)
@@ -104,7 +110,7 @@ class Disk:
         found: dict[str, Look] = {}
         places: dict[str, str] = {}
         clashes: dict[str, str] = {}
-        self._plain = {""}
+        self._plain, self._written = {""}, set()
         walk, has_rules = Walk(self._start, mark=self._name), self.rules.has_any
         for place, about in self._files(walk):
             path = self.places.path_of(place)
@@ -120,8 +126,11 @@ class Disk:
             found[path] = self.look(about, known.get(path))
         if not self.is_there:  # the drive was disconnected during the scan, so missing files were not deleted
             raise FileNotFoundError(self.root)
-        for path, place in places.items():
-            self.places.remember(path, place)
+        for path in list(self._written):
+            places.pop(path, None)
+        self.places.remember_scan(places)
+        for folder, name in self._misspelled(place for path, place in places.items() if path != place).items():
+            clashes[folder] = f"is called {name!r} on other nodes: to change its case, give it another name first"
         inner = {place[:-1] for mark, place in walk.marks if place and mark == self._name}
         self.rules.inner = set(map(self.places.path_of, inner))
         clashes |= dict.fromkeys(inner, f"is left out: it is shared as {self._name!r} itself, or is a copy of that")
@@ -145,10 +154,17 @@ class Disk:
                 walk.left_out[place] = ""
             elif any(output and without_echo(f"{place}/", output[:-1]) for _, output in walk.marks):
                 walk.marks.add((self._name, f"{place}/"))
-            elif mounts.has(path := os.path.join(self._start, place)):
-                with suppress(OSError):  # then the folder cannot be read either
-                    self._mounted[place] = disk_at(path)
+            else:
+                self.places.notice_folder(place)
+                if mounts.has(path := os.path.join(self._start, place)):
+                    with suppress(OSError):  # then the folder cannot be read either
+                        self._mounted[place] = disk_at(path)
         self.system_files = tuple(system_files)
+
+    def _misspelled(self, places: Iterable[str]) -> dict[str, str]:
+        """Return the folders of these files that have another case on the other nodes, with their names there."""
+        folders = {folder for place in places for folder in folders_of(place)} if self.places.folds else ()
+        return self.places.misspelled(folders) if folders else {}
 
     def look(self, about: os.stat_result, before: Present | None = None) -> Look:
         """Return the properties by which a change of a file is recognized without reading it.
@@ -187,7 +203,20 @@ class Disk:
             why = "is a link or a device now" if part in replaced else "is on a disk that is not mounted, or was moved"
             count = f"{len(files):,} file{'s' * (len(files) != 1)}"
             clashes[part] = f"{why}: {count} out of sight, which the other nodes keep"
+        for path, folder in self._in_unscanned_namesakes(walk, known.keys() - found.keys() - hidden):
+            hidden.add(path)
+            clashes[path] = f"is in {folder!r} here, which is left out: changes on this node are not sent"
         return {path: Look(*known[path][1:]) for path in hidden if path not in found}
+
+    def _in_unscanned_namesakes(self, walk: Walk, missing: Iterable[str]) -> Iterator[tuple[str, str]]:
+        """Yield the missing files that this disk has put into a folder of another case that was not scanned, such as
+        ``Build/notes`` into the ignored ``build``, each with that folder."""
+        unscanned = {folded(place): place for place in walk.left_out} if self.places.folds else {}
+        for path in missing if unscanned else ():
+            for folder in folders_of(self.places.place_of(path)):
+                place = unscanned.get(folded(folder))
+                if place and not path.startswith(f"{self.places.path_of(place)}/") and not self.rules.ignores(path):
+                    yield path, place
 
     def digest(self, path: str, look: Look) -> Present:
         """Read a file to calculate the digest of its content. Raises Changed if the file changes while it is read."""
@@ -213,6 +242,7 @@ class Disk:
         self.elsewhere.check(path, place)
         folder = place.rpartition("/")[0]
         if folder not in self._plain:
+            refuse_short_names(self._start, folder)
             parts = folder.split("/")
             for count in range(1, len(parts) + 1):
                 if _is_link(os.path.join(self._start, *parts[:count])):
@@ -223,6 +253,12 @@ class Disk:
     def check(self, path: str, file: Present | None) -> None:
         """Check that a file can be replaced, before its new content is fetched. Raises the errors of ``perform``."""
         self._require(self.path(path), file)
+        if file is not None and self.is_busy(path):
+            raise FileBusy.at(path)
+
+    def is_busy(self, path: str) -> bool:
+        """Whether a file cannot be changed, because a program has it open."""
+        return is_busy(os.path.join(self._start, self.places.place_of(path)))
 
     def is_writable(self, path: str) -> bool:
         """Whether the permissions allow to create or replace a file."""
@@ -244,7 +280,7 @@ class Disk:
         last scan."""
         source = self.path(path)
         content = self.control / f"{version.digest}.copy"
-        content.unlink(missing_ok=True)
+        remove_file(content)
         _copy(source, content)
         self._check(os.lstat(source), file)
         return content
@@ -252,12 +288,12 @@ class Disk:
     def move(self, path: str, file: Present, version: Version) -> Path:
         """Like ``copy``, for a file that will be deleted. If possible, a hard link to the file is created instead of a
         copy."""
-        if (file.mtime_ns, file.executable) != (version.mtime_ns, version.executable):
+        if (file.mtime_ns, file.executable) != (version.mtime_ns, version.executable) or self.is_busy(path):
             return self.copy(path, file, version)
         source = self.path(path)
         self._check(os.lstat(source), file)
         content = self.control / f"{version.digest}.copy"
-        content.unlink(missing_ok=True)
+        remove_file(content)
         _duplicate(source, content)
         return content
 
@@ -275,12 +311,14 @@ class Disk:
         file has changed since the last scan."""
         target = self.path(task.path)
         mode = self._require(target, task.replaces)
+        self._written.add(task.path)
         if task.keep is not None:
+            self.check(task.path, task.replaces)  # a link to an open file would change with it
             self._keep(target, task.keep)
         version = task.version
         if version is None:
             if task.replaces is not None:
-                os.unlink(target)
+                remove_file(target)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
             self.removed.add(Path(target))
@@ -294,11 +332,21 @@ class Disk:
             mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111
         if self.has_modes and mode != about.st_mode:
             os.chmod(target if content is None else content, stat.S_IMODE(mode))
-        if content is not None and self._replace(content, target):
+        if content is not None and self._put(task, content, target):
             about = _stat_of_written(target, about)
-        self.places.remember(task.path, self._place(target))
         mark = self._new_mark(target, about)
         return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark)
+
+    def _put(self, task: Task, content: Path, target: str) -> bool:
+        """Like ``_replace``. The name is stored first, or a scan could take ``name (2)`` for a new file."""
+        self._make_way(place := self._place(target))
+        self.places.remember(task.path, place)
+        try:
+            return self._replace(content, target)
+        except OSError:
+            if task.replaces is None:
+                self.places.forget(task.path)
+            raise
 
     def _new_mark(self, target: str, before: os.stat_result) -> int:
         """Return the mark of a file that was just renamed or got other permissions. ``before`` has its properties
@@ -334,14 +382,33 @@ class Disk:
         """
         if path is None:
             return
-        before = self.path(path)
+        before = self.places.place_of(path)
         self.places.forget(path)
-        after = self.path(path)
-        if os.path.lexists(after):  # another program has just created a file with this name
-            after = before
-        else:
-            os.rename(before, after)
-        self.places.remember(path, self._place(after))
+        after = self.places.place_of(path)
+        self.places.remember(path, before)
+        with suppress(OSError, Changed):  # it is open, or a program has just taken the name: it keeps its number
+            self._move_here(path, after)
+
+    def _make_way(self, place: str) -> None:
+        """Give a number to a file that has the name of a folder of ``place`` in another case, as ``BUILD`` has for
+        ``build/log``."""
+        for folder in folders_of(place):
+            if (path := self.places.owner_of(folder)) is not None and os.path.isfile(self.path(path)):
+                self._move_here(path, self.places.numbered_place(self.places.place_of(path)))
+
+    def _move_here(self, path: str, place: str) -> None:
+        """Give a file another name on this disk only."""
+        source, target = self.path(path), os.path.join(self._start, place)
+        if os.path.lexists(target):
+            raise Changed
+        self._written.add(path)
+        self.places.remember(path, place)
+        try:
+            rename_file(source, target)
+        except OSError:
+            self.places.remember(path, self._place(source))
+            raise
+        self.moved.add(path)
 
     def _keep(self, target: str, path: str) -> None:
         """Keep a copy of the file ``target`` under the name ``path``, because the version that has won a conflict will
@@ -387,14 +454,18 @@ class Disk:
         return None
 
     def drop_empty_folders(self) -> None:
-        """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files."""
+        """Delete the folders that have become empty because ``perform`` and ``rename`` have removed their files. A
+        folder that other nodes have renamed to another case is not empty on every disk, and is renamed then."""
         removed, self.removed = self.removed, set()
         self.removed.update(remove_emptied(self.root, removed))
+        for folder, name in self._misspelled(self._place(str(path)) for path in removed).items():
+            with suppress(OSError):  # a file in it is open: the next scan names the folder
+                os.rename(self.root / folder, (self.root / folder).with_name(name))
 
 
 def _rename(source: Path | str, target: str) -> bool:
     try:
-        os.replace(source, target)
+        replace_file(source, target)
         return False
     except OSError as error:
         if error.errno != errno.EXDEV:
@@ -403,8 +474,8 @@ def _rename(source: Path | str, target: str) -> bool:
     _copy(source, new, shutil.copy2)
     with open(new, "r+b") as file:
         sync(file.fileno())
-    os.replace(new, target)
-    os.unlink(source)
+    replace_file(new, target)
+    remove_file(source)
     return True
 
 

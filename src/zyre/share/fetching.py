@@ -30,6 +30,8 @@ from zyre.share.fetching_pieces import Pieces
 from zyre.share.own_node import Members
 from zyre.share.versions import Version
 from zyre.share.wire import PIECE, SMALL, Question, digest_of, piece_digest
+from zyre.support.disk.busy_files import remove_file
+from zyre.support.disk.syncing import sync
 
 if TYPE_CHECKING:
     from zyre.files.own_node import OwnNode
@@ -290,7 +292,7 @@ class Fetcher:
     def _save(self, contents: dict[str, bytes], times: dict[str, int]) -> None:
         is_few = len(contents) < _FEW or not hasattr(os, "sync")
         for digest, data in contents.items():
-            write_small(f"{self._folder}{os.sep}{digest}.part", data, times[digest], sync=is_few)
+            write_small(f"{self._folder}{os.sep}{digest}.part", data, times[digest], is_single=is_few)
         if not is_few:
             with self._changed:
                 self._is_unsynced = True
@@ -352,12 +354,12 @@ class Fetcher:
                 if len(digests) % _UNSYNCED == 0:  # sync in the background, while further pieces arrive
                     if syncing is not None:
                         syncing.result()
-                    syncing = background.submit(os.fsync, file.fileno())
+                    syncing = background.submit(sync, file.fileno())
             with seal.writing():
                 file.truncate(version.size)
-            os.fsync(file.fileno())
+            sync(file.fileno())
             seal.check()
-        journal.unlink(missing_ok=True)
+        remove_file(journal)
         self._arrived.pop(version.digest, None)
         if digest_of(digests) == version.digest:
             return True

@@ -325,7 +325,7 @@ class SharedFolder(Closing):
                     self._news.update(peer.uuid for peer in self._members.peers)
                 self._work.clear()
                 self._persist(self._turn)
-                self._work.wait(_PASS_ON if self._keeper.is_waiting else _POLL)
+                self._work.wait(_PASS_ON if self._keeper.is_waiting or self._keeper.has_busy_files else _POLL)
         except NodeStopped:
             pass
         self._threads[0].join(10.0)

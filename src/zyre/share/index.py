@@ -34,7 +34,7 @@ from zyre.share.wire import decode_record, encode_record
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
-from zyre.support.disk.syncing import replace_text
+from zyre.support.disk.syncing import replace_text, sync
 
 __all__ = ["Entry", "Index"]
 
@@ -169,7 +169,7 @@ class Index:
                 file.write(_encode(entry))
                 self._lines += 1
             file.flush()
-            os.fsync(file.fileno())
+            sync(file.fileno())
         replace_file(fresh, self.path)
 
     def append(self, entries: Iterable[Entry], files: int) -> bool:
@@ -189,7 +189,7 @@ class Index:
     def close(self) -> None:
         """Write the file ``closed``. It tells the next start that the program has not crashed."""
         with self._open() as file:
-            os.fsync(file.fileno())
+            sync(file.fileno())
         closed = self._seal(self.writer) | {"age": self.age, "size": self.path.stat().st_size}
         replace_text(self.path.with_name("closed"), _format_object(closed))
 

@@ -29,7 +29,9 @@ from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
 from zyre.share.wire import LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
+from zyre.support.disk.busy_files import FileBusy, remove_file
 from zyre.support.folders.changes import Changed
+from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.settling import STILL_WRITTEN
 from zyre.support.folders.walk import Walk
@@ -65,6 +67,8 @@ class _Refusal(NamedTuple):
     is_writable: bool
     """Whether the permissions of its folder allow to write the file. If this changes, the next attempt follows at
     once."""
+    is_busy: bool = False
+    """Whether a program has the file open. The next attempt follows when it is closed."""
 
 
 class Keeper:
@@ -162,6 +166,8 @@ class Keeper:
     def save(self) -> None:
         """Write the changed records (what this node knows of each file) to the index."""
         with self._guard:
+            while self.disk.moved:
+                self.replica.touched.add(self.disk.moved.pop())
             if not self.replica.touched or self.lost:
                 return
             try:
@@ -351,12 +357,7 @@ class Keeper:
     def _begin(self, task: Task, waiting: dict[str, list[Task]]) -> bool:
         """Perform a task (a change of one file) if the necessary content is on this disk. Otherwise, add the task to
         ``waiting``. Returns whether the task was performed."""
-        refusal = self._refused.get(task.path)
-        if (
-            refusal is not None
-            and time.monotonic() < refusal.due
-            and refusal.is_writable == self.disk.is_writable(task.path)
-        ):
+        if self._must_wait(task.path):
             return False
         if task.keep is not None and self._has_many_copies(task):
             why = "has many conflict copies, and is not replaced until they are deleted"
@@ -379,6 +380,14 @@ class Keeper:
             waiting[task.version.digest].append(task)
             return False
         return self._perform(task, content)
+
+    def _must_wait(self, path: str) -> bool:
+        refusal = self._refused.get(path)
+        if refusal is None:
+            return False
+        if refusal.is_busy:
+            return self.disk.is_busy(path)
+        return time.monotonic() < refusal.due and refusal.is_writable == self.disk.is_writable(path)
 
     def _has_many_copies(self, task: Task) -> bool:
         assert task.replaces is not None
@@ -436,12 +445,17 @@ class Keeper:
             except OSError as error:  # the disk may have room for only one copy
                 self._refuse(task.path, error)
         if not tasks or not self._perform(tasks[0], content):
-            content.unlink(missing_ok=True)
+            remove_file(content)
 
     @property
     def is_waiting(self) -> bool:
         """Whether changes of the folder wait for contents from peers."""
         return bool(self._waiting)
+
+    @property
+    def has_busy_files(self) -> bool:
+        """Whether changes of the folder wait until programs close their files. No system reports that."""
+        return any(refusal.is_busy for refusal in list(self._refused.values()))
 
     def old(self, digest: str, piece: int) -> bytes | None:
         """Return a piece of the file that will be replaced by the content with this digest. Returns None if there is no
@@ -488,6 +502,8 @@ class Keeper:
                 self._refuse(task.path, error)
                 return False
             self.replica.done(task, file)
+            if self.disk.moved:  # after a crash, a name that the index lacks would count as a person's rename
+                self.save()
             self.has_news |= self.replica.last > last
         self._refused.pop(task.path, None)
         self._tell(task, record.versions)
@@ -498,9 +514,9 @@ class Keeper:
         the next attempt must fetch it again."""
         before = self._refused[path].delay if path in self._refused else 0.0
         delay = min(max(2 * before, _FIRST_DELAY), _LONGEST_DELAY) if is_fetched else 0.0
-        why = getattr(error, "strerror", None) or error
+        why = f"cannot be written: {reason_of(error)}"
         is_writable = self.disk.is_writable(path)
-        self._refused[path] = _Refusal(f"cannot be written: {why}", delay, time.monotonic() + delay, is_writable)
+        self._refused[path] = _Refusal(why, delay, time.monotonic() + delay, is_writable, isinstance(error, FileBusy))
 
     @property
     def problems(self) -> dict[str, str]:

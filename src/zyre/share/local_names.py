@@ -9,11 +9,16 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
+from itertools import islice
 from pathlib import Path
 
+from zyre.files.names import numbered
 from zyre.files.names import place as place_below
+from zyre.share.versions import folders_of
 from zyre.support.folders.names import composed
+from zyre.support.folders.other_names import folded, is_other_name
 
 __all__ = ["Places"]
 
@@ -23,12 +28,14 @@ class Places:
     their paths are stored. On disks that ignore case, all names are stored."""
 
     def __init__(self, root: Path, *, windows: bool = os.name == "nt", folds: bool = False) -> None:
-        self._windows = windows
+        self._root, self._windows = root, windows
         self._escaped = lru_cache(10_000)(lambda part: place_below(root, part, windows=True).name)
         self.folds = folds
         """Whether the disk treats ``File`` and ``file`` as one name."""
         self._places: dict[str, str] = {}
         self._paths: dict[str, str] = {}
+        self._folders: dict[str, str] = {}
+        """The place of each folder at its last scan, by its key. Only filled on disks that ignore case."""
 
     def path_of(self, place: str) -> str:
         """Return the path that nodes exchange for the file with this name on this disk."""
@@ -58,13 +65,20 @@ class Places:
         if known is not None:
             return known
         place = self._usual(path)
-        if self.folds:
-            stem, suffix = os.path.splitext(place)
-            number = 2
-            while self._paths.get(self._key(place), path) != path:
-                place = f"{stem} ({number}){suffix}"
-                number += 1
-        return place
+        if not self.folds or self.owner_of(place) == path:
+            return place
+        is_taken = self.owner_of(place) is not None or is_other_name(self._root / place)
+        return self.numbered_place(place) if is_taken else place
+
+    def numbered_place(self, place: str) -> str:
+        """Return the first place with a number, such as ``name (2)``, that belongs to no file."""
+        folder, slash, name = place.rpartition("/")
+        places = (folder + slash + other for other in islice(numbered(name), 1, None))
+        return next(one for one in places if self.owner_of(one) is None and not os.path.isdir(self._root / one))
+
+    def owner_of(self, place: str) -> str | None:
+        """Return the path of the file that has this name, in any case, on a disk that ignores case."""
+        return self._paths.get(self._key(place)) if self.folds else None
 
     def remember(self, path: str, place: str) -> None:
         """Store ``place``, the name that the file ``path`` has on this disk."""
@@ -77,6 +91,34 @@ class Places:
             self._places[path] = place
         if is_special or self.folds:
             self._paths[self._key(place)] = path
+
+    def remember_scan(self, places: Mapping[str, str]) -> None:
+        """Store the names that a scan has found, by path."""
+        for path, place in places.items():
+            self.remember(path, place)
+        if self.folds:  # disks fold fewer letters than Unicode does: Windows can have "Maße" beside "Masse"
+            self._places |= {path: place for path, place in places.items() if self.owner_of(place) != path}
+
+    def notice_folder(self, place: str) -> None:
+        """Take a folder of a scan, before its files. If a person has changed its case, they get new paths."""
+        if not self.folds:
+            return
+        before, self._folders[folded(place)] = self._folders.get(folded(place), place), place
+        if _last(before) == _last(place):
+            return
+        for path in list(self._paths.values()):
+            is_inside = self._places.get(path, path).startswith(f"{before}/")
+            if is_inside and self._usual(path).split("/")[place.count("/")] != _last(composed(place)):
+                self.forget(path)
+
+    def misspelled(self, folders: Iterable[str]) -> dict[str, str]:
+        """Return those of these folders on this disk that all paths write in another case, with that name."""
+        names: dict[str, set[str]] = {}
+        for folder in {path.rpartition("/")[0] for path in list(self._paths.values())} - {""}:
+            for above in folders_of(f"{self._usual(folder)}/"):
+                names.setdefault(folded(above), set()).add(_last(above))
+        found = {folder: names.get(folded(folder)) for folder in folders}
+        return {folder: min(known) for folder, known in found.items() if known and _last(composed(folder)) not in known}
 
     def forget(self, path: str) -> None:
         """Forget the name that a file had on this disk, so that another file can use it."""
@@ -101,7 +143,7 @@ class Places:
         return "/".join(map(self._escaped, path.split("/"))) if self._windows else path
 
     def _key(self, place: str) -> str:
-        return composed(place).casefold() if self.folds else place
+        return folded(place) if self.folds else place
 
     def _unescaped(self, part: str) -> str:
         """Undo the replacement of characters by zyre.files.names, such as ``%3A`` for a colon. A name that cannot be

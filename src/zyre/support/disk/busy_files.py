@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -36,10 +37,11 @@ class FileBusy(PermissionError):
 
 def is_busy(path: _Path) -> bool:
     """Whether a file cannot be renamed, replaced or deleted, because it is open."""
-    try:
-        os.rename(path, path)
-    except OSError as error:
-        return _code(error) == _SHARING_VIOLATION
+    if sys.platform == "win32":
+        try:
+            os.rename(path, path)
+        except OSError as error:
+            return _code(error) == _SHARING_VIOLATION
     return False
 
 

@@ -3,17 +3,26 @@
 from __future__ import annotations
 
 import logging
+import sys
 import threading
 from collections import defaultdict
 from collections.abc import Mapping
+from typing import Final
 
 __all__ = ["LeftOut", "reason_of"]
+
+#: By default, Windows reports a folder as missing if its path has this number of characters, and a file with 12 more.
+_LONG_PATH: Final = 248
 
 _log = logging.getLogger("zyre")
 
 
 def reason_of(error: Exception) -> str:
     """Return the text of an error, without the number and the path of an OSError."""
+    if sys.platform == "win32" and isinstance(error, FileNotFoundError):
+        longest = max(len(str(path)) for path in (error.filename, error.filename2))
+        if longest >= _LONG_PATH:
+            return "the path is too long: enable long paths in Windows, or choose a shorter folder"
     return getattr(error, "strerror", None) or str(error)
 
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -73,7 +75,7 @@ class Walk:
                     yield from self._special(name, about)
             except OSError as error:
                 self.unread[name] = error
-                if not isinstance(error, _GONE):
+                if not isinstance(error, _GONE) or _is_out_of_reach(self._start + name):
                     self.left_out[name] = reason_of(error)
         if not os.path.samestat(before, os.stat(self._start)):  # the missing files must not count as deleted
             raise OSError(errno.ESTALE, "it was replaced, or its drive was disconnected", self._start)
@@ -102,6 +104,15 @@ class Walk:
         else:
             self.special.add(name)
             self.left_out[name] = "a symbolic link" if is_link(path, about) else "a device, pipe or socket"
+
+
+def _is_out_of_reach(path: str) -> bool:
+    """Whether Windows lists an entry, but cannot find it: its path is too long, or its name ends with a dot."""
+    if sys.platform == "win32":
+        folder, name = os.path.split(path)
+        with suppress(OSError):
+            return name in os.listdir(folder)
+    return False
 
 
 def files_in(folder: Path, *endings: str, is_deep: bool = False) -> list[Path]:
