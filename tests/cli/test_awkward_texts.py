@@ -27,13 +27,14 @@ from tests.web.http_client import LOCAL
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 from zyre.cli import READY_PAGES
+from zyre.devices.keys import open_keyring
 
 #: The commands without a case, by reason.
 EXCEPTIONS = {
     "meets no peer": ("npm", "ports", "keys authority", "keys init", "keys renew", "keys secret"),
     "meets only the nodes that it has started": ("demo",),
     "prints only its own arguments and numbers": ("sockets pub", "sockets push", "jobs cancel"),
-    "names of members cannot have such characters": ("invite", "enroll", "keys revoke"),
+    "names of members cannot have such characters": ("invite", "enroll"),
 }
 CASES = []
 BUTTON = rb'"command_topic": ("[^"]+")'
@@ -184,6 +185,18 @@ def simulation(scene):
     if scene.mode != "json":
         sim.shows(NAME)
     ElementTree.parse(scene.folder / "sequence.svg")
+
+
+@case("keys device", "keys revoke")
+def keys_of_devices(scene):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("ZYRE_SECRET", "a secret for awkward hosts")
+        patch.setenv("ZYRE_DEVICE_STORE", str(scene.folder))
+        with zyre.Node(NAME, port=(port := unused_port())) as host:
+            open_keyring(host)
+            options = "--port", port, "--timeout", PATIENCE
+            scene.run("keys device", HEADER, "--group", GROUP, *options).wait()
+            scene.run("keys revoke", HEADER, *options).shows(NAME, HEADER)
 
 
 @case("gossip", "keys show", "keys sign", "conform")

@@ -25,7 +25,7 @@ LAYERS = {
     **dict.fromkeys(("sockets", "conformance", "clock", "files", "guests"), 5),
     **dict.fromkeys(("state", "eventlog", "documents", "timeline", "share", "filemq", "localsend", "bridge"), 6),
     **dict.fromkeys(("logs", "metrics", "triggers", "jobs", "vitals", "remote_diagnosis"), 6),
-    **dict.fromkeys(("recording", "overview", "compute", "web"), 7),
+    **dict.fromkeys(("recording", "overview", "compute", "web", "devices"), 7),
     **dict.fromkeys(("cli", "__main__"), 8),
 }
 #: Layers with packages that do not import each other.

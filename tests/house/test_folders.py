@@ -13,6 +13,7 @@ MAY_LIST = {
     "cli.start.web.command": "looks for names to correct a typing error, and opens nothing",
     "compute.scratch": "its own temporary folders",
     "compute.worker_process": "/proc",
+    "devices.keys.marks": "its own files, of which only the names count",
     "engine.network.interface_kinds": "/sys",
     "engine.transport.descriptor_budget": "/dev/fd",
     "engine.transport.tcp_options": "/proc",

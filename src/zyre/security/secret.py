@@ -49,6 +49,10 @@ class ClusterKeys:
         """The secret key that signs the TLS certificates of the cluster's Dask processes."""
         return self._derive(b"zyre compute", b"")
 
+    def devices(self, cluster: str) -> bytes:
+        """The secret from which the hosts of the cluster with this name derive their keys for devices."""
+        return self._derive(b"zyre devices", cluster.encode())
+
     def place(self, name: str) -> bytes:
         """The secret CURVE key of a node at a fixed endpoint. ``name`` is the TCP port or the path of the endpoint."""
         return self._derive(b"zyre place", name.encode())

@@ -18,6 +18,8 @@ _SETTINGS: Final = (
     "BRIDGES",
     "CLUSTER",
     "DASK_LOG",
+    "DEVICE_SECRET_FILE",
+    "DEVICE_STORE",
     "WIFI_PASSWORD",
     "EXTENSIONS",
     "FLIGHT_RECORDER",

@@ -12,10 +12,28 @@ from pathlib import Path
 import click
 
 import zyre
-from zyre.cli.common.options import UserPath, combined, json_option, setting_of
+from zyre.cli.common.options import (
+    NodeSettings,
+    UserPath,
+    combined,
+    json_option,
+    node_options,
+    setting_of,
+    timeout_option,
+)
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
-from zyre.engine.security.authority import AUTHORITY, DAYS, NODE, REVOKED, Authority, join_cluster, new_request
+from zyre.cli.security_and_network.device_keys import revoke_devices
+from zyre.engine.security.authority import (
+    AUTHORITY,
+    DAYS,
+    ISSUED_FOLDER,
+    NODE,
+    REVOKED,
+    Authority,
+    join_cluster,
+    new_request,
+)
 from zyre.security.credential import NAME, SIGNING_KEY
 from zyre.support.environment import from_environment
 from zyre.support.installation import how_to_install
@@ -35,13 +53,18 @@ __all__ = [
 
 _HOME = "~/.zyre"
 
+
+def _default_directory() -> str:
+    return from_environment("ZYRE_MEMBERSHIP") or os.path.expanduser(_HOME)
+
+
 #: The directory with the keys that make this machine a member of a cluster.
 membership_option = click.option(
     "--membership",
     "directory",
     type=UserPath(file_okay=False),
     metavar="DIRECTORY",
-    default=lambda: from_environment("ZYRE_MEMBERSHIP") or os.path.expanduser(_HOME),
+    default=_default_directory,
     help="Directory of the membership of this machine.  [default: ZYRE_MEMBERSHIP, else ~/.zyre]",
 )
 
@@ -168,17 +191,47 @@ def renew(directory: str, days: float, as_json: bool) -> None:
 
 
 @click.command()
-@click.argument("members", nargs=-1, required=True, metavar="NAME|KEY...")
+@click.argument("names", nargs=-1, required=True, metavar="NAME|KEY...")
 @click.option("--former", is_flag=True, help="Revoke only the old keys of members that have a new one.")
-@membership_option
-@json_option
-def revoke(members: tuple[str, ...], former: bool, directory: str, as_json: bool) -> None:
-    """Remove members from the cluster. Run this on the authority's machine.
+@click.option("--device", "are_devices", is_flag=True, help="Revoke devices, even if members have the same names.")
+@timeout_option
+@node_options
+def revoke(
+    names: tuple[str, ...], former: bool, are_devices: bool, timeout: float, settings: NodeSettings, as_json: bool
+) -> None:
+    """Remove members or devices from the cluster.
 
-    Nodes that run here with this directory notice within two seconds and inform all other nodes, which disconnect the
-    member and refuse it from then on. If no node runs here, copy the file 'revoked' into the membership directory of a
-    machine with a running node.
+    For a member, run this on the authority's machine. Nodes that run here with its directory (--membership, else
+    ~/.zyre) notice within two seconds and inform all other nodes, which disconnect the member and refuse it from then
+    on. If no node runs here, copy the file 'revoked' into the membership directory of a machine with a running node.
+
+    For a device, run this with the same secret and --cluster as 'zyre devices'. All keys of the name end, and the
+    output names the hosts that have stored this.
     """
-    keys = Authority(directory).revoke(*members, former_only=former)
-    words = "the key" if len(keys) == 1 else f"{len(keys)} keys"
-    make_output(as_json).result("revoked", f"revoked {words} of {', '.join(members)}", keys=list(keys))
+    if former and are_devices:
+        raise click.UsageError("--former is for members: revoke the device, and then make a new key for it")
+    directory = settings.membership or _default_directory()
+    members = () if are_devices else names if former else _members_among(names, directory)
+    if members:
+        keys = Authority(directory).revoke(*members, former_only=former)
+        words = "the key" if len(keys) == 1 else f"{len(keys)} keys"
+        make_output(as_json).result("revoked", f"revoked {words} of {', '.join(members)}", keys=list(keys))
+        if _may_have_devices() and not former:
+            warn("zyre: this was a member. For a device of the same name, add --device")
+    if devices := tuple(name for name in names if name not in members):
+        revoke_devices(devices, settings, timeout, as_json)
+
+
+def _may_have_devices() -> bool:
+    return any(map(from_environment, ("ZYRE_SECRET", "ZYRE_SECRET_FILE", "ZYRE_DEVICE_SECRET_FILE")))
+
+
+def _members_among(names: tuple[str, ...], directory: str) -> tuple[str, ...]:
+    """Choose the names and keys that mean members, and not devices."""
+    if not _may_have_devices():
+        return names
+    if not (Path(directory).expanduser() / ISSUED_FOLDER).exists():
+        return ()
+    issued = Authority(directory).issued(*names)
+    known = {word for member in issued for word in (member.metadata.get(NAME), member.public_key)}
+    return tuple(name for name in names if name in known)

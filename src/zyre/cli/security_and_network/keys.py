@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import stat
-import sys
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,6 +16,8 @@ from zyre.cli.common.options import json_option, setting_of, split_pairs
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.cli.security_and_network.authority import authority, renew, revoke, sign
+from zyre.cli.security_and_network.device_keys import device
+from zyre.cli.security_and_network.private_output import protect_output
 from zyre.engine.security.secret_text import new_secret
 from zyre.engine.security.signing import signing_key_of
 from zyre.security.certificate import SECRET_SUFFIX, Certificate
@@ -38,7 +39,7 @@ def keys() -> None:
     """
 
 
-for _command in (authority, sign, renew, revoke):
+for _command in (authority, sign, renew, revoke, device):
     keys.add_command(_command)
 
 
@@ -98,7 +99,7 @@ def secret(path: str | None, as_json: bool) -> None:
     """Create a secret for a cluster, and write it to the file PATH, readable only by you, or to the screen."""
     made = new_secret()
     if path is None:
-        _protect_output()
+        protect_output()
         make_output(as_json).result("secret", made, secret=made)
         return
     try:
@@ -111,14 +112,6 @@ def secret(path: str | None, as_json: bool) -> None:
         make_output(as_json).result("secret", "", path=path)
     else:
         warn(f"to secure the nodes on this machine: {setting_of('ZYRE_SECRET_FILE', path)}")
-
-
-def _protect_output() -> None:
-    """Make the file private that the shell has created for ``zyre keys secret > FILE``."""
-    with suppress(OSError, AttributeError):  # no descriptor, or Windows
-        about = os.fstat(sys.stdout.fileno())
-        if stat.S_ISREG(about.st_mode) and not about.st_size:
-            os.fchmod(sys.stdout.fileno(), 0o600)
 
 
 def _ready_to_be_signed(certificate: Certificate) -> Certificate:

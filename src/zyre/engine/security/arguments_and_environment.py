@@ -72,7 +72,8 @@ class SecretFile:
     InvalidConfig if the file cannot be read, or is damaged.
     """
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, variable: str = SECRET_FILE_VARIABLE) -> None:
+        self._variable = variable
         self._path = os.path.abspath(user_path(path))
         self._state = file_state(self._path)
         self.secrets: tuple[str, ...] = ()
@@ -104,7 +105,7 @@ class SecretFile:
         try:
             data = read_bytes(self._path) if os.path.isfile(self._path) else _read_pipe(self._path)
         except OSError as error:
-            raise InvalidConfig(f"{SECRET_FILE_VARIABLE} names {self._path!r}, which cannot be read: {error}") from None
+            raise InvalidConfig(f"{self._variable} names {self._path!r}, which cannot be read: {error}") from None
         self._check(decode_text(data, lenient=True))
         try:
             return self._secrets_in(list(io.StringIO(decode_text(data), newline=None)))
@@ -140,12 +141,12 @@ class SecretFile:
         for number, line in secrets:
             if line.endswith(":") and len(secrets) > 1:
                 raise InvalidConfig(
-                    f"{SECRET_FILE_VARIABLE} names {self._path!r}, whose line {number} ends with ':' and looks like a "
+                    f"{self._variable} names {self._path!r}, whose line {number} ends with ':' and looks like a "
                     "label, not a secret; begin the line with '#'"
                 )
         if not secrets:
             raise InvalidConfig(
-                f"{SECRET_FILE_VARIABLE} names {self._path!r}, which contains no secret; 'zyre keys secret' makes one"
+                f"{self._variable} names {self._path!r}, which contains no secret; 'zyre keys secret' makes one"
             )
         for number, line in secrets:
             _warn_of_quotes(line, f"line {number} of {self._path}")

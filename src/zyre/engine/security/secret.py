@@ -92,6 +92,11 @@ class SecretProtection(Protection):
         )
 
     @property
+    def clusters(self) -> tuple[ClusterKeys, ...]:
+        """The keys of all present secrets. The node sends with the first."""
+        return self._clusters
+
+    @property
     def link_keys(self) -> KeyPair:
         """The key pair that all nodes derive from the secret."""
         return self._members[0]

@@ -1,0 +1,18 @@
+"""Protects secrets that a command prints."""
+
+from __future__ import annotations
+
+import os
+import stat
+import sys
+from contextlib import suppress
+
+__all__ = ["protect_output"]
+
+
+def protect_output() -> None:
+    """Make the file private that the shell has created for ``zyre keys secret > FILE``."""
+    with suppress(OSError, AttributeError):  # no descriptor, or Windows
+        about = os.fstat(sys.stdout.fileno())
+        if stat.S_ISREG(about.st_mode) and not about.st_size:
+            os.fchmod(sys.stdout.fileno(), 0o600)

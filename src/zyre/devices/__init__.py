@@ -1,0 +1,1 @@
+"""Microcontrollers as members of a cluster."""

@@ -1,0 +1,111 @@
+"""Spreads marks among the hosts of a cluster, and between them and ``zyre keys``."""
+
+from __future__ import annotations
+
+import hmac
+import logging
+from typing import Final, NamedTuple
+
+from zyre.devices.keys.ledger import Ledger
+from zyre.devices.keys.marks import Mark
+from zyre.devices.keys.roots import Roots
+from zyre.identity import PeerId
+from zyre.services.service import Service
+
+__all__ = ["GROUP", "Known", "MarkExchange"]
+
+GROUP: Final = "zyre.devices"
+#: Seconds between two looks at the secrets and the folders, which other processes may change.
+_LOOK_AGAIN: Final = 0.5
+
+_log = logging.getLogger("zyre")
+
+
+class Known(NamedTuple):
+    """All marks of the sender, with a proof for each of its secrets: not every member of a cluster may revoke."""
+
+    is_host: bool
+    is_stored: bool
+    marks: list[Mark]
+    proofs: list[bytes]
+
+
+class MarkExchange(Service):
+    """Each member sends all its marks to a new member, and to all after a change. This also confirms their arrival."""
+
+    name = "zyre.devices.keys"
+    messages = (Known,)
+
+    def __init__(self, ledger: Ledger, roots: Roots, *, is_host: bool) -> None:
+        self._ledger, self._roots, self._is_host = ledger, roots, is_host
+        self._sent: Known | None = None
+        self.heard: dict[PeerId, Known] = {}
+        """The last message of each member. It is checked again after a change of secrets."""
+        self._trusted: set[PeerId] = set()
+
+    def hosts(self) -> list[tuple[str, bool]]:
+        """Return the name of each other host, and whether it has stored all revocations of this node."""
+        own = self._ledger.marks
+        return sorted(
+            (self.members[peer], peer in self._trusted and known.is_stored and own.issubset(known.marks))
+            for peer, known in self.heard.items()
+            if known.is_host
+        )
+
+    def refresh(self) -> None:
+        """Follow changes of the secrets and of the marks."""
+        before = self._roots.present
+        self._roots.refresh()
+        if self._roots.present is not before:
+            for peer in self.heard:
+                self._merge(peer)
+        self._publish()
+
+    def _publish(self) -> None:
+        """Store the marks, and send them if anything has changed."""
+        self._ledger.try_sync()
+        marks = self._ledger.marks
+        known = Known(self._is_host, marks == self._ledger.stored, sorted(marks), [])
+        known.proofs.extend(self._proofs(self.own, known))
+        if known != self._sent:
+            self._sent = known
+            for peer in self.members:
+                self.send(known, to=peer)
+
+    def started(self) -> None:
+        self._look()
+
+    def greet(self, peer: PeerId) -> None:
+        if self._sent is not None:
+            self.send(self._sent, to=peer)
+
+    def receive(self, peer: PeerId, message: Known) -> None:
+        is_first = peer not in self.heard
+        self.heard[peer] = message
+        if self._merge(peer):
+            self._publish()
+        elif is_first:
+            _log.warning("devices: %s has another secret for devices, and shares no revocations", self.members[peer])
+
+    def left(self, peer: PeerId) -> None:
+        self.heard.pop(peer, None)
+        self._trusted.discard(peer)
+
+    def _look(self) -> None:
+        self.call_later(_LOOK_AGAIN, self._look)
+        self.refresh()
+
+    def _merge(self, peer: PeerId) -> bool:
+        """Take the marks of a member, if it has proven one of the secrets."""
+        known = self.heard[peer]
+        is_proven = any(hmac.compare_digest(own, shown) for own in self._proofs(peer, known) for shown in known.proofs)
+        if not (is_proven and all(mark.is_valid for mark in known.marks)):
+            self._trusted.discard(peer)
+            return False
+        self._trusted.add(peer)
+        self._ledger.add(known.marks)
+        return True
+
+    def _proofs(self, sender: PeerId, known: Known) -> list[bytes]:
+        content = sender.octets + bytes((known.is_host, known.is_stored)) + b"".join(map(b"".join, known.marks))
+        return [hmac.digest(root.marks_key, content, "sha256") for root in self._roots.present]

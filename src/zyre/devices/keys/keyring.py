@@ -1,0 +1,186 @@
+"""Makes, checks and revokes the keys of devices on one node."""
+
+from __future__ import annotations
+
+import logging
+import secrets
+import ssl
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from zyre.devices.keys.exchange import GROUP, MarkExchange
+from zyre.devices.keys.ledger import Ledger
+from zyre.devices.keys.marks import ISSUED, Mark, new_revocation, subject_of
+from zyre.devices.keys.roots import DEVICE_SECRET_VARIABLE, Roots
+from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, read_ticket, write_ticket
+from zyre.engine.security.member_certificates import MemberProtection
+from zyre.errors import InvalidConfig, StoreError
+from zyre.security.access_rules import groups_of
+from zyre.services.running import start
+from zyre.support.disk.textfiles import user_path
+from zyre.support.environment import from_environment
+from zyre.support.patterns import matches
+from zyre.valid_names import check_collection, check_group, check_name
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
+
+__all__ = ["Keyring", "open_keyring"]
+
+_STORE_VARIABLE: Final = "ZYRE_DEVICE_STORE"
+_STORE: Final = "~/.zyre-devices"
+#: Longest time in seconds for which a starting host waits for the revocations of another one. Nodes answer a first
+#: beacon at once, and this also covers the second one.
+_CATCH_UP: Final = 1.2
+
+_log = logging.getLogger("zyre")
+
+
+def open_keyring(node: BaseNode, *, is_host: bool = True) -> Keyring | None:
+    """Return the keyring of a started node, or None in an open cluster. A host waits about a second for other hosts.
+
+    Raises InvalidConfig, StoreError.
+    """
+    protection = node._protection
+    if protection is None:
+        if from_environment(DEVICE_SECRET_VARIABLE):
+            raise InvalidConfig(
+                f"{DEVICE_SECRET_VARIABLE} is set, but the cluster is open, so keys would protect nothing: also set "
+                "ZYRE_SECRET_FILE or ZYRE_MEMBERSHIP, or give a certificate"
+            )
+        return None
+    allowed = groups_of(protection.member.certificate) if isinstance(protection, MemberProtection) else None
+    if allowed is not None and not matches(GROUP, allowed):
+        raise InvalidConfig(
+            f"this member may not join the group {GROUP}, in which hosts learn of revoked devices: add it with "
+            "'zyre invite --renew --groups ...'"
+        )
+    keyring = Keyring(node, Roots(protection, node._host.machine.cluster), is_host=is_host)
+    if is_host:
+        keyring.wait_for_hosts(_CATCH_UP)
+    return keyring
+
+
+class Keyring:
+    """The keys of the devices of a secured cluster. Any thread may use it."""
+
+    def __init__(self, node: BaseNode, roots: Roots, *, is_host: bool) -> None:
+        self._node, self._roots = node, roots
+        self._ledger = Ledger(Path(user_path(from_environment(_STORE_VARIABLE) or _STORE)).absolute(), roots)
+        self._is_closed = False
+        with _storing():
+            self._ledger.sync()
+            if is_host:
+                self._ledger.folders[0].note_host()
+        self._running = start(node, MarkExchange(self._ledger, roots, is_host=is_host), GROUP)
+
+    @property
+    def pins(self) -> tuple[str, ...]:
+        """The pins that this host serves now: one for each secret, or none while it cannot read its revocations."""
+        return tuple(root.pin for root in self._roots.present) if self._can_judge else ()
+
+    @cached_property
+    def tls(self) -> ssl.SSLContext:
+        """The TLS server. It shows the certificate for the pin that a device sends as the server name, or else that of
+        the first secret."""
+        context = self._roots.present[0].certificate.context()
+        context.sni_callback = self._choose_certificate
+        return context
+
+    def check(self, ticket: object) -> Grant:
+        """Return the rights in a ticket, without using the disk or the network. Raises KeyRefused."""
+        grant, outlives = read_ticket(ticket, (root.ticket_key for root in self._roots.present))
+        subject = subject_of(grant.name)
+        known, proven = self._ledger.numbers(subject), outlives | {ISSUED}
+        if not known <= proven:
+            raise KeyRefused(f"the key of {grant.name!r} was revoked; 'zyre keys device' makes a new one")
+        if not self._can_judge:
+            raise KeyRefused("this host cannot read its list of revoked keys; its log says why", is_final=False)
+        if not known:
+            _log.warning(
+                "devices: %r has a valid key of which this host has no record. If it was revoked, revoke it again",
+                grant.name,
+            )
+        # A new key tells this host of the revocations before it.
+        self._ledger.add(Mark(subject, number) for number in proven - known)
+        return grant
+
+    def issue(self, name: str, groups: Iterable[str]) -> str:
+        """Make a key. Earlier keys of this name stay valid. Raises InvalidName, InvalidConfig, StoreError."""
+        allowed = frozenset(map(check_group, check_collection("groups", groups)))
+        if GROUP in allowed:
+            raise InvalidConfig(f"the group {GROUP} is only for hosts: choose another one")
+        grant = Grant(check_name(name), allowed, secrets.token_hex(SERIAL_SIZE))
+        self._sync()
+        root, subject = self._roots.present[0], subject_of(name)
+        ticket = write_ticket(Ticket(grant, self._ledger.numbers(subject) - {ISSUED}), root.ticket_key)
+        self._ledger.add([Mark(subject, ISSUED)])
+        self._sync()
+        return f"{root.pin}.{ticket}"
+
+    def revoke(self, name: str) -> None:
+        """End all keys that were made for a name so far, on any computer. ``wait_for_hosts`` tells where this has
+        arrived. Raises InvalidName, and StoreError if this computer could only send the revocation."""
+        self._ledger.add([new_revocation(check_name(name))])
+        self._sync()
+
+    def knows(self, name: str) -> bool:
+        """Whether this node has heard of a key for the name."""
+        return ISSUED in self._ledger.numbers(subject_of(name))
+
+    @property
+    def has_local_host(self) -> bool:
+        """Whether a host has run on this computer, and so will read its revocations at the next start."""
+        return any(folder.has_host for folder in self._ledger.folders)
+
+    def wait_for_hosts(self, timeout: float) -> list[tuple[str, bool]]:
+        """Wait until there is another host, and all of them have stored the revocations that this node knows. Returns
+        the name of each one, and whether it has, at the latest after ``timeout`` seconds."""
+
+        def are_done(exchange: MarkExchange) -> bool:
+            return {has_stored for _, has_stored in self._hosts(exchange)} == {True}
+
+        self._running.wait(are_done, timeout)
+        with self._running.use() as exchange:
+            return self._hosts(exchange)
+
+    def close(self) -> None:
+        """Stop following revocations. From then on, no key is accepted."""
+        self._is_closed = True
+        self._running.stop()
+
+    @property
+    def _can_judge(self) -> bool:
+        return self._ledger.is_readable and not self._is_closed
+
+    def _hosts(self, exchange: MarkExchange) -> list[tuple[str, bool]]:
+        # A member of the group that has not spoken yet may be a busy host.
+        mute = (peer for peer in self._node.peers if GROUP in peer.groups and peer.uuid not in exchange.heard)
+        return exchange.hosts() + [(peer.name, False) for peer in mute if "services" in peer.extensions]
+
+    def _sync(self) -> None:
+        """Read, store and send the marks at once. Raises StoreError."""
+        with self._running.use() as exchange, _storing():
+            exchange.refresh()
+            self._ledger.sync()  # the exchange only logs failures
+
+    def _choose_certificate(self, connection: ssl.SSLObject | ssl.SSLSocket, name: str | None, _: object) -> None:
+        roots = self._roots.present
+        connection.context = next((root for root in roots if root.pin == name), roots[0]).tls
+
+
+@contextmanager
+def _storing() -> Iterator[None]:
+    """Add the remedy to errors of the disk."""
+    try:
+        yield
+    except StoreError:
+        raise
+    except OSError as error:
+        raise StoreError(
+            f"the list of revoked devices cannot be kept ({error}): repair its folder, or name another one in "
+            f"{_STORE_VARIABLE}"
+        ) from None

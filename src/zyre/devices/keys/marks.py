@@ -1,0 +1,98 @@
+"""The facts that hosts keep about names of devices: that a name was given a key, and each of its revocations.
+
+Marks are only added, so copies merge in any order and need no clock. On disk, each mark is the *name* of a file. So
+several processes need no lock, and damage to a file's content cannot lift a revocation.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import secrets
+import unicodedata
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from zyre.support.disk.damage import damage_error
+from zyre.support.disk.syncing import sync_folder, write_file
+
+__all__ = ["ISSUED", "NUMBER_SIZE", "Mark", "MarkFolder", "new_revocation", "subject_of"]
+
+#: Length of the random number of a revocation in bytes. It must only differ from the few others of its name.
+NUMBER_SIZE: Final = 4
+#: The number of a mark that revokes nothing, and says that the name was given a key.
+ISSUED: Final = bytes(NUMBER_SIZE)
+_SUBJECT_SIZE: Final = 16
+_FILE: Final = re.compile(r"([0-9a-f]{32})-([0-9a-f]{8})")
+_SUFFIX: Final = ".mark"
+_CONTENT: Final = "zyre devices 1\nOnly the name of this file counts. Without it, a revoked key may work again.\n"
+
+
+class Mark(NamedTuple):
+    """``subject`` stands for the name of a device. ``number`` is ``ISSUED``, or identifies a revocation."""
+
+    subject: bytes
+    number: bytes
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether both parts have their lengths."""
+        return (len(self.subject), len(self.number)) == (_SUBJECT_SIZE, NUMBER_SIZE)
+
+
+def subject_of(name: str) -> bytes:
+    """Hash a name, so that it suits every file system. Both ways to type an accent give the same hash."""
+    return hashlib.sha256(unicodedata.normalize("NFC", name).encode()).digest()[:_SUBJECT_SIZE]
+
+
+def new_revocation(name: str) -> Mark:
+    """Make a mark that no existing key outlives."""
+    return Mark(subject_of(name), (1 + secrets.randbelow(256**NUMBER_SIZE - 1)).to_bytes(NUMBER_SIZE, "big"))
+
+
+class MarkFolder:
+    """The marks of one secret on this computer. All methods raise OSError."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def read(self) -> set[Mark]:
+        """Return the stored marks."""
+        try:
+            names = os.listdir(self._path)
+        except FileNotFoundError:
+            return set()
+        return {self._mark_of(name) for name in names if name.endswith(_SUFFIX) and not name.startswith(".")}
+
+    def add(self, marks: Iterable[Mark]) -> None:
+        """Store marks, so that they survive a power failure."""
+        for mark in marks:
+            self._create(f"{mark.subject.hex()}-{mark.number.hex()}{_SUFFIX}")
+
+    @property
+    def has_host(self) -> bool:
+        """Whether a host has used this folder."""
+        return (self._path / "host").exists()
+
+    def note_host(self) -> None:
+        """Record that a host uses this folder."""
+        if not self.has_host:
+            self._create("host")
+
+    def _mark_of(self, name: str) -> Mark:
+        if found := _FILE.match(name):
+            return Mark(*map(bytes.fromhex, found.groups()))
+        remedy = "Remove the file, and repeat 'zyre keys revoke' for all lost devices"
+        raise damage_error(self._path / name, "its name has changed", loss="a revocation may be lost", remedy=remedy)
+
+    def _create(self, name: str) -> None:
+        for folder in (self._path.parent, self._path):
+            if not folder.is_dir():
+                folder.mkdir(0o700, parents=True, exist_ok=True)
+                with suppress(OSError):  # some network drives cannot sync folders
+                    sync_folder(folder.parent)
+        with suppress(FileExistsError):
+            write_file(self._path / name, _CONTENT, replace=False)

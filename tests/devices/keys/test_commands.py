@@ -1,0 +1,55 @@
+"""``zyre keys device`` and ``zyre keys revoke``."""
+
+import json
+
+import pytest
+
+from tests.devices.keys.house import SECRET, member, refusal
+from zyre.engine.security.authority import Authority
+
+pytestmark = pytest.mark.slow
+BULB = "device", "bulb", "--group", "HOME"
+
+
+def test_three_computers_make_revoke_and_replace_a_key(house):
+    hall = house.keyring("hall")
+    old = house.keys("laptop", *BULB)
+    assert "zyre.Device('bulb'" in old.stderr
+    assert not refusal(hall, old.stdout)
+    revoked = house.keys("desk", "revoke", "bulb", "--json")
+    assert (revoked.returncode, json.loads(revoked.stdout)["hosts"]) == (0, ["hall"])
+    assert "revoked" in refusal(hall, old.stdout)
+    assert not refusal(hall, json.loads(house.keys("tablet", *BULB, "--json").stdout)["key"])
+
+
+def test_without_a_host_only_its_own_computer_can_revoke(house):
+    key = house.keyring("hall").issue("bulb", ["HOME"])
+    house.switch_off("hall")
+    far = house.keys("laptop", "revoke", "bulb", wait=0.1)
+    assert far.returncode == 1
+    assert "reached no host" in far.stderr
+    assert house.keys("hall", "revoke", "bulb", wait=0.1).returncode == 0
+    assert "revoked" in refusal(house.keyring("hall"), key)
+
+
+def test_a_misspelt_name_and_an_open_cluster_are_errors(house):
+    house.keyring("hall").issue("bulb", ["HOME"])
+    misspelt, in_open = house.keys("laptop", "revoke", "Bulb"), house.keys("laptop", *BULB, ZYRE_CLUSTER="open")
+    assert (misspelt.returncode, in_open.returncode) == (2, 2)
+    assert "spelling" in misspelt.stderr
+    assert "zyre keys secret" in in_open.stderr
+
+
+def test_the_authority_revokes_members_and_devices(house):
+    house.use_device_secret(SECRET)
+    hall = house.keyring("hall", **member(house, "hall"))
+    member(house, "garage")
+    home = house.folder / "authority"
+    for path in member(house, "desk")["membership"].glob("node.*"):
+        path.rename(home / path.name)
+    bulb, garage = hall.issue("bulb", ["HOME"]), hall.issue("garage", ["HOME"])
+    assert "--device" in house.keys("desk", "revoke", "garage", "bulb", ZYRE_MEMBERSHIP=home).stderr
+    assert len(Authority(home).revoked.keys) == 1
+    assert (bool(refusal(hall, bulb)), refusal(hall, garage)) == (True, "")
+    assert house.keys("desk", "revoke", "garage", "--device", ZYRE_MEMBERSHIP=home).returncode == 0
+    assert refusal(hall, garage)
