@@ -6,6 +6,7 @@ All classes here are immutable, and check their values. ``dataclasses.replace`` 
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from numbers import Real
@@ -354,9 +355,10 @@ class Limits:
     """Largest total size in bytes of the pieces of large messages that are on their way to one peer. Messages larger
     than this are sent in pieces.
     """
-    unfinished_bytes: int = 3 << 30
+    unfinished_bytes: int = 3 << 30 if sys.maxsize > 1 << 32 else 512 << 20
     """Largest total size of the large messages that are only partly received, for all peers together, in bytes. A
-    message that would exceed this limit is refused. Memory is used only as the pieces arrive.
+    message that would exceed this limit is refused. Memory is used only as the pieces arrive. On a 32-bit system,
+    the default is 512 MiB, so that a message and its copy fit into the address space.
     """
     durable_messages: int = 100_000
     """Largest number of durable messages that are stored for all peers together, on disk and in memory. Further sends

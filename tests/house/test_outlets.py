@@ -63,6 +63,20 @@ RULES = {
         "run(command, env=os.environ | texts)",
         ("web.site.wifi", "compute.child_processes"),  # own settings
     ),
+    "use support.system.dates, because time_t may end in 2038": Rule(
+        r"fromtimestamp\(|time\.(localtime|gmtime|ctime)\([^)]|os\.utime\(.*,",
+        "datetime.fromtimestamp(record.time)",
+        (
+            "support.system.dates",
+            *("files.outside_changes", "web.pages.inbox.backup.folder"),  # dates of this system
+            "web.files.shared_folder",  # an upload with an impossible date gets the present one
+        ),
+    ),
+    "use wide_hash, because hash() may have only 32 bits": Rule(
+        r"(?<!return )(?<![.\w])hash\(",
+        "seen.add(hash(entry))",
+        ("sim.world",),  # for a checksum of 32 bits
+    ),
     "start programs without a shell": Rule(
         r"shell=(?!False)|os\.(system|popen)\(|subprocess_shell",
         "os.system(name)",

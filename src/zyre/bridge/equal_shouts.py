@@ -10,6 +10,7 @@ from typing import Final
 
 from zyre.bridge.wire import Shout
 from zyre.core.guests.numbers import Stream
+from zyre.support.system.wide_hash import wide_hash
 
 __all__ = ["EqualShouts"]
 
@@ -43,7 +44,7 @@ class EqualShouts:
     def is_copy(self, shout: Shout, way: Hashable, since: float, now: float) -> bool:
         """Store a shout, and return whether another way has brought it after the time ``since``. False if all copies
         have numbers, because these decide."""
-        key = shout[:2], hash(shout.content)
+        key = shout[:2], wide_hash(shout.content)
         known = self._contents[key] = self._contents.get(key) or _Content()
         self._contents.move_to_end(key)
         if len(self._contents) > _MOST:

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 import math
-import sys
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -19,6 +18,8 @@ from zyre.support.disk.damage import give_up
 __all__ = ["Limits", "store_limits"]
 
 _DEFAULT: Final = Keep(records=100_000, size=64 * 1024 * 1024, age=86400.0)
+#: Records or bytes. Not ``sys.maxsize``: on a 32-bit system, a log on the disk can be larger than that.
+_NO_LIMIT: Final = (1 << 63) - 1
 _TITLE: Final = "zyre event log limits 1"
 
 
@@ -40,7 +41,7 @@ class Limits(NamedTuple):
         last = _DEFAULT if folder is None else _stored_limits(folder)
         records = last.records if self.records is None else self.records
         return Keep(
-            math.ceil(min(records, sys.maxsize)),  # a program may give a float such as 1e6, but an integer is needed
+            math.ceil(min(records, _NO_LIMIT)),  # a program may give a float such as 1e6, but an integer is needed
             last.size if self.size is None else self.size,
             last.age if self.age is None else self.age,
         )
@@ -62,7 +63,7 @@ def _stored_limits(folder: Path) -> Keep:
     except (ValueError, TypeError, ZyreError) as error:
         remedy = "Nothing is removed from it until the program gives keep=, keep_bytes= and keep_seconds="
         give_up(path, error, loss="the limits of this event log are unknown", remedy=remedy)
-        return Keep(sys.maxsize, sys.maxsize, math.inf)
+        return Keep(_NO_LIMIT, _NO_LIMIT, math.inf)
 
 
 def store_limits(keep: Keep, folder: Path) -> None:

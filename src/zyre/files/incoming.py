@@ -42,6 +42,7 @@ from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries
 from zyre.identity import PeerId
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.system.wide_hash import wide_hash
 
 if TYPE_CHECKING:
     from zyre.files.film import Film
@@ -403,7 +404,7 @@ class Incoming(Tracked):
         except DecodeError as error:
             self._skip(entry.name, _Skipped(str(error)))
             return "", _REFUSED
-        if hash(entry) in self._landing.arrived:
+        if wide_hash(entry) in self._landing.arrived:
             return path, _HERE
         if entry.size < 0 or entry.link or entry in self._differing or not is_here(path, about, entry):
             return path, _MISSING
@@ -416,7 +417,7 @@ class Incoming(Tracked):
         """Note whether the file at ``path``, which was here before, equals the original."""
         if is_equal:
             self._landed.setdefault(path, "")
-            self._landing.arrived.add(hash(entry))
+            self._landing.arrived.add(wide_hash(entry))
         else:
             self._differing.add(entry)
 
@@ -718,7 +719,7 @@ class Incoming(Tracked):
             try:
                 file.former = self._landed.get(str(file.path), "")
                 self._landed[str(file.complete())] = file.part.name
-                self._landing.arrived.add(hash(file.entry))
+                self._landing.arrived.add(wide_hash(file.entry))
             except Disturbed as reason:
                 _log.warning("%s: its pieces are compared again", reason)
                 file.close()

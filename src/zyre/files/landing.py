@@ -22,6 +22,8 @@ from zyre.files.names import numbered, similar_names
 from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
 from zyre.support.disk.syncing import sync, sync_folder
+from zyre.support.system.dates import set_file_time
+from zyre.support.system.wide_hash import wide_hash
 
 __all__ = ["Landing", "hidden_name", "is_here", "set_time", "sync_disk", "take_name", "write_small"]
 
@@ -230,7 +232,7 @@ class Landing:
                     self._refused(entry, error)
                 else:
                     self._landed[final] = os.path.basename(part)
-                    self.arrived.add(hash(entry))
+                    self.arrived.add(wide_hash(entry))
                 waiting.pop()
         finally:
             with self._guard:
@@ -284,8 +286,8 @@ def write_small(
 
 def set_time(file: str | Path | int, mtime_ns: int) -> None:
     """Set the modification time of a file, if the disk can store it. Android's shared storage does not allow it."""
-    with suppress(OSError, OverflowError):
-        os.utime(file, ns=(mtime_ns, mtime_ns))
+    with suppress(OSError):
+        set_file_time(file, mtime_ns)
 
 
 def sync_disk(folder: Path) -> None:

@@ -1,16 +1,13 @@
 """The JSON objects of LocalSend's protocol 2.1: devices, and the files that they offer.
 
-=====================  ====  ==========================================================================================
 path below             sent  meaning
 ``/api/localsend/v2``  by
-=====================  ====  ==========================================================================================
 multicast, register    both  the description of a device; with ``announce``, others answer with theirs
 prepare-upload         S     offers files; the answer has a session id, and a token for each accepted file
 upload                 S     the content of one file
 cancel                 both  the other side has cancelled the transfer
 prepare-download       R     asks for the list of files that the other device shares
 download               R     asks for the content of one of these files
-=====================  ====  ==========================================================================================
 
 S is the sender of files, R their receiver. Protocol 1 has ``OLD_PATHS`` and no sessions. Apps up to 1.17 still use
 it to look for a device at a known address.
@@ -21,12 +18,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
 from ipaddress import ip_address
 from typing import Any, Final
 
 from zyre.errors import DecodeError
 from zyre.support.event_json import json_object
+from zyre.support.system.dates import utc_time
 
 __all__ = [
     "API",
@@ -117,8 +115,7 @@ class File:
         fields: dict[str, Any] = {"id": self.id, "fileName": self.name, "size": self.size, "fileType": self.type}
         if self.mtime_ns is not None:
             with suppress(OverflowError):  # a damaged file system can yield the year 292277
-                # On Windows, ``fromtimestamp`` refuses times before 1970.
-                changed = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=self.mtime_ns // 10**9)
+                changed = utc_time(self.mtime_ns // 10**9)
                 fields["metadata"] = {"modified": changed.strftime("%Y-%m-%dT%H:%M:%SZ")}
                 if self.stamp:
                     fields["metadata"]["stamp"] = self.stamp

@@ -16,12 +16,13 @@ from __future__ import annotations
 import base64
 import binascii
 import re
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any, Final
 
 from zyre.roster import Peer
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.event_json import Record, json_line
+from zyre.support.system.dates import utc_time
 
 __all__ = [
     "FORMAT",
@@ -87,7 +88,7 @@ def member(peer: Peer, time: str) -> Record:
 
 def iso_time(seconds: float) -> str:
     """A time in seconds since 1970 as ISO 8601 in UTC, with microseconds."""
-    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
+    return utc_time(seconds).isoformat(timespec="microseconds").replace("+00:00", "Z")
 
 
 def moment_of(record: Record) -> float | None:

@@ -32,6 +32,7 @@ from zyre.support.folders.marks import CONTROL, without_echo
 from zyre.support.folders.names import composed, is_system_file
 from zyre.support.folders.other_names import folded, refuse_short_names
 from zyre.support.folders.walk import Walk, is_link
+from zyre.support.system.dates import set_file_time
 
 __all__ = ["Disk"]
 
@@ -326,7 +327,7 @@ class Disk:
         about = os.stat(target if content is None else content)
         mode = about.st_mode if mode is None or content is None else mode & ~0o7000  # no setuid for new content
         if content is not None and about.st_mtime_ns != version.mtime_ns:
-            os.utime(content, ns=(version.mtime_ns, version.mtime_ns))
+            set_file_time(content, version.mtime_ns)
             about = os.stat(content)
         if bool(mode & stat.S_IXUSR) != version.executable:
             mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from datetime import UTC, datetime
 from math import isfinite
 from typing import TYPE_CHECKING
 
@@ -15,6 +14,7 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import Output, PeopleOutput, make_output
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.waiting import skip_events
+from zyre.support.system.dates import utc_time
 
 if TYPE_CHECKING:
     from zyre.clock import ClockPeer
@@ -55,7 +55,7 @@ def _print(node: zyre.Node, output: Output, with_peers: bool) -> None:
     cluster = node.clock
     now, error, reference = cluster.now(), cluster.error, cluster.reference
     names = {peer.uuid: peer.name for peer in node.peers} | {node.uuid: node.name}
-    moment = datetime.fromtimestamp(now, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")
+    moment = utc_time(now).strftime("%Y-%m-%d %H:%M:%S.%f")
     how_exact = f"within {_ms(error)} of {names.get(reference, '')} ({reference.short})"
     if not isfinite(error):
         how_exact = "which was not compared with other clocks yet; a longer --wait gives them time"

@@ -6,7 +6,6 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +33,7 @@ from zyre.jobs.values import STATES, parse_id
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.system.command_lines import quote
+from zyre.support.system.dates import utc_time
 
 __all__ = ["jobs"]
 
@@ -320,7 +320,7 @@ def _sentence(info: JobInfo, what: str) -> str:
 
 
 def _record(info: JobInfo) -> dict[str, Any]:
-    times = {name: timestamp(datetime.fromtimestamp(getattr(info, name), UTC)) for name in ("put_at", "changed_at")}
+    times = {name: timestamp(utc_time(getattr(info, name))) for name in ("put_at", "changed_at")}
     return {**info._asdict(), **times, "peer": str(info.peer)}
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from datetime import UTC, datetime
+from datetime import datetime
 
 import click
 
@@ -19,6 +19,7 @@ from zyre.cli.common.waiting import check_reader, deadline_after
 from zyre.eventlog import EventLog, Missed, Reading, Receipt, Record
 from zyre.support.event_json import content_record, timestamp
 from zyre.support.system.command_lines import quote
+from zyre.support.system.dates import local_time, utc_time
 
 __all__ = ["log"]
 
@@ -194,10 +195,10 @@ def _print(entry: Record | Missed, output: Output) -> bool:
             last=entry.last,
         )
         return False
-    moment = datetime.fromtimestamp(entry.time, UTC)
+    moment = utc_time(entry.time)
     output.result(
         "record",
-        f"{moment.astimezone():%Y-%m-%d %H:%M:%S}  {entry.name:<12}  {shown(entry.content)}",
+        f"{local_time(entry.time):%Y-%m-%d %H:%M:%S}  {entry.name:<12}  {shown(entry.content)}",
         time=timestamp(moment),
         peer=str(entry.writer),
         name=entry.name,

@@ -25,6 +25,7 @@ from zyre.security.credential import EXPIRES, ISSUED, SIGNING_KEY
 from zyre.security.keys import encode_key
 from zyre.support.disk.syncing import write_file
 from zyre.support.plain_text import safe_join
+from zyre.support.system.dates import utc_time
 
 __all__ = ["keys"]
 
@@ -129,7 +130,7 @@ def _item(name: str, value: str) -> str:
     """Format an item of a certificate's metadata. Times are shown as dates."""
     if name in (ISSUED, EXPIRES):
         with suppress(ValueError, OverflowError, OSError):
-            value = f"{datetime.fromtimestamp(int(value), UTC):%Y-%m-%d}"
+            value = f"{utc_time(int(value)):%Y-%m-%d}"
     return f"{name}={value}"
 
 

@@ -7,7 +7,6 @@ import math
 import sys
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime
 from json.encoder import encode_basestring
 from typing import Any, Final
 
@@ -27,6 +26,7 @@ from zyre.logs.merging import ClockOff, Entry, Line, Missing, Private
 from zyre.logs.sender import LOWERED
 from zyre.support.event_json import json_line, timestamp
 from zyre.support.plain_text import safe_join, safe_json
+from zyre.support.system.dates import local_time, utc_time
 
 __all__ = ["logs"]
 
@@ -187,14 +187,14 @@ class _Clock:
     """Formats times quickly, because it caches the text of the latest second."""
 
     def __init__(self, pattern: str, is_utc: bool) -> None:
-        self._pattern, self._zone = pattern, UTC if is_utc else None
+        self._pattern, self._convert = pattern, utc_time if is_utc else local_time
         self._second, self._text = -1, ""
 
     def parts(self, moment: float) -> tuple[str, int]:
         """The time up to the second, and the microseconds."""
         second = math.floor(moment)
         if second != self._second:
-            self._second, self._text = second, datetime.fromtimestamp(second, self._zone).strftime(self._pattern)
+            self._second, self._text = second, self._convert(second).strftime(self._pattern)
         return self._text, int((moment - second) * 1e6)
 
 

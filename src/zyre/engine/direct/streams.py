@@ -43,8 +43,10 @@ WHOLE: Final = int(socket.MSG_WAITALL)
 _BACKLOG: Final = 64
 #: TCP keepalive, as for the ZeroMQ inbox: seconds between probes, and the number of lost probes that ends a connection.
 _KEEPALIVE: Final = {"idle": 10, "interval": 10, "probes": 3}
+#: On a 32-bit Linux whose ``time_t`` has 64 bits, ``SO_RCVTIMEO`` has this number, and its fields exceed a long.
+_SO_RCVTIMEO_NEW: Final = 66
 #: Linux's ``struct timeval``: seconds and microseconds; and its ``struct ucred``: process, user and group.
-_TIMEVAL: Final = struct.Struct("ll")
+_TIMEVAL: Final = struct.Struct("qq" if socket.SO_RCVTIMEO == _SO_RCVTIMEO_NEW else "ll")
 _CREDENTIALS: Final = struct.Struct("iII")
 #: Linux shows this user instead of all users that the user namespace of a process does not know.
 _OVERFLOW_USER: Final = Path("/proc/sys/kernel/overflowuid")

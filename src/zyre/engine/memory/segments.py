@@ -5,9 +5,11 @@ A segment is divided into slots of equal size, and each slot holds one frame."""
 from __future__ import annotations
 
 import ctypes
+import errno
 import fcntl
 import mmap
 import os
+import sys
 import weakref
 from functools import lru_cache
 from typing import Any, Final
@@ -61,6 +63,8 @@ def map_segment(descriptor: Descriptor, size: int) -> mmap.mmap:
 def _map(descriptor: Descriptor, size: int, protection: int) -> mmap.mmap:
     """Map a file over anonymous memory. ``mmap.mmap`` alone would keep a descriptor for each segment, and ``slot_type``
     does not accept its read-only objects."""
+    if size > sys.maxsize:  # a peer with 64 bits can make such a segment
+        raise OSError(errno.ENOMEM, os.strerror(errno.ENOMEM))
     memory = mmap.mmap(-1, size, mmap.MAP_PRIVATE)
     address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
     flags = mmap.MAP_SHARED | _MAP_FIXED | mmap.MAP_POPULATE

@@ -61,6 +61,7 @@ from zyre.security.credential import (
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
 from zyre.support.folders.changes import file_state
+from zyre.support.system.dates import local_time
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE
 from zyre.wire.discovery.sealed_beacon import MAX_SIGNED, SIGNED_PROOF_SIZE, Sealed
@@ -260,7 +261,7 @@ class MemberProtection(Protection):
             return "was revoked"
         if time.time() < self._credential.expires:
             return ""
-        return time.strftime("expired on %Y-%m-%d, if its clock is right", time.localtime(self._credential.expires))
+        return f"expired on {local_time(self._credential.expires):%Y-%m-%d}, if its clock is right"
 
     def judge(self, address: str, key: str) -> RefusalCode | None:
         """Accept peers with a key that the authority has signed, and a few peers with an unknown key (strangers). This
@@ -464,7 +465,7 @@ class MemberProtection(Protection):
         """
         issued, expires, state = self._credential.issued, self._credential.expires, self.certificate_fault
         if not state and time.time() >= expires - _REMINDER * (expires - issued):
-            state = time.strftime("expires on %Y-%m-%d", time.localtime(expires))
+            state = f"expires on {local_time(expires):%Y-%m-%d}"
         if not state:
             return
         self._warn(

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from zyre.events import Enter, Event, Exit, Gap, Join, Leave, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.sim.checks.checkers import KEPT, Checker, is_large
+from zyre.support.system.wide_hash import wide_hash
 from zyre.wire.bundle import Content
 from zyre.wire.gaps import EXTENSION
 from zyre.wire.services import is_service_message
@@ -199,7 +200,7 @@ class ReportedLosses(Checker):
 
 
 def _digest(content: Sequence[bytes]) -> int:
-    return hash(tuple(map(bytes, content)))
+    return wide_hash(tuple(map(bytes, content)))
 
 
 def _may_refuse(sender: SimNode, receiver: SimNode, content: Content) -> bool:

@@ -20,6 +20,7 @@ from PIL import Image, ImageOps, UnidentifiedImageError
 from zyre.support.disk.busy_files import remove_file, replace_file
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
+from zyre.support.system.dates import local_time
 from zyre.web.files.media.colours import for_screens, with_8_bits
 from zyre.web.files.media.deep_colour import load_pixels
 from zyre.web.files.media.ffmpeg import ffmpeg, has_ffmpeg, input_of, probe
@@ -80,7 +81,8 @@ def taken_at(path: Path) -> datetime:
     """Return the local time at which a photo was taken, or else the time of its file. Raises OSError."""
     with suppress(*UNREADABLE), open_picture(path) as picture:
         return datetime.strptime(str(picture.getexif().get_ifd(0x8769).get(0x9003))[:19], "%Y:%m:%d %H:%M:%S")
-    return datetime.fromtimestamp(min(max(0.0, path.stat().st_mtime), 2**32))  # a damaged disk can have any year
+    seconds = min(max(0.0, path.stat().st_mtime), 2**32)  # a damaged disk can have any year
+    return local_time(seconds).replace(tzinfo=None)
 
 
 class Previews:

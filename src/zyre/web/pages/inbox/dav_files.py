@@ -24,6 +24,7 @@ from zyre.support.disk.busy_files import remove_file, rename_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.folders.walk import Walk
+from zyre.support.system.dates import set_file_time
 from zyre.web.pages.inbox.storage import Storage
 
 __all__ = ["ANSWER_HEADERS", "STAND_INS", "Provider", "is_forbidden", "request"]
@@ -85,7 +86,7 @@ class _Entry(_DAVResource):  # type: ignore[misc]
             if (seconds := _seconds_of(value.text or "")) is None:
                 raise DAVError(HTTP_CONFLICT, "This is no date.")
             if not dry_run:
-                os.utime(self.place, (seconds, seconds))
+                set_file_time(self.place, round(seconds * 1e6) * 1000)
                 self.provider.storage.contents.note(self.place)
         elif name != "{DAV:}creationdate":  # it cannot be set, and a refusal would take the other date with it
             super().set_property_value(name, value, dry_run=dry_run)
@@ -158,7 +159,7 @@ class _File(_Entry, FileResource):  # type: ignore[misc]
         with self._draft.open("ab") as file:  # the app may delete its copy when it gets the answer
             sync(file.fileno())
         if (seconds := _seconds_of(self.environ.get("HTTP_X_OC_MTIME", ""))) is not None:
-            os.utime(self._draft, (seconds, seconds))
+            set_file_time(self._draft, round(seconds * 1e6) * 1000)
             headers.append(("X-OC-Mtime", "accepted"))
         if "HTTP_X_ZYRE_ADD" in self.environ:  # of the page
             headers.append(("X-Zyre-Add", "new" if storage.add(self._draft, self.place) else "known"))

@@ -30,6 +30,7 @@ from zyre.services.own_certificate import damage_in_pem
 from zyre.support.disk.damage import DamagedSettings
 from zyre.support.disk.syncing import make_private, write_file
 from zyre.support.disk.textfiles import read_bytes, user_path
+from zyre.support.system.dates import utc_time
 from zyre.web.site.household.secret import household_secret
 
 __all__ = ["Authority"]
@@ -113,7 +114,7 @@ class Authority:
     def _today(self) -> datetime:
         """The date. If the clock was never set, the latest date that has certainly passed."""
         now = time.time()
-        return datetime.fromtimestamp(now if now > EARLIEST else max(EARLIEST, self._made_at), UTC)
+        return utc_time(now if now > EARLIEST else max(EARLIEST, self._made_at))
 
 
 def _private_name(host: str) -> x509.GeneralName | None:
