@@ -221,6 +221,12 @@ class Lab:
         host.run("ip", "link", "set", interface, "up")
         return cable
 
+    def join(self, lan):
+        """Give the test's own process an address in a LAN, and return the name of its interface."""
+        switch = self._switch(lan)
+        _run("ip", "address", "add", f"{self.new_address(lan)}/24", "brd", "+", "dev", switch)
+        return switch
+
     def _switch(self, lan):
         if lan not in self._switches:
             name = f"zlan{len(self._switches)}"

@@ -9,11 +9,11 @@ from string import Formatter
 from types import SimpleNamespace
 
 import pytest
+
+import zyre
 from tests.support.macos import MAC
 from tests.support.nodes import expect, maker, meeting, until
 from tests.support.patience import PATIENCE
-
-import zyre
 from zyre.bridge.connection import listening_socket
 from zyre.cli.common.waiting import check_reader
 from zyre.config import peer_ports

@@ -1,7 +1,7 @@
 """Runs the quick tests with CPython for Windows: ``python -m tests.systems.wine [--shards N] [arguments of pytest]``.
 
-Without paths, or with ``--shards``, each folder of tests gets its own pytest, Wine prefix and private network, and
-several run at once. So a test that hangs or crashes ends only the run of its folder.
+Without paths, the folders are divided into shards; with ``--shards``, each path is one. A shard has its own pytest,
+Wine prefix and private network. On Windows, a test that hangs ends its pytest, and so the rest of its shard.
 """
 
 import argparse
@@ -9,11 +9,10 @@ import os
 import subprocess
 import sys
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-
-from pytest import ExitCode  # noqa: PT013
 
 from tests.support.conda import NotInstalled
 from tests.support.network import enter_new_network
@@ -22,8 +21,10 @@ from . import outcomes
 from .computer import WindowsComputer, windows_path
 from .setup import ROOT, install
 
-#: Folders that run at once. Tests mostly wait, but each shard has a wineserver beside its Python.
+#: Shards that run at once. Tests mostly wait, but each shard has a wineserver beside its Python.
 SHARDS = 4
+#: Test files after which a shard takes no further folder. A start of pytest costs ten seconds under Wine.
+SHARD_FILES = 30
 
 
 def main():
@@ -57,10 +58,14 @@ def named_paths(arguments):
 
 
 def all_shards():
-    """The paths of each shard: the files at the top, then the folders, the largest first."""
-    sizes = {folder: len(list(folder.rglob("test_*.py"))) for folder in sorted(Path("tests").glob("*/"))}
-    folders = sorted(filter(sizes.get, sizes), key=sizes.get, reverse=True)
-    return [sorted(map(str, Path("tests").glob("test_*.py"))), *([str(folder)] for folder in folders)]
+    """The paths of each shard. The largest folders come first, so that all shards end at about the same time."""
+    sizes = Counter(str(Path(*file.relative_to(ROOT).parts[:2])) for file in sorted(ROOT.glob("tests/**/test_*.py")))
+    shards = [[]]
+    for path, _ in sizes.most_common():
+        if sum(map(sizes.get, shards[-1])) >= SHARD_FILES:
+            shards.append([])
+        shards[-1].append(path)
+    return shards
 
 
 def run_shard(arguments, paths):
@@ -70,23 +75,22 @@ def run_shard(arguments, paths):
     results = run_pytest([*arguments, *paths], output.append)
     details = "".join(output) if any(outcome == "failed" for outcome, _ in results) else ""
     seconds = time.monotonic() - began
-    print(f"{details}{os.path.commonpath(paths)}: {outcomes.totals(results)} in {seconds:.0f} s", flush=True)
+    print(f"{details}{' '.join(paths)}: {outcomes.totals(results)} in {seconds:.0f} s", flush=True)
     return results
 
 
 def run_pytest(arguments, write):
     """Run pytest on a new Windows computer, pass its output to ``write``, and return the outcomes."""
     command = ["-u", "-m", "pytest", "-p", outcomes.__name__, "-o", "cache_dir=.cache/wine-pytest", "-m", "not slow"]
+    command.append("--continue-on-collection-errors")
     with ThreadPoolExecutor(1) as reader, WindowsComputer() as windows:
         file = windows.prefix / "outcomes"
         variables = {outcomes.VARIABLE: windows_path(file)}
         process = windows.start(*command, *arguments, env=variables, stderr=subprocess.STDOUT)
         # Children of a crashed pytest keep the pipe open until the computer ends them.
         reader.submit(_copy, os.dup(process.stdout.fileno()), write)
-        status, results = process.wait(), outcomes.read_outcomes(file)
-    if status not in (ExitCode.OK, ExitCode.NO_TESTS_COLLECTED) and "failed" not in dict(results):
-        results.append(("failed", f"pytest {' '.join(arguments)}, which ended with status {status}"))
-    return results
+        status = process.wait()
+        return outcomes.read_outcomes(file, status, f"pytest {' '.join(arguments)}")
 
 
 def _copy(descriptor, write):

@@ -71,6 +71,13 @@ class WindowsComputer:
             for option in ("--kill", "--wait"):  # the server of this prefix only
                 subprocess.run(["wineserver", option], env=wine_environment(self.prefix), timeout=PATIENCE, check=False)
 
+    @property
+    def python(self):
+        """The words that start ``python.exe``, for code that takes a command. Its input must be a pipe."""
+        variables = [f"{name}={value}" for name, value in wine_environment(self.prefix).items()]
+        through_pipes = ["bash", "-c", 'exec "$@" > >(cat) 2> >(cat >&2)', "bash"]
+        return ["env", "-i", *variables, *through_pipes, *self._wine, str(PYTHON / "python.exe")]
+
     def start(self, *arguments, env=None, **options):
         """Start ``python.exe``, and return its `subprocess.Popen`. ``env`` adds variables.
 

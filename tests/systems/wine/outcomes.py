@@ -4,6 +4,8 @@ import json
 import os
 from collections import Counter
 
+import pytest
+
 from tests.systems.left_out import skip_reason
 
 VARIABLE = "ZYRE_TEST_OUTCOMES"
@@ -11,20 +13,37 @@ VARIABLE = "ZYRE_TEST_OUTCOMES"
 _FILE = os.environ.pop(VARIABLE, None)
 
 
-def pytest_runtest_logreport(report):
-    if _FILE and (report.when == "call" or not report.passed):
-        outcome = "xfailed" if hasattr(report, "wasxfail") else report.outcome
+def _note(kind, text):
+    if _FILE:
         with open(_FILE, "a", encoding="ascii") as stream:
-            print(json.dumps([outcome, skip_reason(report) or report.nodeid]), file=stream)
+            print(json.dumps([kind, text]), file=stream)
+
+
+def pytest_runtest_logreport(report):
+    if report.when == "call" or not report.passed:
+        _note("xfailed" if hasattr(report, "wasxfail") else report.outcome, skip_reason(report) or report.nodeid)
 
 
 def pytest_collectreport(report):
     pytest_runtest_logreport(report)
 
 
-def read_outcomes(path):
-    """Pairs of an outcome and the name of the test, or for a skipped test its reason."""
-    return [tuple(json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
+def pytest_sessionfinish():
+    _note("end", "")
+
+
+def read_outcomes(path, status, run):
+    """Pairs of an outcome and the name of the test, or for a skipped test its reason.
+
+    The ``run`` itself counts as a failure if it was cut off, or if no failed test explains its exit status.
+    """
+    outcomes = [tuple(json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
+    if outcomes[-1:] != [("end", "")]:
+        return [*outcomes, ("failed", f"{run} was cut off, so some tests did not run")]
+    outcomes.pop()
+    if status not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED) and "failed" not in dict(outcomes):
+        outcomes.append(("failed", f"{run} ended with status {status}"))
+    return outcomes
 
 
 def totals(outcomes):

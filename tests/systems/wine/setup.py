@@ -85,6 +85,9 @@ def _extra(project, name):
 def _install_packages(requirements):
     target = ("--target", PACKAGES, "--platform", "win_amd64", "--python-version", VERSION)
     _run(sys.executable, *_PIP, "install", "--upgrade", "--no-compile", "--only-binary=:all:", *target, *requirements)
+    # trio asks for a socket's handle in two ways, of which Wine 8 knows one. On a plain Windows, both give the same.
+    constants = PACKAGES / "trio/_core/_windows_cffi.py"
+    constants.write_text(re.sub(r"(SIO_BSP_HANDLE_SELECT = )\w+", r"\1SIO_BASE_HANDLE", constants.read_text()))
 
 
 def _build_wheel(project):
