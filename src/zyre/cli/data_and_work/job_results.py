@@ -10,6 +10,7 @@ from typing import Final
 import click
 
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
+from zyre.files.names import Places
 from zyre.jobs import JobInfo, Result
 from zyre.support.disk.busy_files import remove_file, replace_file
 
@@ -51,7 +52,10 @@ class ResultFiles:
         return self._filled(_stem(os.path.basename(file)))
 
     def _filled(self, stem: str) -> str:
-        return os.path.join(self._folder, self._name.replace("{}", stem))
+        name = self._name.replace("{}", stem)
+        if os.name == "nt" and name.strip("."):  # a colon would hide the result in a stream of another file
+            name = os.path.basename(Places(Path(self._folder)).find(name))
+        return os.path.join(self._folder, name)
 
     def save(self, path: str, result: Result) -> None:
         """Write the last frame of a result. Other programs never see an incomplete file. Raises SystemFailure."""

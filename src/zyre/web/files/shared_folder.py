@@ -40,6 +40,7 @@ from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.changes import State
 from zyre.support.folders.left_out import LeftOut, reason_of
+from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import files_in
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Access, Grant, NotAdmitted
@@ -189,6 +190,7 @@ class SharedFolder:
             return None
         try:
             path = place(self.folder, name)
+            refuse_short_names(self.folder, path.relative_to(self.folder).as_posix())
         except (DecodeError, ValueError):
             return None
         return None if is_among(path, self.hidden) else path

@@ -20,9 +20,12 @@ from wsgidav.dav_error import HTTP_BAD_REQUEST, HTTP_CONFLICT, HTTP_FORBIDDEN, H
 from wsgidav.dav_provider import _DAVResource
 from wsgidav.fs_dav_provider import FileResource, FilesystemProvider, FolderResource
 
+from zyre.errors import DecodeError
+from zyre.files.names import Places
 from zyre.support.disk.busy_files import remove_file, rename_file
 from zyre.support.disk.syncing import sync
 from zyre.support.folders.left_out import LeftOut
+from zyre.support.folders.other_names import refuse_short_names
 from zyre.support.folders.walk import Walk
 from zyre.support.system.dates import set_file_time
 from zyre.web.pages.inbox.storage import Storage
@@ -68,8 +71,20 @@ def _seconds_of(date: str) -> float | None:
         return None
 
 
+def _name_on_windows(folder: Path, name: str) -> str:
+    """Escape a name that Windows would take for a device, or for a hidden stream of another file. Raises DAVError."""
+    try:
+        name = os.path.basename(Places(folder).find(name))
+        refuse_short_names(folder, name)
+    except DecodeError:
+        raise DAVError(HTTP_FORBIDDEN) from None
+    return name
+
+
 def _as_on_disk(folder: Path, name: str) -> Path:
     """Find a name also if its accents are written the other way: macOS sends them as characters of their own."""
+    if os.name == "nt" and name not in ("", "."):
+        name = _name_on_windows(folder, name)
     forms = () if name.isascii() else (name, unicodedata.normalize("NFC", name), unicodedata.normalize("NFD", name))
     return folder / next((form for form in forms if os.path.lexists(folder / form)), name)
 
