@@ -2,7 +2,6 @@
 
 import json
 import os
-import pty
 import re
 import signal
 import subprocess
@@ -52,7 +51,7 @@ class Running:
 
     def __init__(self, arguments, mode, typed):
         self._mode, self._data = mode, b""
-        source, sink = pty.openpty() if mode == "terminal" else os.pipe()
+        source, sink = os.openpty() if mode == "terminal" else os.pipe()
         settings = {"COLUMNS": "1500", "TERM": "xterm", "PYTHONIOENCODING": "utf-8" if mode == "terminal" else "ascii"}
         command = [sys.executable, "-m", "zyre", *map(str, arguments)]
         self._process = subprocess.Popen(

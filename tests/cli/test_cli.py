@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-from pathlib import Path
 
 import click
 import pytest
@@ -182,7 +181,7 @@ def test_run_as_a_module():
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is always full")
+@pytest.mark.only_on_linux("has no /dev/full")
 @pytest.mark.parametrize("arguments", [["ports"], ["ports", "--json"], ["--help"]])
 def test_a_full_disk_behind_the_output_is_reported(arguments):
     with open("/dev/full", "wb") as full:
@@ -193,7 +192,7 @@ def test_a_full_disk_behind_the_output_is_reported(arguments):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform == "win32", reason="needs a shell that can close an output")
+@pytest.mark.not_on_windows("has no shell that can close an output")
 def test_the_output_may_be_closed():
     command = ["/bin/sh", "-c", 'exec "$@" >&-', "-", sys.executable, "-m", "zyre", "ports"]
     ended = subprocess.run(command, stderr=subprocess.PIPE, check=False)
@@ -262,7 +261,7 @@ main()
 """
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no such signals")
+@pytest.mark.not_on_windows("sends no signals to a single process")
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 @pytest.mark.parametrize(
     ("program", "argument"), [(DESTRUCTOR, str(PATIENCE)), (IN_A_CLASS, "ports")], ids=["destructor", "new class"]

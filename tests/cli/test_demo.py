@@ -123,7 +123,8 @@ def test_a_process_that_stands_still_for_some_seconds_is_no_failure():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.not_on_windows("sends no signals to a single process")
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGKILL", None)])
 def test_the_processes_end_with_the_demo(number):
     with Command("demo", "--json") as demo:
         pids = pids_of(demo)

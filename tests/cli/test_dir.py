@@ -2,7 +2,6 @@
 
 import http.client
 import json
-import resource
 import signal
 import socket
 from contextlib import closing
@@ -67,7 +66,10 @@ def test_files_of_a_crashed_run_are_removed(make_node, place, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["notes.txt"]
 
 
+@pytest.mark.only_on_linux("cannot limit the files of another process")
 def test_full_disk_is_reported_once_and_retried(make_node, place, tmp_path):
+    import resource
+
     with Command("dir", tmp_path, *place) as keeper:
         keeper.wait_for("updates")
         _, hard = resource.prlimit(keeper.process.pid, resource.RLIMIT_FSIZE)

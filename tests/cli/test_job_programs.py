@@ -1,7 +1,5 @@
 """``zyre jobs work``, when programs or the reader of its output end in unusual ways."""
 
-import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -35,7 +33,7 @@ def node(port):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(signal, "SIGRTMIN"), reason="needs real-time signals")
+@pytest.mark.only_on_linux("has no real-time signals")
 def test_a_program_ended_by_a_signal_without_a_name(node, port):
     options = ("--interface", "lo", "--port", port, "--count", 1)
     with Command("jobs", "work", "RENDER", *options, "--", "sh", "-c", "kill -40 $$") as worker:
@@ -47,7 +45,7 @@ def test_a_program_ended_by_a_signal_without_a_name(node, port):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.name != "posix", reason="needs a shell")
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_an_output_without_end_fails_its_job_once(node, port):
     """It filled the disk of the worker."""
     options = ("--interface", "lo", "--port", port, "--count", 1)
@@ -60,7 +58,7 @@ def test_an_output_without_end_fails_its_job_once(node, port):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.name != "posix", reason="needs a shell")
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_a_worker_whose_program_is_gone_leaves_its_jobs_to_others(node, port, tmp_path):
     """It was always free, and let all jobs fail."""
     script = tmp_path / "render.sh"
@@ -79,12 +77,13 @@ def test_a_worker_whose_program_is_gone_leaves_its_jobs_to_others(node, port, tm
 
 def test_a_peer_may_have_any_name():
     job = SimpleNamespace(id="1-1", tries=0, name="ev\0il \N{SNOWMAN}", text="a\0")
-    programs = JobPrograms(("printenv", "ZYRE_JOB", "ZYRE_JOB_FROM"), None, None, None, None)
+    code = "import os; print(os.environ['ZYRE_JOB'], os.environ['ZYRE_JOB_FROM'], end='')"
+    programs = JobPrograms((sys.executable, "-c", code), None, None, None, None)
     with tempfile.TemporaryFile() as given, tempfile.TemporaryFile() as result:
         with programs._start(job, given, result) as process:
             assert process.wait(PATIENCE) == 0
         result.seek(0)
-        assert result.read().decode() == "a\ufffd\nev\ufffdil \N{SNOWMAN}\n"
+        assert result.read().decode() == "a\ufffd ev\ufffdil \N{SNOWMAN}"
 
 
 @pytest.mark.slow
@@ -105,7 +104,7 @@ def test_the_command_ends_with_the_reader_of_its_output(node, port):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs a device that is always full")
+@pytest.mark.only_on_linux("has no /dev/full")
 def test_a_program_goes_on_when_its_errors_cannot_be_written(monkeypatch):
     """It writes more than a pipe holds, so it would wait forever if nothing read the pipe."""
     program = "import sys; sys.stderr.write('line\\n' * 100_000 + 'the end\\n')"

@@ -1,7 +1,6 @@
 """``zyre receive``: the questions to its user."""
 
 import io
-import sys
 import threading
 
 import click
@@ -133,7 +132,7 @@ def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudo-terminal")
+@pytest.mark.not_on_windows("has no pseudo-terminals")
 @pytest.mark.parametrize("silent", ["os.pipe()[0]", "os.openpty()[1]"])
 def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(port, tmp_path, silent):
     """Python aborted, because another thread waited for the buffer of standard input."""

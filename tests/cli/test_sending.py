@@ -42,7 +42,6 @@ class Drops(io.RawIOBase):
         return 0
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot look for input without waiting")
 def test_an_input_that_goes_on_has_pauses(monkeypatch):
     reading, writing = os.pipe()
     with open(reading) as stdin:

@@ -32,7 +32,9 @@ def table(kind):
 
 
 def current_page():
-    return re.sub(r"\| field of `(\w+)`.*\n(?:\|.*\n)*", lambda found: table(getattr(zyre, found[1])), PAGE.read_text())
+    return re.sub(
+        r"\| field of `(\w+)`.*\n(?:\|.*\n)*", lambda found: table(getattr(zyre, found[1])), PAGE.read_text("utf-8")
+    )
 
 
 if __name__ == "__main__":

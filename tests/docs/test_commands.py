@@ -31,14 +31,14 @@ def command_of(text: str) -> click.Command:
 
 
 def test_the_manual_lists_all_settings_in_the_environment():
-    listed = set(re.findall("`ZYRE_([A-Z_]+)", (ROOT / "docs" / "commands.md").read_text()))
+    listed = set(re.findall("`ZYRE_([A-Z_]+)", (ROOT / "docs" / "commands.md").read_text("utf-8")))
     assert listed == set(SETTINGS)
 
 
 def test_options_in_the_manual_exist():
     checked = 0
     for page in ALL_PAGES:
-        for text in NAMED.findall(page.read_text()):
+        for text in NAMED.findall(page.read_text("utf-8")):
             if text.split()[0] in COMMANDS:
                 named = set(OPTION.findall(text.split(" -- ")[0]))
                 assert named <= options(command_of(text)), f"{page.name}: zyre {text}"

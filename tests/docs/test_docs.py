@@ -45,7 +45,7 @@ HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
 
 def program(page: Path, port: int) -> str:
     """The page's blocks as one program, with ``port`` for the beacons of its nodes."""
-    blocks = BLOCK.findall(page.read_text())
+    blocks = BLOCK.findall(page.read_text("utf-8"))
     prelude = f"import zyre.config, zyre.node\nzyre.node.BaseNode.__init__.__kwdefaults__['port'] = {port}\n"
     return prelude + "\n".join(blocks) if blocks else ""
 
@@ -79,14 +79,14 @@ def test_first_steps_work_beside_other_nodes(name: str) -> None:
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
 def test_files_shown_in_the_documentation_are_current(page: Path) -> None:
-    for name, shown in FILE_BLOCK.findall(page.read_text()):
-        assert (ROOT / name).read_text().endswith(shown), f"{page.name} shows another {name}"
+    for name, shown in FILE_BLOCK.findall(page.read_text("utf-8")):
+        assert (ROOT / name).read_text("utf-8").endswith(shown), f"{page.name} shows another {name}"
 
 
 @pytest.mark.parametrize("name", FIRST_PAGES)
 def test_blocks_can_be_pasted_into_the_interpreter(name: str) -> None:
     """Before Python 3.13, a blank line ends an indented block there, and a line without indentation does not."""
-    for block in BLOCK.findall((ROOT / name).read_text()):
+    for block in BLOCK.findall((ROOT / name).read_text("utf-8")):
         statement: list[str] = []
         for line in [*block.splitlines(), ""]:
             statement.append(line)
@@ -96,13 +96,13 @@ def test_blocks_can_be_pasted_into_the_interpreter(name: str) -> None:
 
 def test_the_page_of_settings_has_every_field():
     page = settings_tables.current_page()
-    assert settings_tables.PAGE.read_text() == page, "python -m tests.docs.settings_tables"
+    assert settings_tables.PAGE.read_text("utf-8") == page, "python -m tests.docs.settings_tables"
     kinds = (zyre.Timing, zyre.Limits, zyre.NodeConfig, zyre.GossipConfig)
     assert [name for kind in kinds for name in kind.__slots__ if f"`{name}`" not in page] == []
 
 
 def test_the_page_of_exceptions_has_each_under_its_base():
-    rows = re.findall(r"^\| `(\w+)`.*?\|(.*)", (ROOT / "docs" / "errors.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)`.*?\|(.*)", (ROOT / "docs" / "errors.md").read_text("utf-8"), re.MULTILINE)
     listed = {base: {*re.findall(r"`(\w+)`", names)} for base, names in rows}
     assert len(listed) == 5
     for base, names in listed.items():
@@ -113,12 +113,16 @@ def test_the_page_of_exceptions_has_each_under_its_base():
 
 def anchors(page: Path) -> set[str]:
     """The headings of a page, as GitHub names them in links."""
-    return {re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in HEADING.findall(page.read_text())}
+    return {
+        re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in HEADING.findall(page.read_text("utf-8"))
+    }
 
 
 @pytest.mark.parametrize("page", ALL_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_links_have_targets(page: Path) -> None:
-    text = re.sub(r"(?s)```markdown.*?```|`!\[.*?`", "", page.read_text())  # examples of slides name the reader's files
+    text = re.sub(
+        r"(?s)```markdown.*?```|`!\[.*?`", "", page.read_text("utf-8")
+    )  # examples of slides name the reader's files
     for target, anchor in LINK.findall(text):
         file = page.parent / target if target else page
         assert file.exists(), f"{page.name} links to {target}"
@@ -127,7 +131,7 @@ def test_links_have_targets(page: Path) -> None:
 
 @pytest.mark.parametrize("page", ALL_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_files_and_folders_exist(page: Path) -> None:
-    assert [path for path in PATH.findall(page.read_text()) if not (ROOT / path).exists()] == []
+    assert [path for path in PATH.findall(page.read_text("utf-8")) if not (ROOT / path).exists()] == []
 
 
 def can_be_run(module: str) -> bool:
@@ -137,14 +141,14 @@ def can_be_run(module: str) -> bool:
 
 def test_commands_name_modules_that_exist() -> None:
     files = [*ALL_PAGES, ROOT / "Makefile", *ROOT.glob("bench/*.py"), *ROOT.glob("bench/*/*.py")]
-    named = {(file.name, module) for file in files for module in MODULE_COMMAND.findall(file.read_text())}
+    named = {(file.name, module) for file in files for module in MODULE_COMMAND.findall(file.read_text("utf-8"))}
     assert named
     assert [(file, module) for file, module in named if not can_be_run(module)] == []
 
 
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_user_pages_name_no_tests_and_no_benchmarks(page: Path) -> None:
-    assert TEST_OR_BENCHMARK.findall(page.read_text()) == [], "move these to docs/topics"
+    assert TEST_OR_BENCHMARK.findall(page.read_text("utf-8")) == [], "move these to docs/topics"
 
 
 @pytest.mark.slow
@@ -170,7 +174,7 @@ def test_the_chat_of_the_tutorial_shows_messages_and_peers() -> None:
 
 
 def test_the_threat_model_names_tests_that_exist():
-    named = set(re.findall(r"`(test_\w+)`", (ROOT / "SECURITY.md").read_text()))
-    sources = "".join(path.read_text() for path in (ROOT / "tests").rglob("test_*.py"))
+    named = set(re.findall(r"`(test_\w+)`", (ROOT / "SECURITY.md").read_text("utf-8")))
+    sources = "".join(path.read_text("utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
     assert named
     assert named - set(re.findall(r"def (test_\w+)", sources)) == set()

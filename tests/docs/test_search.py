@@ -64,7 +64,7 @@ def results(page, question):
 
 
 def test_pages_use_the_terms_that_people_search_for():
-    assert [term for term, page in TERMS.items() if term not in (ROOT / "docs" / f"{page}.md").read_text()] == []
+    assert [term for term, page in TERMS.items() if term not in (ROOT / "docs" / f"{page}.md").read_text("utf-8")] == []
 
 
 @pytest.mark.full

@@ -27,7 +27,7 @@ TIMEOUT = 300
 
 
 def exempt_files(root):
-    patterns = json.loads((root / "biome.json").read_text())["files"]["includes"]
+    patterns = json.loads((root / "biome.json").read_text("utf-8"))["files"]["includes"]
     return [pattern.removeprefix("!") for pattern in patterns if pattern.startswith("!")]
 
 

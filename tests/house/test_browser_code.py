@@ -57,8 +57,8 @@ def test_the_list_gets_no_new_files():
 
 
 def test_the_tools_are_pinned_without_a_registry():
-    packages = json.loads((ROOT / "package-lock.json").read_text())["packages"]
-    for name, version in json.loads((ROOT / "package.json").read_text())["devDependencies"].items():
+    packages = json.loads((ROOT / "package-lock.json").read_text("utf-8"))["packages"]
+    for name, version in json.loads((ROOT / "package.json").read_text("utf-8"))["devDependencies"].items():
         assert packages[f"node_modules/{name}"]["version"] == version
     assert [name for name, package in packages.items() if "resolved" in package] == []
 

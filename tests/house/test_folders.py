@@ -43,6 +43,8 @@ MAY_COMPARE = {
 )
 def test_other_modules_need_a_reason(pattern, allowed):
     words = ("dir(", "glob(", "walk", "tree(", "archive(", "watchfiles", "time_ns")  # faster than the pattern
-    texts = {name: path.read_text() for name, path in modules().items() if not name.startswith("support.folders")}
+    texts = {
+        name: path.read_text("utf-8") for name, path in modules().items() if not name.startswith("support.folders")
+    }
     found = {name for name, text in texts.items() if any(word in text for word in words) and re.search(pattern, text)}
     assert found == allowed.keys()

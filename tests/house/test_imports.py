@@ -119,7 +119,7 @@ def run(program, *arguments):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="the children are forked")
+@pytest.mark.not_on_windows("has no fork")
 @pytest.mark.parametrize("part", range(PARTS))
 def test_each_module_imports_alone(part):
     import zyre

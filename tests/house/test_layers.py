@@ -5,7 +5,7 @@ import pytest
 from tests.house.checks import BANNED_MODULES, INNER_LAYERS, impurities, inner_layering, layering, modules, package
 from zyre.cli.command_list import HEADINGS
 
-SOURCES = {module: path.read_text() for module, path in modules().items()}
+SOURCES = {module: path.read_text("utf-8") for module, path in modules().items()}
 
 
 @pytest.mark.slow

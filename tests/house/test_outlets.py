@@ -99,7 +99,7 @@ def without_docstrings(source):
 
 @pytest.mark.slow
 def test_no_module_goes_round_a_guard():
-    sources = {name: without_docstrings(path.read_text()) for name, path in modules().items()}
+    sources = {name: without_docstrings(path.read_text("utf-8")) for name, path in modules().items()}
     found = [
         f"{name}: {match[0]}: {advice}"
         for advice, rule in RULES.items()

@@ -89,7 +89,9 @@ def test_an_accidental_public_name_is_reported(monkeypatch):
 def imported_by_the_docs():
     """Module and name of every ``from zyre... import ...`` in the Python blocks of the documentation."""
     for page in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]:
-        for module, names in re.findall(r"^\s*from (zyre[\w.]*) import ([\w, ]+)", page.read_text(), re.MULTILINE):
+        for module, names in re.findall(
+            r"^\s*from (zyre[\w.]*) import ([\w, ]+)", page.read_text("utf-8"), re.MULTILINE
+        ):
             yield from ((module, name.split(" as ")[0].strip()) for name in names.split(","))
 
 
@@ -154,12 +156,12 @@ def test_lazy_names_are_those_of_their_modules():
 
 def test_errors_that_the_docs_name_are_in_zyre():
     """Regression test: ``except zyre.JobFailed`` raised AttributeError when the first job failed."""
-    pages = "".join(page.read_text() for page in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")])
+    pages = "".join(page.read_text("utf-8") for page in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")])
     named = set(re.findall(r"`(?:zyre\.)?([A-Z]\w+)`", pages))
     defined = [
         (f"zyre.{'.'.join(path.relative_to(ROOT / 'src/zyre').with_suffix('').parts)}", name)
         for path in (ROOT / "src/zyre").rglob("*.py")
-        for name in re.findall(r"^class (\w+)\(", path.read_text(), re.MULTILINE)
+        for name in re.findall(r"^class (\w+)\(", path.read_text("utf-8"), re.MULTILINE)
         if name in named
     ]
     errors = {
@@ -200,4 +202,4 @@ def test_unknown_names_raise_attribute_error():
 def test_the_version_is_that_of_the_distribution():
     import tomllib
 
-    assert zyre.__version__ == tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    assert zyre.__version__ == tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["version"]

@@ -12,14 +12,14 @@ WRITTEN = ("src/**/*.py", "tests/**/*.py", "docs/**/*.md", "examples/**/*.py", "
 
 @pytest.mark.slow
 def test_functions_are_short():
-    found = {module: long_functions(path.read_text()) for module, path in modules().items()}
+    found = {module: long_functions(path.read_text("utf-8")) for module, path in modules().items()}
     assert {module: complaints for module, complaints in found.items() if complaints} == {}
 
 
 @pytest.mark.slow
 def test_banned_words_are_not_used():
     paths = {path for pattern in WRITTEN for path in ROOT.glob(pattern)} - {Path(__file__)}
-    texts = {str(path.relative_to(ROOT)): path.read_text() for path in paths if path.name != "checks.py"}
+    texts = {str(path.relative_to(ROOT)): path.read_text("utf-8") for path in paths if path.name != "checks.py"}
     assert {name: complaints for name, text in texts.items() if (complaints := banned_words(text))} == {}
 
 

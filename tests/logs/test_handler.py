@@ -155,7 +155,7 @@ def test_many_threads_log_at_once(node, log):
     assert all(one.time <= other.time for one, other in itertools.pairwise(lines))
 
 
-@pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="Windows has no interval timers")
+@pytest.mark.not_on_windows("has no interval timers")
 def test_signal_handlers_may_log(node, log):
     """They interrupt a thread that is logging, also while it has the lock."""
     seen = 0

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
-import pty
 import select
 import signal
 import struct
 import subprocess
 import sys
-import termios
 import time
 
 from tests.overview.emulator import Emulator
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import not_on_windows
+
+if os.name != "nt":
+    import fcntl
+    import termios
 
 COMMAND = [sys.executable, "-c", "from zyre.cli import main; main()"]
 
@@ -24,7 +26,8 @@ class Session:
 
     def __init__(self, *arguments, program=COMMAND, width=80, height=24):
         self.screen = Emulator(width, height)
-        self._terminal, self._inner = pty.openpty()
+        not_on_windows("has no pseudo-terminals")
+        self._terminal, self._inner = os.openpty()
         self.resize(width, height)
         self.modes = termios.tcgetattr(self._inner)
         self.process = subprocess.Popen(

@@ -1,7 +1,6 @@
 """Text that was typed into the notes arrives once, whichever tab sends it."""
 
 import json
-import sys
 from random import Random
 
 import pytest
@@ -118,7 +117,7 @@ def test_text_for_a_replaced_link_is_offered(web, browser, tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.platform != "linux", reason="needs a limit for the size of files of another process")
+@pytest.mark.only_on_linux("cannot limit the files of another process")
 def test_the_page_says_when_the_disk_is_full(web, browser, tmp_path):
     import resource
 

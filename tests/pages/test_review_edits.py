@@ -1,7 +1,6 @@
 """An edit changes only the frame or the orientation of a photo, and no step of a review loses a photo."""
 
 import io
-import os
 import random
 import shutil
 from contextlib import suppress
@@ -163,7 +162,7 @@ def test_stars_and_the_original_follow_a_deleted_photo(shot, tmp_path):
     assert (back.read_bytes(), read_stars(back), back.stat().st_mode & 0o777) == (picture(), 4, 0o640)
 
 
-@pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="only Linux shows the writers of a file")
+@pytest.mark.only_on_linux("has no /proc")
 def test_a_file_that_is_still_open_is_left_alone(shot, tmp_path):
     (originals := Originals(tmp_path)).edit("a.jpg", crop)
     with shot.open("ab"), (tmp_path / "a.jpg.xmp").open("ab"):

@@ -24,12 +24,17 @@ def batch(*events, address="tcp://10.0.0.7:1"):
     return Batch(tuple(Item(event, json_line(event_record(event)), address) for event in events), 0)
 
 
+def python(code):
+    return [sys.executable, "-S", "-c", code]
+
+
 def script(path, text):
     path.write_text(text)
     path.chmod(0o755)
     return str(path)
 
 
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_names_of_strangers_are_only_data(tmp_path):
     """A node called $(reboot), with everything that means something to a shell."""
     name = f"$(touch {tmp_path}/1) `touch {tmp_path}/2`; touch {tmp_path}/3 | \"'\\ é\n--help\0"
@@ -57,21 +62,33 @@ def test_names_of_strangers_are_only_data(tmp_path):
 )
 def test_the_environment_names_the_kind_and_the_reason(tmp_path, event, shown):
     address = "" if isinstance(event, Refused) else "tcp://10.0.0.7:1"
-    show = script(tmp_path / "show", f'#!/bin/sh\necho "$ZYRE_EVENT $ZYRE_REASON $ZYRE_ADDRESS" > {tmp_path}/out\n')
-    Program([show], 60).run(batch(event, address=address))
+    code = "import os; print(*(os.getenv(f'ZYRE_{name}', '') for name in ('EVENT', 'REASON', 'ADDRESS')))"
+    with open(tmp_path / "out", "wb") as out:
+        Program(python(code), 60, out).run(batch(event, address=address))
     assert (tmp_path / "out").read_text() == shown + "\n"
 
 
 @pytest.mark.parametrize(("size", "passed"), [(32 * 1024, 32 * 1024), (32 * 1024 + 1, 0), (5_000_000, 0)])
 def test_a_program_that_reads_nothing_gets_messages_up_to_32_kib_in_its_environment(size, passed):
-    program = Program(["sh", "-c", f"test ${{#ZYRE_CONTENT}} = {passed}"], 60)
+    program = Program(python(f"import os; assert len(os.getenv('ZYRE_CONTENT', '')) == {passed}"), 60)
     run = program.run(batch(Whisper(PEER, "a", (b"x" * size,))))
     assert (run.code, run.trouble, run.seconds < PATIENCE) == (0, "", True)
 
 
+def test_an_exit_code_is_named():
+    run = Program(python("raise SystemExit(3)"), 60).run(batch(Exit(PEER, "a", "left")))
+    assert run.trouble == "failed with exit code 3"
+
+
+def test_a_program_is_ended_on_a_system_without_waitid(monkeypatch):
+    monkeypatch.delattr(os, "waitid", raising=False)
+    run = Program(python("import time; time.sleep(600)"), 0.05).run(batch(Exit(PEER, "a", "left")))
+    assert "was ended after" in run.trouble
+
+
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_failures_are_named(tmp_path):
     events = batch(Exit(PEER, "a", "left"))
-    assert Program(["sh", "-c", "exit 3"], 60).run(events).trouble == "failed with exit code 3"
     assert Program(["sh", "-c", "kill -9 $$"], 60).run(events).trouble == "was ended by SIGKILL"
     vanishing = Program([script(tmp_path / "x", "#!/bin/sh\n")], 60)
     (tmp_path / "x").unlink()
@@ -80,7 +97,7 @@ def test_failures_are_named(tmp_path):
     assert "cannot be started: No such file" in run.trouble
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has other terminals")
+@pytest.mark.not_on_windows("has no pseudo-terminals")
 def test_a_program_that_asks_at_the_terminal_is_ended():
     """Such as ssh, which asks for a password there. The system stops it, because the terminal belongs to `zyre on`."""
     inner = """
@@ -100,7 +117,7 @@ def is_running(pid):
         return False
 
 
-@pytest.mark.skipif(not os.path.exists("/proc/self/stat"), reason="looks at processes in /proc")
+@pytest.mark.only_on_linux("has no /proc")
 def test_a_program_that_never_ends_is_ended_with_its_children(tmp_path):
     """The child ignores the polite signal, and the program saves its data after it."""
     pid, saved = tmp_path / "pid", tmp_path / "saved"
@@ -130,6 +147,7 @@ def test_a_program_that_never_ends_is_ended_with_its_children(tmp_path):
         (None, 0, "no such program"),
     ],
 )
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_files_that_cannot_run_are_refused_with_the_cause(tmp_path, content, mode, cause):
     path = tmp_path / "wake-me"
     if content is not None:
@@ -139,6 +157,7 @@ def test_files_that_cannot_run_are_refused_with_the_cause(tmp_path, content, mod
         runnable([str(path)])
 
 
+@pytest.mark.not_on_windows("has no POSIX shell")
 def test_a_script_in_this_folder_that_may_not_be_run(tmp_path, monkeypatch):
     """The advice for ``./wake-me`` was to write ``./wake-me``."""
     monkeypatch.chdir(tmp_path)
@@ -156,7 +175,7 @@ def test_a_program_that_may_not_be_read_can_be_run(monkeypatch):
         raise PermissionError(13, "Permission denied", path)
 
     monkeypatch.setattr("builtins.open", refuse)
-    command = runnable(["true"])
+    command = runnable(python("pass"))
     monkeypatch.undo()
     assert Program(command, PATIENCE).run(batch(Exit(PEER, "a", "left"))).code == 0
 

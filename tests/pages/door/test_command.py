@@ -1,6 +1,5 @@
 """``zyre web door`` with a command, and without one."""
 
-import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -9,7 +8,7 @@ from websockets.exceptions import ConnectionClosed
 from tests.pages.test_vote import table
 from tests.web.browser import PROJECTOR
 
-pytestmark = pytest.mark.skipif(os.name == "nt", reason="the commands are for a POSIX shell")
+pytestmark = pytest.mark.not_on_windows("has no POSIX shell")
 
 SECRET = "ab" * 16
 

@@ -1,13 +1,11 @@
 """A page that cannot do its job says so on its tile, before a guest has opened it."""
 
-import os
-
 import pytest
 
 from tests.support.nodes import until
 from zyre.web.pages.door.command import obstacle_of
 
-pytestmark = pytest.mark.skipif(os.name == "nt", reason="commands are checked only for a POSIX shell")
+pytestmark = pytest.mark.not_on_windows("has no POSIX shell")
 
 
 @pytest.mark.slow

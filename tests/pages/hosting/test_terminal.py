@@ -27,7 +27,7 @@ def test_two_codes_stand_side_by_side_in_80_columns():
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.name == "nt", reason="needs a pseudo-terminal")
+@pytest.mark.not_on_windows("has no pseudo-terminals")
 def test_guests_change_only_the_live_line(stack, guest, port):
     terminal, device = os.openpty()
     stack.callback(os.close, terminal)

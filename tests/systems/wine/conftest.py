@@ -3,6 +3,7 @@
 import pytest
 
 from tests.lan.conftest import laboratory, made  # noqa: F401, fixtures
+from tests.web.conftest import browser  # noqa: F401, fixture
 
 from . import setup
 from .computer import WindowsComputer

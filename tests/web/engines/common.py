@@ -52,7 +52,7 @@ class Engine(ExitStack):
     def _start(self, authority):
         raise NotImplementedError
 
-    def _spawn(self, *command, variables=(), end=signal.SIGKILL, **options):
+    def _spawn(self, *command, variables=(), end=None, **options):
         """Start a process that knows nothing of the user's desktop. It ends with all its children."""
         variables = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "LANG": "C.UTF-8", **dict(variables)}
         process = self.enter_context(subprocess.Popen(command, env=variables, process_group=0, **options))
@@ -60,6 +60,6 @@ class Engine(ExitStack):
         @self.callback
         def stop():
             with suppress(ProcessLookupError):
-                os.killpg(process.pid, end)
+                os.killpg(process.pid, end or signal.SIGKILL)
 
         return process

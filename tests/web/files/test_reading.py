@@ -2,14 +2,13 @@
 
 import os
 import re
-import sys
 
 import pytest
 
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.files.media.reading import Unreadable, read_apart
 
-only_on_linux = pytest.mark.skipif(sys.platform != "linux", reason="other systems do not limit the memory")
+only_on_linux = pytest.mark.only_on_linux("has no RLIMIT_DATA")
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,6 @@
 """``room.state()`` in Chromium, beside Python nodes."""
 
 import json
-import sys
 import time
 from contextlib import ExitStack
 
@@ -234,7 +233,7 @@ def test_a_killed_gateway_loses_nothing_that_was_confirmed(browser, page, port):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(sys.platform != "linux", reason="needs a limit for the size of files of another process")
+@pytest.mark.only_on_linux("cannot limit the files of another process")
 def test_a_full_disk_refuses_writes_until_there_is_room(browser, page, port):
     import resource
 
