@@ -18,7 +18,7 @@ from zyre.errors import DecodeError
 from zyre.support.event_json import json_object
 from zyre.web.half_characters import with_halves, with_stand_ins
 
-__all__ = ["Frame", "Record", "decode_frame", "encode_frame", "is_internal", "json_text", "number_field", "text_field"]
+__all__ = ["Frame", "Record", "decode_frame", "encode_frame", "json_text"]
 
 Frame: TypeAlias = str | bytes
 Record: TypeAlias = dict[str, Any]
@@ -92,29 +92,6 @@ def _cut(frame: bytes, start: int, sizes: object) -> tuple[bytes, ...]:
     if start != len(frame):
         raise DecodeError("the sizes in a binary frame do not add up")
     return tuple(content)
-
-
-def is_internal(content: Sequence[bytes]) -> bool:
-    """Whether a message begins like those of zyre itself, such as a request. Peers do not pass them to their
-    programs."""
-    return bool(content) and content[0][:2] == b"ZY" and b"" < content[0][3:4] < b" "
-
-
-def text_field(record: Record, name: str, default: str | None = None) -> str:
-    """Return the field ``name`` of an object, or the default. Raises DecodeError if the result is no text."""
-    value = record.get(name, default)
-    if not isinstance(value, str):
-        raise DecodeError(f"a frame has no text {name!r}")
-    return value
-
-
-def number_field(record: Record, name: str, default: float | None = None) -> float:
-    """Return the field ``name`` of an object, or the default. Raises DecodeError if the result is not a number that
-    JavaScript can count with."""
-    value = record.get(name, default)
-    if isinstance(value, bool) or not isinstance(value, (int, float)) or not abs(value) < 1 << 53:
-        raise DecodeError(f"a frame has no number {name!r}")
-    return value
 
 
 def json_text(value: object) -> str:

@@ -9,9 +9,10 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from zyre.errors import DecodeError
+from zyre.guests.fields import number_field, text_field
 from zyre.identity import PeerId
 from zyre.web.connection.guest_names import LONGEST_NAME, tidy_name
-from zyre.web.frames import Record, number_field, text_field
+from zyre.web.frames import Record
 from zyre.web.limits import MOST_HEADERS
 from zyre.wire.extensions import application_headers
 

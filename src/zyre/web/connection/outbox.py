@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from typing import Final
 
-from zyre.web.frames import Frame, encode_frame
+from zyre.web.frames import Frame, Record, encode_frame
 from zyre.web.limits import WebLimits
 
 __all__ = ["Outbox"]
@@ -70,6 +70,10 @@ class Outbox:
         self._waiting[key] = frame
         if is_message:
             self._is_message.add(key)
+
+    def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
+        """Add a request or an answer. An error has no content, and counts like the frames about peers."""
+        self.put(encode_frame(record, content), is_call=content is not None)
 
     def _make_room(self) -> None:
         room = self._limits.waiting * _KEPT

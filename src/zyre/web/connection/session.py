@@ -21,6 +21,9 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
+from zyre.guests.fields import plain_content, text_field
+from zyre.guests.peer_calls import PeerCalls
+from zyre.guests.token_bucket import TokenBucket
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.valid_names import RESERVED_PREFIX
@@ -28,10 +31,8 @@ from zyre.web.access.invitation import Invitation
 from zyre.web.connection.event_encoder import Encoder
 from zyre.web.connection.message_receipts import MessageReceipts
 from zyre.web.connection.outbox import Outbox
-from zyre.web.connection.peer_calls import PeerCalls
 from zyre.web.connection.tab_groups import Tab
-from zyre.web.connection.token_bucket import TokenBucket
-from zyre.web.frames import Frame, Record, decode_frame, encode_frame, is_internal, text_field
+from zyre.web.frames import Frame, Record, decode_frame, encode_frame
 from zyre.web.limits import WebLimits
 
 __all__ = ["Session"]
@@ -83,7 +84,7 @@ class Session:
         self._told: Record = {}
         self._places = {name: place for name, place in places.items() if name != "upload" or not invitation.read_only}
         self._outbox = Outbox(limits)
-        self._calls = PeerCalls(guest, self._outbox, limits)
+        self._calls = PeerCalls(guest.whisper, self._outbox, limits.requests)
         self._page = ""
         self._visible: dict[PeerId, _Shown] = {}
         """The peers that the page knows."""
@@ -239,11 +240,11 @@ class Session:
         self.guest.set_header(name, text_field(record, "value"))
 
     def _on_shout(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
-        self.guest.shout(self._permitted(record), *_plain(content), page=text_field(record, "by", self._page))
+        self.guest.shout(self._permitted(record), *plain_content(content), page=text_field(record, "by", self._page))
 
     def _on_whisper(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
         peer = self._find(text_field(record, "peer"))
-        if not self.guest.whisper(peer, *_plain(content)):
+        if not self.guest.whisper(peer, *plain_content(content)):
             raise UsageError(f"{record['peer']!r} is not here, or reads too slowly")
 
     def _on_request(self, record: Record, content: tuple[bytes, ...], now: float) -> None:
@@ -316,14 +317,6 @@ class Session:
             return
         self._visible[uuid] = _shown(peer.name, frozenset(groups))
         self._outbox.put(self._encode.peer(peer, groups))
-
-
-def _plain(content: tuple[bytes, ...]) -> tuple[bytes, ...]:
-    """Return the content of a message from a page. Raises UsageError if it begins like an internal message of zyre,
-    because peers would not pass it to their programs."""
-    if is_internal(content):
-        raise UsageError("the first frame of this message begins like a message of zyre itself")
-    return content
 
 
 _Handler = Callable[[Session, Record, tuple[bytes, ...], float], None]

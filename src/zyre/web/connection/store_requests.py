@@ -18,11 +18,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from zyre.errors import DecodeError, UsageError
+from zyre.guests.fields import number_field, text_field
+from zyre.guests.token_bucket import TokenBucket
 from zyre.node.base import BaseNode
 from zyre.state.guest_writes import Outcome
 from zyre.web.connection.tab_fields import TabFields
-from zyre.web.connection.token_bucket import TokenBucket
-from zyre.web.frames import Record, json_text, number_field, text_field
+from zyre.web.frames import Record, json_text
 from zyre.web.limits import STORE_BURST, STORE_RATE, WebLimits
 from zyre.web.stores.registry import Stores
 from zyre.web.stores.store import Follower, Writer

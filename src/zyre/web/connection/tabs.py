@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Final
 from zyre.errors import UsageError
 from zyre.events import Event, Shout, Whisper
 from zyre.guests import Guest
+from zyre.guests.peer_calls import is_request
 from zyre.node.base import BaseNode
 from zyre.web.access.link_validity import Grant
 from zyre.web.access.received_links import Right
 from zyre.web.connection.barriers import PageBarriers
 from zyre.web.connection.guest_names import NO_NAME
 from zyre.web.connection.hello import Hello
-from zyre.web.connection.peer_calls import is_request
 from zyre.web.connection.session import Session
 from zyre.web.connection.shown_fields import ShownFields
 from zyre.web.connection.tab_groups import Tab

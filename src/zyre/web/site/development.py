@@ -23,15 +23,16 @@ from starlette.requests import Request
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
+from zyre.guests.fields import number_field, text_field
+from zyre.guests.token_bucket import TokenBucket
 from zyre.support.markup import html
 from zyre.support.plain_text import safe_join
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import NotAdmitted
-from zyre.web.connection.token_bucket import TokenBucket
 from zyre.web.connection.websocket import HELLO_TIME, close_socket, read_frame
 from zyre.web.files.module_scripts import MODULE_QUERY, is_webkit, module_part, with_watched_modules
 from zyre.web.files.page_sources import Sources, text_encoding
-from zyre.web.frames import Record, decode_frame, number_field, text_field
+from zyre.web.frames import Record, decode_frame
 
 __all__ = ["Development"]
 

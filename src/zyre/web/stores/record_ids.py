@@ -6,7 +6,8 @@ import re
 from collections import OrderedDict
 from typing import Final
 
-from zyre.web.frames import Record, number_field
+from zyre.guests.fields import number_field
+from zyre.web.frames import Record
 
 __all__ = ["AgedRecords", "record_id"]
 

@@ -7,8 +7,9 @@ from base64 import b64decode
 from typing import Any, Final
 
 from zyre.errors import DecodeError
+from zyre.guests.fields import number_field, text_field
 from zyre.state.guest_writes import DELETED, GuestWrite
-from zyre.web.frames import Record, number_field, text_field
+from zyre.web.frames import Record
 
 __all__ = ["read_batch", "read_refused", "read_write"]
 

@@ -16,9 +16,9 @@ from rich.cells import cell_len, set_cell_size
 
 import zyre
 from zyre.cli.common.output import JsonOutput, make_output
+from zyre.guests.fields import is_internal
 from zyre.overview.lines import fit
 from zyre.support.plain_text import safe, safe_join
-from zyre.web.frames import is_internal
 from zyre.web.site.qr import qr_text
 
 __all__ = ["Code", "Screen", "side_by_side"]

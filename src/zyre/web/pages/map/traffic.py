@@ -17,8 +17,8 @@ from zyre.core.guests.messages import FEATURE
 from zyre.errors import UsageError
 from zyre.events import Event, Exit, Join, Shout
 from zyre.guests import Guest
+from zyre.guests.fields import is_internal
 from zyre.node.node import Node
-from zyre.web.frames import is_internal
 
 __all__ = ["COUNTER", "Traffic"]
 

@@ -1,19 +1,18 @@
-"""Requests from a page to peers in the cluster, and from peers to the page. On the side of the peers, they are the
+"""Requests from a guest to peers in the cluster, and from peers to the guest. On the side of the peers, they are the
 requests and replies of ``zyre.calls``."""
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple, Protocol
 
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
+from zyre.guests.fields import text_field
 from zyre.identity import PeerId
+from zyre.support.event_json import Record
 from zyre.valid_names import check_service
-from zyre.web.connection.outbox import Outbox
-from zyre.web.connection.tab_groups import Tab
-from zyre.web.frames import Record, encode_frame, text_field
-from zyre.web.limits import WebLimits
 
 __all__ = ["PeerCalls", "is_request"]
 
@@ -28,19 +27,33 @@ _REASONS: Final = {
 }
 
 
+class CallOutbox(Protocol):
+    """The queue to a page or a device."""
+
+    @property
+    def calls(self) -> int:
+        """Number of requests and answers that wait to be sent."""
+
+    def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
+        """Add a request or an answer. Raises UsageError if the guest cannot take it."""
+
+
 class _Asked(NamedTuple):
-    """A request that the page has sent to a peer, and that has no answer yet."""
+    """A request that the guest has sent to a peer, and that has no answer yet."""
 
     peer: PeerId
     deadline: float
 
 
 class _Asking(NamedTuple):
-    """A request that a peer has sent to the page, and that has no answer yet. ``id`` is the number that the peer has
+    """A request that a peer has sent to the guest, and that has no answer yet. ``id`` is the number that the peer has
     given to the request."""
 
     peer: PeerId
     id: int
+    seconds: float
+    deadline: float | None = None
+    """Is set by the next ``expire``, because events come without a time."""
 
 
 def is_request(event: Whisper | Shout) -> bool:
@@ -56,47 +69,53 @@ def is_request(event: Whisper | Shout) -> bool:
 
 
 class PeerCalls:
-    """The unanswered requests of one page: those that it has sent to peers, and those that peers have sent to it."""
+    """The unanswered requests of one guest: those that it has sent to peers, and those that peers have sent to it.
+    There are at most ``most`` of each. Requests to the guest get the numbers above ``number``."""
 
-    def __init__(self, guest: Tab, outbox: Outbox, limits: WebLimits) -> None:
-        self._guest = guest
+    def __init__(self, whisper: Callable[..., bool], outbox: CallOutbox, most: int, number: int = 0) -> None:
+        self._whisper = whisper
         self._outbox = outbox
-        self._limits = limits
+        self._most = most
         self._asked: dict[int, _Asked] = {}
         self._asking: dict[int, _Asking] = {}
-        self._number = 0
+        self._number = number
 
     def _is_full(self, unanswered: int) -> bool:
         """Whether further requests are refused, because too many are unanswered, or because too many requests and
-        answers wait to be sent to a slow page."""
-        return max(unanswered, self._outbox.calls) >= self._limits.requests
+        answers wait to be sent to a slow guest."""
+        return max(unanswered, self._outbox.calls) >= self._most
 
-    # -- requests of the page --------------------------------------------------------------------------------------
+    # -- requests of the guest --------------------------------------------------------------------------------------
 
     def ask(self, record: Record, peer: PeerId, content: tuple[bytes, ...], now: float) -> None:
         """Send a request to a peer. Raises UsageError, DecodeError."""
         id, seconds = record.get("id"), record.get("timeout", _USUAL_TIME)
         if type(id) is not int or not 0 <= id < 1 << 53 or type(seconds) not in (int, float):
-            raise DecodeError("a request of a page needs a number as id, and one as timeout")
+            raise DecodeError("a request of a guest needs a number as id, and one as timeout")
         if self._is_full(len(self._asked)):
-            raise UsageError(f"{self._limits.requests} requests wait for an answer already")
+            raise UsageError(f"{self._most} requests wait for an answer already")
         seconds = float(min(max(0.0, seconds), _MOST_TIME))  # a longer integer may not fit into a float
         ask = encode_ask(Ask(id, seconds, check_service(text_field(record, "service"))))
-        if not self._guest.whisper(peer, ask, *content):
+        if not self._whisper(peer, ask, *content):
             raise UsageError("the peer is not here, or reads too slowly")
         self._asked[id] = _Asked(peer, now + seconds)
 
     def forget(self) -> None:
-        """Forget all requests of the page, because it was reloaded and does not wait for the answers any more."""
+        """Forget all requests of the guest, because it has started again and does not wait for the answers any more."""
         self._asked.clear()
 
     def fail(self, id: object, why: str) -> None:
-        """Tell the page that a request has failed, and why."""
-        self._outbox.put(encode_frame({"type": "answer", "id": id, "error": why}))
+        """Tell the guest that a request has failed, and why."""
+        self._outbox.put_call({"type": "answer", "id": id, "error": why})
 
     def expire(self, now: float) -> None:
         """End the requests that have timed out."""
         self._end([id for id, asked in self._asked.items() if now >= asked.deadline], "no answer in time")
+        for number, asking in tuple(self._asking.items()):  # a peer does not cancel its request at the timeout
+            if asking.deadline is None:
+                self._asking[number] = asking._replace(deadline=now + asking.seconds)
+            elif now >= asking.deadline:
+                del self._asking[number]
 
     def on_exit(self, peer: PeerId) -> None:
         """End all requests to a peer that has left, and all requests from it."""
@@ -123,8 +142,8 @@ class PeerCalls:
         if isinstance(message, Ask):
             self._on_ask(event, message)
         elif isinstance(message, Cancel):
-            asking = _Asking(event.peer, message.id)
-            self._asking = {number: other for number, other in self._asking.items() if other != asking}
+            cancelled = event.peer, message.id
+            self._asking = {number: one for number, one in self._asking.items() if (one.peer, one.id) != cancelled}
         else:
             self._on_reply(event, message)
         return True
@@ -135,22 +154,32 @@ class PeerCalls:
             return
         del self._asked[message.id]
         if isinstance(message, Answer):
-            self._outbox.put(encode_frame({"type": "answer", "id": message.id}, event.content[1:]), is_call=True)
+            try:
+                self._outbox.put_call({"type": "answer", "id": message.id}, event.content[1:])
+            except UsageError as error:
+                self.fail(message.id, str(error))
         else:
             text = f": {message.text}" if message.text else ""
             self.fail(message.id, f"{event.name} {_REASONS[message.reason]}{text}")
 
     def _on_ask(self, event: Whisper | Shout, ask: Ask) -> None:
         if self._is_full(len(self._asking)):
-            self._guest.whisper(event.peer, encode_fault(Fault(ask.id, Reason.BUSY)))
+            self._whisper(event.peer, encode_fault(Fault(ask.id, Reason.BUSY)))
             return
         self._number += 1
-        self._asking[self._number] = _Asking(event.peer, ask.id)
+        self._asking[self._number] = _Asking(event.peer, ask.id, ask.left)
         record: Record = {"type": "request", "id": self._number, "peer": event.peer, "name": event.name}
-        self._outbox.put(encode_frame({**record, "service": ask.service}, event.content[1:]), is_call=True)
+        try:
+            self._outbox.put_call({**record, "service": ask.service}, event.content[1:])
+        except UsageError as error:
+            self.answer({"id": self._number, "error": str(error)}, ())
+
+    def is_awaited(self, number: int) -> bool:
+        """Whether a peer still waits for the guest's answer to this request."""
+        return number in self._asking
 
     def answer(self, record: Record, content: tuple[bytes, ...]) -> None:
-        """Send the answer of the page to the peer that has sent the request. If the request has timed out, the answer
+        """Send the answer of the guest to the peer that has sent the request. If the request has timed out, the answer
         is dropped."""
         number = record.get("id")
         asking = self._asking.pop(number, None) if type(number) is int else None
@@ -159,6 +188,6 @@ class PeerCalls:
         if "error" in record:
             error = text_field(record, "error")
             reason = Reason.RAISED if error else Reason.UNKNOWN
-            self._guest.whisper(asking.peer, encode_fault(Fault(asking.id, reason, "Error", error)))
+            self._whisper(asking.peer, encode_fault(Fault(asking.id, reason, "Error", error)))
         else:
-            self._guest.whisper(asking.peer, encode_answer(asking.id), *content)
+            self._whisper(asking.peer, encode_answer(asking.id), *content)

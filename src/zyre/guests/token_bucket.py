@@ -1,4 +1,4 @@
-"""Limits the rate of a page's frames."""
+"""Limits the rate of a guest's frames."""
 
 from __future__ import annotations
 
