@@ -105,6 +105,7 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre import bridge as bridge
     from zyre import clock as clock
     from zyre import compute as compute
+    from zyre import devices as devices
     from zyre import eventlog as eventlog
     from zyre import filemq as filemq
     from zyre import files as files
@@ -364,7 +365,7 @@ _LATER: _typing.Final = {
 #: Modules that are imported on first access, so that ``zyre.web.serve`` works after ``import zyre``.
 _MODULES: _typing.Final = frozenset(
     {
-        *("bridge", "clock", "compute", "eventlog", "filemq", "files", "jobs", "localsend", "logs"),
+        *("bridge", "clock", "compute", "devices", "eventlog", "filemq", "files", "jobs", "localsend", "logs"),
         *("metrics", "recording", "share", "sockets", "state", "testing", "timeline", "triggers", "web"),
     }
 )

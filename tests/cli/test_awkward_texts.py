@@ -6,6 +6,7 @@ import os
 import pkgutil
 import re
 from importlib import import_module
+from types import SimpleNamespace
 from urllib.parse import quote
 from xml.etree import ElementTree
 
@@ -19,6 +20,7 @@ import zyre.sockets
 from tests.bridge.mqtt.broker import Broker
 from tests.bridge.nats.server import NatsServer
 from tests.cli.awkward import ERROR, FILE, GROUP, HEADER, NAME, TEXT, Scene, all_commands, assert_harmless, shown
+from tests.devices.raw import RawDevice
 from tests.pages.host import Guest
 from tests.peers.harness import unused_port
 from tests.support.nodes import until
@@ -85,6 +87,16 @@ def tables(scene):
     clock.shows(NAME)
     repeat(lambda: scene.join("peers", *near), NAME, GROUP, HEADER, TEXT)
     scene.join("doctor", *near, NAME).shows(NAME)
+
+
+@case("devices")
+def devices(scene):
+    host = SimpleNamespace(tcp_port=unused_port())
+    command = scene.join("devices", "--group", "HOME", "--tcp-port", host.tcp_port)
+    until(lambda: str(host.tcp_port) in command.output)
+    with RawDevice(host) as device:
+        device.send("hello", name=NAME, life="1", groups=["HOME", GROUP], port=scene.port)
+        command.shows(NAME)
 
 
 @case("state", "log", "logs")

@@ -37,6 +37,7 @@ HEADINGS: Final = {
         "bridge": Subcommand(
             "zyre.cli.messages.bridge", "bridge", "Connect groups with another network, MQTT or NATS."
         ),
+        "devices": Subcommand("zyre.cli.messages.devices", "devices", "Let microcontrollers join the cluster."),
         "sockets": Subcommand("zyre.cli.messages.sockets", "sockets", "Use plain ZeroMQ sockets from the shell."),
     },
     "Files": {

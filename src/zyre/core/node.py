@@ -90,13 +90,13 @@ class NodeMachine:
         "_running", "_timer_handlers", "_timers", "_timing", "asides", "bundles", "cluster", "counters", "deadlines",
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
-        "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender",
+        "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
         self.identity = profile.identity
         self.name, self.extensions = profile.name, profile.extensions
-        self.cluster = profile.cluster.name
+        self.cluster, self.port = profile.cluster.name, profile.cluster.port
         self._profile = profile
         self._timing = profile.config.timing
         self._running = False
@@ -383,6 +383,11 @@ class NodeMachine:
         """This node's endpoint, for display; empty before the start. A peer may be told a different address of this
         computer."""
         return "" if (locality := self._own_hello.locality) is None else locality.endpoint
+
+    @property
+    def locality(self) -> Locality | None:
+        """This node's addresses; None before the start."""
+        return self._own_hello.locality
 
     @property
     def headers(self) -> Mapping[str, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-from zyre.errors import StoreError, UsageError
+from zyre.errors import NodeStopped, StoreError, UsageError
 from zyre.state import counters
 from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import AUTHORS, RECEIPTS, author_of, is_note, outdated
@@ -98,6 +98,20 @@ class GuestAccess:
         """Whether a member has writes that are on their way to this node."""
         with self._content.locked() as sync:
             return not sync.is_settled
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the program has closed the state, or the node has stopped."""
+        try:
+            with self._content.locked():
+                return False
+        except NodeStopped:
+            return True
+
+    def read(self, key: str) -> Entry:
+        """Return a plain key. Its time is 0 if this node knows neither a value nor a deletion."""
+        with self._content.locked() as sync:
+            return _entry(sync.replica, ("", key), was_unseen=False)
 
     def take(self) -> list[Entry]:
         """Return the keys that have changed since the last call; at first, all of them."""

@@ -1,0 +1,56 @@
+"""``zyre devices``: let microcontrollers join the cluster."""
+
+from __future__ import annotations
+
+import click
+
+from zyre.cli.common.options import NodeSettings, node_options
+from zyre.cli.common.output import make_output
+from zyre.cli.common.refused_nodes import refusals_reported
+from zyre.cli.common.waiting import events_until
+from zyre.devices import serve
+from zyre.events import Enter, Exit, Updated
+
+__all__ = ["devices"]
+
+
+@click.command()
+@click.option(
+    "--group",
+    "groups",
+    multiple=True,
+    metavar="GROUP",
+    help="A group that devices may use; can be repeated.  [default: all]",
+)
+@click.option(
+    "--tcp-port",
+    type=click.IntRange(1, 65535),
+    metavar="PORT",
+    help="TCP port to which devices connect.  [default: 5669, or a free one]",
+)
+@node_options
+def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | None, as_json: bool) -> None:
+    """Let microcontrollers with MicroPython join the cluster, until Ctrl-C.
+
+    Devices find this host by themselves. Run it on two computers, and they go on at the other one if one fails. In a
+    secured cluster, each device needs a key from 'zyre keys device'.
+    """
+    output = make_output(as_json)
+    with (
+        settings.node("devices") as node,
+        refusals_reported(node),
+        serve(node, groups or None, tcp_port=tcp_port) as host,
+    ):
+        admitted = "Devices with a key" if host.is_secured else "All devices in this network"
+        sentence = f"{admitted} can join {', '.join(groups) or 'the cluster'} (TCP port {host.tcp_port})."
+        output.result("devices", sentence, tcp_port=host.tcp_port, secured=host.is_secured, groups=list(groups))
+        output.hint("Press Ctrl-C to stop.")
+        here: set[str] = set()
+        for event in events_until(node, None):
+            if not isinstance(event, Enter | Updated | Exit):
+                continue
+            is_here = event.via == node.uuid and not isinstance(event, Exit)
+            if is_here != (event.peer in here):
+                here ^= {event.peer}
+                change = "arrived" if is_here else "left" if isinstance(event, Exit) else "moved"
+                output.result(change, f"{event.name} has {change}", peer=event.peer, name=event.name)

@@ -1,0 +1,76 @@
+"""Decides which devices a host takes, and which groups they may use."""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+from typing import NamedTuple
+
+from zyre.config import DISCOVERY_PORT
+from zyre.devices.hello import Hello, texts_field
+from zyre.devices.keys import Keyring
+from zyre.errors import UsageError
+from zyre.identity import PeerId
+from zyre.node.base import BaseNode
+from zyre.support.event_json import Record
+
+__all__ = ["Admission", "Rights"]
+
+
+class Rights(NamedTuple):
+    """The identity of a device, and the groups that it may use. None stands for all groups."""
+
+    uuid: PeerId
+    groups: frozenset[str] | None
+
+    def check(self, group: str) -> str:
+        """Return a permitted group. Raises UsageError for any other."""
+        if self.groups is not None and group not in self.groups:
+            raise UsageError(f"this device may use only {', '.join(sorted(self.groups))}, not {group}")
+        return group
+
+
+class Admission:
+    """The rules of one host. ``keyring`` is None in an open cluster, and ``groups`` if the host serves all groups."""
+
+    def __init__(self, node: BaseNode, keyring: Keyring | None, groups: frozenset[str] | None) -> None:
+        self.keyring = keyring
+        self._machine, self._groups = node._host.machine, groups
+
+    def serves(self, group: str) -> bool:
+        """Whether devices may use a group through this host."""
+        return self._groups is None or group in self._groups
+
+    def admits(self, address: str) -> bool:
+        """Whether an IP address is within the ``interface`` and the ``scope`` of the node."""
+        locality = self._machine.locality
+        return locality is not None and locality.covers(address) and locality.admits(address)
+
+    def check_wishes(self, head: Record) -> None:
+        """Check that a question or a hello is meant for this host. Raises UsageError, DecodeError."""
+        cluster, port = self._machine.cluster, self._machine.port or DISCOVERY_PORT
+        if (head.get("cluster", ""), head.get("port", DISCOVERY_PORT)) != (cluster, port):
+            raise UsageError(f"this host needs devices with cluster={cluster!r} and port={port}")
+        groups = texts_field(head, "groups")
+        if groups and not any(map(self.serves, groups)):
+            raise UsageError("this host serves none of the device's groups; see its --group")
+
+    def check_pin(self, pin: str) -> None:
+        """Check that a device has a key of this cluster, if it needs one. Raises UsageError."""
+        if self.keyring is None and pin:
+            raise UsageError("the device has a key, but this cluster is open")
+        if self.keyring is not None and pin not in self.keyring.pins:
+            raise UsageError("the device has no key of this cluster; see 'zyre keys device'")
+
+    def rights(self, hello: Hello) -> Rights:
+        """Return the present rights of a device. Raises KeyRefused, UsageError."""
+        if self.keyring is None:
+            return Rights(_identity(hello.name, hello.id), self._groups)
+        grant = self.keyring.check(hello.ticket)
+        if grant.name != hello.name:
+            raise UsageError(f"this key is for a device with the name {grant.name!r}")
+        return Rights(_identity(grant.name, grant.serial), frozenset(filter(self.serves, grant.groups)))
+
+
+def _identity(name: str, serial: str) -> PeerId:
+    """Return the uuid of a device, which is the same at each host and after each restart."""
+    return PeerId.parse(blake2b(f"{name}\0{serial}".encode(), digest_size=16, person=b"zyre device").digest())

@@ -1,0 +1,101 @@
+"""One TCP connection of a device."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+from zyre.devices.hello import SHORTEST
+from zyre.devices.records import encode_record, fit_record, read_record
+from zyre.devices.session import Session
+from zyre.errors import NodeStopped
+from zyre.guests.token_bucket import TokenBucket
+
+__all__ = ["Connection"]
+
+#: Numbered records per second from one device, and at once. More of them wait in the device.
+_RATE: Final = 200.0
+_BURST: Final = 400
+#: The share of that rate which a confirmation takes.
+_ACK_COST: Final = 0.05
+#: Bytes by which the record of a device may exceed its ``longest``, so that it need not measure its heads.
+_SLACK: Final = 2048
+#: Seconds between signs of life while a record waits for a state. The device gives up after four.
+_STILL_HERE: Final = 1.0
+
+
+class Connection:
+    """Moves the records between a socket and a session. It must be made in the task that serves the socket."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.reader, self._writer = reader, writer
+        self._task = asyncio.current_task()
+        self._reminder: asyncio.TimerHandle | None = None
+
+    async def exchange(self, session: Session, on_groups: Callable[[], None]) -> None:
+        """Welcome the device, and serve it until it sleeps. Raises DecodeError, IncompleteReadError, OSError."""
+        self._confirm(session, type="welcome", uuid=session.guest.uuid)
+        delivering = asyncio.create_task(self._deliver(session))
+        bucket = TokenBucket(_RATE, _BURST)
+        try:
+            while not session.is_asleep:
+                await asyncio.sleep(bucket.pause(time.monotonic()))
+                head, content = await read_record(self.reader, session.hello.longest + _SLACK)
+                bucket.take(_ACK_COST if head.get("type") == "ack" else 1)
+                self._remind_later(session)
+                await session.receive(head, content, time.monotonic())
+                self._stop_reminder()
+                if head["type"] in ("join", "leave"):
+                    on_groups()
+                self._confirm(session, type="ack")
+                session.has_news.set()
+                await self._writer.drain()
+        finally:
+            self._stop_reminder()
+            delivering.cancel()
+
+    def _confirm(self, session: Session, **fields: str) -> None:
+        self._write(encode_record({**fields, "got": session.got, "waiting": len(session.mailbox)}))
+
+    def _remind_later(self, session: Session) -> None:
+        def remind() -> None:
+            self._confirm(session, type="ack")
+            self._remind_later(session)
+
+        self._reminder = asyncio.get_running_loop().call_later(_STILL_HERE, remind)
+
+    def _stop_reminder(self) -> None:
+        if self._reminder is not None:
+            self._reminder.cancel()
+
+    async def _deliver(self, session: Session) -> None:
+        with suppress(NodeStopped):
+            await session.loaded()  # a request should find the values in place
+            while not self._writer.is_closing():
+                session.has_news.clear()
+                self._write_news(session)
+                await session.has_news.wait()
+
+    def _write_news(self, session: Session) -> None:
+        mailbox = session.mailbox
+        while mailbox.answers:
+            self._write(mailbox.answers.popleft())
+        if len(mailbox):
+            self._write(session.next_delivery())
+            if not len(mailbox):  # the rest was outdated, and the device may be waiting for it
+                self._confirm(session, type="ack")
+
+    def _write(self, record: bytes) -> None:
+        if record and not self._writer.is_closing():
+            self._writer.write(record)
+
+    def end(self, why: str = "") -> None:
+        """Close the connection, and stop its task. ``why`` is a sentence for the device."""
+        if why:
+            self._write(fit_record({"type": "bye", "why": why}, (), SHORTEST))
+        self._writer.transport.abort()
+        if self._task is not None and self._task is not asyncio.current_task():
+            self._task.cancel()

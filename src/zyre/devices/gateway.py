@@ -1,0 +1,133 @@
+"""Connects devices with the guests that represent them in the cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from zyre.devices.admission import Admission, Rights
+from zyre.devices.connection import Connection
+from zyre.devices.handover import handover_frames
+from zyre.devices.hello import Hello, Slot
+from zyre.devices.problems import Problems
+from zyre.devices.session import Session
+from zyre.devices.states import HOST_HEADER, DeviceStates
+from zyre.errors import NodeStopped, UsageError, ZyreError
+from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
+from zyre.identity import PeerId
+from zyre.node.base import BaseNode
+
+__all__ = ["Gateway"]
+
+#: Name under which the host joins groups; see ``Host.join``.
+_USER: Final = "devices"
+#: Events on their way to the event loop. Further ones wait in ``node.guests``, which has a limit.
+_MOST_IN_TRANSIT: Final = 256
+#: Seconds for which a stopping host waits until its devices have moved, so that peers see no Exit.
+_FAREWELL: Final = 1.5
+_SOON: Final = 0.02
+
+
+class Gateway:
+    """All devices of one host. Everything but ``_hear`` runs in the host's event loop."""
+
+    def __init__(self, node: BaseNode, admission: Admission, problems: Problems) -> None:
+        self._node, self._admission, self._problems = node, admission, problems
+        self._loop = asyncio.get_running_loop()
+        self._states = DeviceStates(node, self._on_change)
+        self._sessions: dict[PeerId, Session] = {}
+        self._connections: dict[PeerId, Connection] = {}
+        self._groups: frozenset[str] = frozenset()
+        self._in_transit = threading.Semaphore(_MOST_IN_TRANSIT)
+
+    async def serve(self, hello: Hello, connection: Connection) -> None:
+        """Admit a device, and serve its connection. Raises ZyreError, IncompleteReadError, OSError."""
+        rights = self._admission.rights(hello)
+        session = self._sessions.get(rights.uuid)
+        if session is None or not session.guest.is_here:
+            session = self._sessions[rights.uuid] = self._enter(hello, rights)
+        if (earlier := self._connections.get(rights.uuid)) is not None:
+            earlier.end("another device has connected with this name or key")
+        self._connections[rights.uuid] = connection
+        try:
+            session.connect(hello, time.monotonic())
+            self._follow_groups()
+            await connection.exchange(session, self._follow_groups)
+        finally:
+            if self._connections.get(rights.uuid) is connection:
+                del self._connections[rights.uuid]
+
+    def _enter(self, hello: Hello, rights: Rights) -> Session:
+        groups = hello.groups if rights.groups is None else hello.groups & rights.groups
+        guest = self._node.guests.add(hello.name, rights.uuid, hello.headers, groups, partial(self._hear, rights.uuid))
+        return Session(guest, hello, rights, self._states, partial(self._problems.report, hello.name))
+
+    def _follow_groups(self) -> None:
+        """Keep the node in the groups of its devices, because other implementations shout only to nodes."""
+        wanted = frozenset(group for session in self._sessions.values() for group in session.guest.groups)
+        for group in self._groups ^ wanted:
+            change = self._node._host.join if group in wanted else self._node._host.release_group
+            with suppress(NodeStopped, UsageError):  # the node may be in too many groups
+                change(group, _USER)
+        self._groups = wanted
+
+    def _hear(self, uuid: PeerId, event: Event) -> None:
+        if isinstance(event, Whisper | Shout | Exit | Gap | Collision):
+            while not self._loop.is_closed() and not self._in_transit.acquire(timeout=_SOON):
+                pass
+            with suppress(RuntimeError):  # the event loop has ended
+                self._loop.call_soon_threadsafe(self._on_event, uuid, event)
+
+    def _on_event(self, uuid: PeerId, event: Event) -> None:
+        self._in_transit.release()
+        if (session := self._sessions.get(uuid)) is None:
+            return
+        session.on_event(event)
+        if isinstance(event, Collision) and not session.guest.is_here:
+            self._end(session, "another host serves a device with this name or key")
+            with suppress(NodeStopped):
+                for delivery in session.mailbox.messages(with_unconfirmed=session.is_asleep):
+                    self._node._host.sending.whisper_nowait(uuid, handover_frames(delivery))
+
+    def _on_change(self, slot: Slot) -> None:
+        for session in self._sessions.values():
+            session.on_change(slot)
+
+    def look_after(self, now: float) -> None:
+        """Remove silent and revoked devices, and end requests that have timed out."""
+        self._states.stand_by(self._admission.serves)
+        for session in tuple(self._sessions.values()):
+            session.calls.expire(now)
+            if session.mailbox.answers:
+                session.has_news.set()
+            try:
+                self._admission.rights(session.hello)
+            except ZyreError as error:
+                self._problems.report(session.hello.name, str(error))
+                self._end(session, str(error))
+            if now >= session.ends_at:
+                self._end(session)
+
+    def _end(self, session: Session, why: str = "") -> None:
+        self._sessions.pop(session.guest.uuid, None)
+        if (connection := self._connections.pop(session.guest.uuid, None)) is not None:
+            connection.end(why)
+        session.guest.remove()
+        self._follow_groups()
+
+    async def close(self) -> None:
+        """Let the connected devices move to other hosts, and remove the rest."""
+        moving = set(self._connections)
+        for uuid in moving:
+            self._connections.pop(uuid).end()
+        deadline = time.monotonic() + _FAREWELL
+        if any(HOST_HEADER in peer.headers for peer in self._node.peers.nodes):
+            while moving & self._sessions.keys() and time.monotonic() < deadline:
+                await asyncio.sleep(_SOON)
+        for session in tuple(self._sessions.values()):
+            self._end(session)
+        self._states.close()

@@ -1,0 +1,88 @@
+"""Reads the first record of a device."""
+
+from __future__ import annotations
+
+from typing import Any, Final, NamedTuple
+
+from zyre.core.guests.limits import HEADERS_BYTES
+from zyre.errors import DecodeError
+from zyre.guests.fields import number_field, text_field
+from zyre.state.values import check_key
+from zyre.support.event_json import Record
+from zyre.valid_names import check_group, check_headers, check_name, check_text
+
+__all__ = ["LONGEST_HELLO", "MOST_GROUPS", "SHORTEST", "Hello", "Slot", "read_hello", "texts_field"]
+
+#: Size limit of a hello in bytes. A TLS handshake begins with a greater number, so an open host refuses it at once.
+LONGEST_HELLO: Final = 4096
+#: Limits of a device's ``longest`` in bytes: room for a sentence, and the greatest length of a head.
+SHORTEST: Final = 256
+_LONGEST: Final = 65_535
+_USUAL_LONGEST: Final = 1024
+#: Groups and states of one device. The host joins all of them, too.
+MOST_GROUPS: Final = 16
+#: Bytes of ``id`` and ``life``. The life is stored with the device's writes.
+_LONGEST_LABEL: Final = 64
+
+
+class Slot(NamedTuple):
+    """A key in the shared state of a group."""
+
+    group: str
+    key: str
+
+
+class Hello(NamedTuple):
+    """The fields of a hello; see docs/topics/page-protocol.md."""
+
+    name: str
+    id: str
+    life: str
+    groups: frozenset[str]
+    headers: dict[str, str]
+    slots: dict[Slot, int]
+    """The keys that the device follows, each with the size limit of its value."""
+    longest: int
+    ticket: str
+
+
+def read_hello(head: Record) -> Hello:
+    """Raises DecodeError, UsageError."""
+    if head.get("type") != "hello":
+        raise DecodeError("the first record must be a hello")
+    longest = int(number_field(head, "longest", _USUAL_LONGEST))
+    if longest < SHORTEST:
+        raise DecodeError(f"'longest' must be at least {SHORTEST}")
+    groups, states = texts_field(head, "groups"), _object_field(head, "states")
+    if max(len(groups), len(states)) > MOST_GROUPS:
+        raise DecodeError(f"a device has at most {MOST_GROUPS} groups, and as many states")
+    slots = {
+        Slot(check_group(group), check_key(key)): int(number_field(states[group], "longest", longest))
+        for group in states
+        for key in texts_field(_object_field(states, group), "keys")
+    }
+    return Hello(
+        check_name(text_field(head, "name")),
+        check_text("id", head.get("id", ""), least=0, most=_LONGEST_LABEL),
+        check_text("life", text_field(head, "life"), most=_LONGEST_LABEL),
+        frozenset(map(check_group, groups)),
+        check_headers(_object_field(head, "headers"), HEADERS_BYTES),
+        slots,
+        min(longest, _LONGEST),
+        text_field(head, "ticket", ""),
+    )
+
+
+def texts_field(head: Record, name: str) -> list[str]:
+    """Return a field that lists texts, and may be missing. Raises DecodeError."""
+    texts = head.get(name) or []
+    if not isinstance(texts, list) or not all(isinstance(text, str) for text in texts):
+        raise DecodeError(f"{name!r} is not a list of texts")
+    return texts
+
+
+def _object_field(head: Record, name: str) -> dict[str, Any]:
+    value = head.get(name) or {}
+    if not isinstance(value, dict):
+        raise DecodeError(f"{name!r} is not an object")
+    return value

@@ -1,0 +1,97 @@
+"""Starts and stops a host for devices: its sockets, and the thread with its event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import time
+from collections.abc import Iterable
+from contextlib import ExitStack, closing, suppress
+from typing import Final
+
+from zyre.core.host import require_started
+from zyre.devices.admission import Admission
+from zyre.devices.discovery import PORT, answer_questions
+from zyre.devices.gateway import Gateway
+from zyre.devices.keys import open_keyring
+from zyre.devices.listener import Listener
+from zyre.devices.problems import Problems
+from zyre.engine.discovery.udp import open_udp
+from zyre.errors import InvalidConfig, NetworkError, NodeStopped
+from zyre.node.base import BaseNode
+from zyre.services.closing import Closable
+from zyre.support.background import Background
+from zyre.valid_names import check_collection, check_group
+
+__all__ = ["DeviceHost", "serve"]
+
+#: Seconds between two checks of timeouts, of revoked keys, and of the host's end.
+_TICK: Final = 0.2
+#: Seconds in which a new node meets its peers. Devices wait, or their first messages would reach nobody.
+_MEETING: Final = 0.5
+
+
+def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int | None = None) -> DeviceHost:
+    """Let microcontrollers join the cluster through a started node, until the result is closed or the node stops.
+
+    With ``groups``, devices may use only these. ``tcp_port`` is 5669 by default, or any port if that one is taken.
+    Raises NodeNotStarted, InvalidName, InvalidConfig, NetworkError.
+    """
+    require_started(node._host, "devices.serve")
+    served = None if groups is None else frozenset(map(check_group, check_collection("groups", groups)))
+    if tcp_port is not None and tcp_port not in range(1 << 16):
+        raise InvalidConfig(f"tcp_port must be a number from 0 to 65535, not {tcp_port!r}")
+    return DeviceHost(node, served, tcp_port)
+
+
+class DeviceHost(Background, Closable):
+    """A running host; see ``serve``. Devices connect to ``tcp_port``, and need a key if it ``is_secured``."""
+
+    def __init__(self, node: BaseNode, groups: frozenset[str] | None, tcp_port: int | None) -> None:
+        with ExitStack() as resources:
+            if (keyring := open_keyring(node)) is not None:
+                resources.enter_context(closing(keyring))
+            try:
+                self._tcp = resources.enter_context(_listen(tcp_port))
+                self._udp = resources.enter_context(open_udp(socket.AF_INET))
+                self._udp.bind(("", PORT))
+            except OSError as error:
+                ports = f"UDP port {PORT} and TCP port {tcp_port or PORT}"
+                raise NetworkError(f"devices need {ports}: {error.strerror}") from error
+            super().__init__("zyre devices")
+            self._resources = resources.pop_all()
+        self._node, self._admission = node, Admission(node, keyring, groups)
+        self.tcp_port: int = self._tcp.getsockname()[1]
+        self.is_secured = keyring is not None
+        self._tcp.setblocking(False)
+        self._start()
+
+    def _run(self) -> None:
+        with self._resources, suppress(NodeStopped):
+            asyncio.run(self._serve())
+
+    async def _serve(self) -> None:
+        node, admission, problems = self._node, self._admission, Problems()
+        gateway = Gateway(node, admission, problems)
+        await asyncio.sleep(_MEETING)
+        tasks = (
+            asyncio.create_task(Listener(gateway, admission, problems).accept(self._tcp)),
+            asyncio.create_task(answer_questions(self._udp, self.tcp_port, node, admission, problems)),
+        )
+        try:
+            while not self._is_closed and not node._host.life.over:
+                gateway.look_after(time.monotonic())
+                await asyncio.sleep(_TICK)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+            self._tcp.close()
+            await gateway.close()
+
+
+def _listen(port: int | None) -> socket.socket:
+    if port is None:
+        with suppress(OSError):  # a second host on this computer
+            return socket.create_server(("", PORT))
+    return socket.create_server(("", port or 0))

@@ -1,0 +1,93 @@
+"""Accepts the connections of devices, and reads their hellos."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections import Counter
+from typing import Final
+
+from zyre.devices.admission import Admission
+from zyre.devices.connection import Connection
+from zyre.devices.gateway import Gateway
+from zyre.devices.hello import LONGEST_HELLO, read_hello
+from zyre.devices.problems import Problems
+from zyre.devices.records import read_record
+from zyre.errors import ZyreError
+from zyre.support.system.socket_options import tune
+
+__all__ = ["Listener"]
+
+#: Seconds for the TLS handshake and the hello. Elliptic curves are slow on a board.
+_HELLO_TIME: Final = 15.0
+#: Connections without a hello. Each takes a descriptor, and macOS grants 256.
+_MOST_STRANGERS: Final = 128
+#: Seconds to wait after ``accept`` has failed, as without free descriptors.
+_RETRY: Final = 0.1
+
+
+class Listener:
+    """Runs one task for each connection."""
+
+    def __init__(self, gateway: Gateway, admission: Admission, problems: Problems) -> None:
+        self._gateway, self._admission, self._problems = gateway, admission, problems
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._strangers: dict[socket.socket, tuple[str, asyncio.Task[None]]] = {}
+        """The connections without a hello, from the oldest, each with its address and task."""
+
+    async def accept(self, tcp: socket.socket) -> None:
+        """Accept connections until the task is cancelled."""
+        while True:
+            try:
+                accepted, (address, _) = await asyncio.get_running_loop().sock_accept(tcp)
+            except OSError:
+                await asyncio.sleep(_RETRY)
+                continue
+            if self._admission.admits(address):
+                self._start(accepted, address)
+            else:
+                accepted.close()
+                self._problems.report(f"at {address}", "outside the interface or the scope of this node")
+            await asyncio.sleep(0)
+
+    def _start(self, accepted: socket.socket, address: str) -> None:
+        if len(self._strangers) >= _MOST_STRANGERS:
+            ((busiest, _),) = Counter(source for source, _ in self._strangers.values()).most_common(1)
+            oldest = next(one for one, (source, _) in self._strangers.items() if source == busiest)
+            self._strangers.pop(oldest)[1].cancel()
+        task = asyncio.create_task(self._serve(accepted, address))
+        self._strangers[accepted] = address, task
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _serve(self, accepted: socket.socket, address: str) -> None:
+        connection, device, why = None, f"at {address}", ""
+        try:
+            async with asyncio.timeout(_HELLO_TIME):
+                connection = await self._open(accepted)
+                head, _ = await read_record(connection.reader, LONGEST_HELLO)
+            self._strangers.pop(accepted, None)
+            hello = read_hello(head)
+            device = hello.name
+            self._admission.check_wishes(head)
+            await self._gateway.serve(hello, connection)
+        except ZyreError as error:
+            why = str(error)
+            self._problems.report(device, why)
+        except ssl.SSLError as error:
+            self._problems.report(device, f"no key of this cluster, or a record was changed ({error.reason})")
+        except (OSError, asyncio.IncompleteReadError):  # the device is gone, and returns by itself
+            pass
+        finally:
+            self._strangers.pop(accepted, None)
+            if connection is not None:
+                connection.end(why)
+
+    async def _open(self, accepted: socket.socket) -> Connection:
+        loop, reader, keyring = asyncio.get_running_loop(), asyncio.StreamReader(), self._admission.keyring
+        tune(accepted, TCP_NODELAY=1)
+        transport, protocol = await loop.connect_accepted_socket(
+            lambda: asyncio.StreamReaderProtocol(reader), accepted, ssl=None if keyring is None else keyring.tls
+        )
+        return Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop))

@@ -1,0 +1,63 @@
+"""The records between a device and its host: the length of a JSON object, this *head*, and the frames of a message.
+
+docs/topics/page-protocol.md has the layout.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Sequence
+from typing import Final
+
+from zyre.errors import DecodeError, UsageError
+from zyre.support.event_json import Record, json_object
+
+__all__ = ["encode_record", "fit_record", "read_record"]
+
+_LENGTH_BYTES: Final = 2
+#: Frames of one message. Each takes memory on the device, also if it is empty.
+_MOST_FRAMES: Final = 8
+#: Fields with sentences for people, which are shortened if a record is too long.
+_SENTENCES: Final = ("why", "error")
+
+
+def encode_record(head: Record, content: Sequence[bytes] = ()) -> bytes:
+    """Return the bytes of a record."""
+    if content:
+        head = {**head, "sizes": [len(frame) for frame in content]}
+    # Without escapes, because MicroPython does not join the two halves of an emoji.
+    text = json.dumps(head, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
+    return b"".join((len(text).to_bytes(_LENGTH_BYTES), text, *content))
+
+
+def fit_record(head: Record, content: Sequence[bytes], longest: int) -> bytes:
+    """Return a record for a device that takes ``longest`` bytes. Raises UsageError if it does not fit."""
+    if len(content) > _MOST_FRAMES:
+        raise UsageError(f"{len(content):,} frames are too many: a device takes {_MOST_FRAMES}")
+    size = sum(map(len, content))
+    length = longest
+    while size <= longest and length:
+        record = encode_record(head | {name: head[name][:length] for name in _SENTENCES if name in head}, content)
+        if len(record) - _LENGTH_BYTES <= longest:
+            return record
+        length //= 2
+    raise UsageError(f"{size:,} bytes are too long for the device; see its longest=")
+
+
+async def read_record(reader: asyncio.StreamReader, longest: int) -> tuple[Record, tuple[bytes, ...]]:
+    """Return head and content of the next record. Raises DecodeError, as soon as a length shows that the record is too
+    long; and IncompleteReadError, OSError."""
+    length = int.from_bytes(await reader.readexactly(_LENGTH_BYTES))
+    _check_size(length, longest)
+    head = json_object(await reader.readexactly(length), "the head of a record")
+    sizes = head.pop("sizes", [])
+    if not isinstance(sizes, list) or not all(type(size) is int and 0 <= size <= longest for size in sizes):
+        raise DecodeError(f"'sizes' is not a list of numbers from 0 to {longest}")
+    _check_size(length + sum(sizes), longest)
+    return head, tuple([await reader.readexactly(size) for size in sizes])
+
+
+def _check_size(size: int, longest: int) -> None:
+    if size > longest:
+        raise DecodeError(f"a record of {size:,} bytes is too long: the limit is {longest:,}")

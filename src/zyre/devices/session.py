@@ -1,0 +1,224 @@
+"""The session of one device at one host. It outlives connections, deep sleep and restarts of the device."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Final
+
+from zyre.devices.admission import Rights
+from zyre.devices.handover import delivery_of
+from zyre.devices.hello import MOST_GROUPS, Hello, Slot
+from zyre.devices.mailbox import Delivery, Mailbox, first_number
+from zyre.devices.states import DeviceStates
+from zyre.devices.values import decode_value, value_delivery
+from zyre.errors import DecodeError, UsageError
+from zyre.events import Event, Exit, Gap, Shout, Whisper
+from zyre.guests import Guest
+from zyre.guests.fields import number_field, plain_content, text_field
+from zyre.guests.peer_calls import PeerCalls
+from zyre.identity import PeerId
+from zyre.state.guest_writes import GuestBatch
+from zyre.support.event_json import Record
+
+__all__ = ["Session"]
+
+#: Seconds for which a silent device stays a peer. A board needs several to restart and to join the Wi-Fi.
+_PATIENCE: Final = 30.0
+#: A sleeping device gets this much more time, because the oscillator that wakes it is not exact.
+_OVERSLEEP: Final = 1.1
+#: Longest sleep in seconds during which a device stays a peer. One with an empty battery must leave at some time.
+_LONGEST_SLEEP: Final = 7 * 86_400.0
+#: Unanswered requests in each direction, as for a node.
+_MOST_REQUESTS: Final = 64
+#: The latest senders, which a device may answer although they are in none of its groups.
+_MOST_SENDERS: Final = 32
+
+
+class Session:
+    """Turns the records of a device into calls of its ``guest``, and the guest's events into deliveries. ``warn`` tells
+    the host's user about losses and refusals. All methods run in the host's event loop."""
+
+    def __init__(
+        self, guest: Guest, hello: Hello, rights: Rights, states: DeviceStates, warn: Callable[[str], None]
+    ) -> None:
+        self.guest, self.hello, self._rights, self._states, self._warn = guest, hello, rights, states, warn
+        self.mailbox = Mailbox(lambda reason: warn(f"a message is lost: {reason}"))
+        self.calls = PeerCalls(guest.whisper, self.mailbox, _MOST_REQUESTS, first_number())
+        self.has_news = asyncio.Event()
+        self.got = 0
+        """Number of the last record of the device that was processed."""
+        self.ends_at = 0.0
+        self.is_asleep = False
+        self._slots: dict[Slot, int] = {}
+        self._written: dict[Slot, bytes] = {}
+        """The keys that the device has written, each with its last JSON."""
+        self._senders: deque[str] = deque(maxlen=_MOST_SENDERS)
+
+    def connect(self, hello: Hello, now: float) -> None:
+        """Begin a connection. The hello replaces the groups, headers and keys of the earlier one."""
+        has_restarted, self.hello = hello.life != self.hello.life, hello
+        if has_restarted:
+            self.got = 0
+            self._written.clear()
+        self.calls.forget()
+        self.mailbox.reconnect(hello.longest, reversed(hello.slots), has_restarted and not self.is_asleep)
+        self.is_asleep, self.ends_at, self._slots = False, now + _PATIENCE, {}
+        for group in self.guest.groups - hello.groups:
+            self.guest.leave(group)
+        for group in hello.groups - self.guest.groups:
+            with self._refusing("join"):
+                self._join(group)
+        for name, value in hello.headers.items() - self.guest.headers.items():
+            with self._refusing("header"):
+                self.guest.set_header(name, value)
+        for group in {slot.group for slot in hello.slots}:
+            with self._refusing("state"):
+                self._states.use(self._rights.check(group))
+                self._slots |= {slot: longest for slot, longest in hello.slots.items() if slot.group == group}
+
+    async def loaded(self) -> None:
+        """Wait until the host has the values that the device follows."""
+        for group in {slot.group for slot in self._slots}:
+            with self._refusing("state"):
+                await self._states.loaded(group)
+
+    @contextmanager
+    def _refusing(self, what: str) -> Iterator[None]:
+        """Tell the device about an error. The connection stays, or the device would repeat the record on the next."""
+        try:
+            yield
+        except (UsageError, DecodeError) as error:
+            self.mailbox.put(self._refusal(f"{what} refused: {error}"))
+
+    def _refusal(self, why: str) -> Delivery:
+        self._warn(why)
+        return Delivery({"type": "refused", "why": why})
+
+    # -- records of the device -------------------------------------------------------------------------------------
+
+    async def receive(self, head: Record, content: tuple[bytes, ...], now: float) -> None:
+        """Process a record. Raises DecodeError if the connection must end."""
+        self.ends_at = now + _PATIENCE
+        self.mailbox.confirm(number_field(head, "seen", 0))
+        kind = text_field(head, "type")
+        if kind == "ack":
+            return
+        number = int(number_field(head, "n"))
+        if number <= self.got:
+            raise DecodeError(f"record {number} is repeated: the host has all up to {self.got}")
+        with self._refusing(kind):
+            if kind == "write":
+                await self._write(head, content, number)
+            else:
+                self._process(kind, head, content, now)
+        self.got = number
+
+    def _process(self, kind: str, head: Record, content: tuple[bytes, ...], now: float) -> None:
+        match kind:
+            case "join":
+                self._join(text_field(head, "group"))
+            case "leave":
+                self.guest.leave(text_field(head, "group"))
+            case "shout":
+                self.guest.shout(self._rights.check(text_field(head, "group")), *plain_content(content))
+            case "whisper":
+                if not self.guest.whisper(self._find(head), *plain_content(content)):
+                    raise UsageError(f"{head['peer']!r} has left, or reads too slowly")
+            case "request":
+                self._ask(head, content, now)
+            case "answer":
+                self.calls.answer(head, content)
+            case "sleep":
+                seconds = min(number_field(head, "seconds"), _LONGEST_SLEEP)
+                self.is_asleep, self.ends_at = True, (now + seconds * _OVERSLEEP + _PATIENCE if seconds > 0 else now)
+            case "sync":
+                pass
+            case _:
+                raise UsageError("this host does not know such a record")
+
+    def _join(self, group: str) -> None:
+        if len(self.guest.groups | {group}) > MOST_GROUPS:
+            raise UsageError(f"a device has at most {MOST_GROUPS} groups")
+        self.guest.join(self._rights.check(group))
+
+    def _ask(self, head: Record, content: tuple[bytes, ...], now: float) -> None:
+        number = number_field(head, "id")
+        try:
+            self.calls.ask(head, self._find(head), content, now)
+        except (UsageError, DecodeError) as error:
+            self.calls.fail(number, str(error))
+
+    def _find(self, head: Record) -> PeerId:
+        """Return the receiver of a whisper or request, if the device may reach it. Raises UsageError."""
+        wanted, groups = text_field(head, "peer"), self._rights.groups
+        senders = self._senders if head["type"] == "whisper" else ()
+        found = [
+            peer.uuid
+            for peer in self.guest.peers
+            if wanted in (peer.uuid, peer.name) and (groups is None or groups & peer.groups or peer.uuid in senders)
+        ]
+        if len(found) > 1:
+            raise UsageError(f"{len(found)} peers are called {wanted!r}")
+        if not found:
+            raise UsageError(f"no peer called {wanted!r} is {'here' if groups is None else 'in the permitted groups'}")
+        return found[0]
+
+    async def _write(self, head: Record, content: tuple[bytes, ...], number: int) -> None:
+        slot = Slot(self._rights.check(text_field(head, "group")), text_field(head, "key"))
+        if slot not in self._slots:
+            raise UsageError(f"the hello has not named the key {slot.key!r}")
+        author = GuestBatch(self.guest.uuid, self.guest.name, self.hello.life, number, ())
+        is_bytes = head.get("bytes") is True
+        self._written[slot] = b""
+        try:
+            await self._states.write(author, slot, decode_value(content, is_bytes))
+            self._written[slot] = content[0] if content and not is_bytes else b""
+        finally:
+            self.on_change(slot)  # the device has ignored values meanwhile, and must undo a refused write
+
+    # -- deliveries ------------------------------------------------------------------------------------------------
+
+    def on_change(self, slot: Slot) -> None:
+        """Note that a key of a shared state has changed."""
+        if slot in self._slots:
+            self.mailbox.put_slot(slot)
+            self.has_news.set()
+
+    def on_event(self, event: Event) -> None:
+        """Process an event of the guest."""
+        if isinstance(event, Exit):
+            self.calls.on_exit(event.peer)
+        elif isinstance(event, Gap):
+            self.mailbox.miss("on the way to the host", event.missed)
+        elif isinstance(event, Whisper | Shout) and not self.calls.take(event):
+            try:
+                if (delivery := delivery_of(event)) is not None:
+                    self.mailbox.put(delivery)
+            except (UsageError, DecodeError) as error:
+                self.mailbox.miss(f"from {event.name}, {error}")
+        self.has_news.set()
+
+    def next_delivery(self) -> bytes:
+        """Return the record of the delivery that is due, or nothing."""
+        return b"" if self.is_asleep else self.mailbox.next(self._prepare)
+
+    def _prepare(self, item: Delivery | Slot) -> Delivery | None:
+        if isinstance(item, Slot):
+            return self._value(item) if item in self._slots else None
+        if item.head["type"] == "request" and not self.calls.is_awaited(item.head["id"]):
+            return None
+        if "peer" in item.head and item.head["peer"] not in self._senders:
+            self._senders.append(item.head["peer"])
+        return item
+
+    def _value(self, slot: Slot) -> Delivery | None:
+        try:
+            value, is_known = self._states.read(slot)
+            if not is_known and slot not in self._written:  # no evidence of a deletion: the bulb stays on
+                return None
+            return value_delivery(slot, value, self._slots[slot], self._written.get(slot, b""))
+        except UsageError as error:
+            return self._refusal(f"the new value of {slot.key!r} is left out: {error}")

@@ -1,0 +1,124 @@
+"""The shared states that a host keeps for devices."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from zyre.devices.hello import Slot, texts_field
+from zyre.errors import DecodeError, NodeStopped, UsageError
+from zyre.node.base import BaseNode
+from zyre.services.machine import ANSWER_TIME
+from zyre.state.guest_access import GuestAccess
+from zyre.state.guest_writes import GuestBatch, GuestWrite, Room
+from zyre.support.event_json import json_object
+
+__all__ = ["HOST_HEADER", "DeviceStates"]
+
+#: The header of a host. It lists the states of its devices, which other hosts keep, too, so that values outlive it.
+HOST_HEADER: Final = "X-DEVICE-HOST"
+#: States of one host. Their names must fit into the header.
+_MOST_STATES: Final = 200
+#: Size of a state up to which devices may add to it, which leaves room for programs.
+_ROOM: Final = Room(keys=50_000, bytes=16 << 20)
+#: Longest wait in seconds for the values of other members, and the seconds between two checks.
+_PATIENCE: Final = 5.0
+_SOON: Final = 0.005
+#: A device has no clock, so its write counts as made when it arrives, and replaces any value.
+_LATEST: Final = 1 << 62
+
+
+class DeviceStates:
+    """Opens states when devices need them, and calls ``on_change`` in the event loop for each changed key."""
+
+    def __init__(self, node: BaseNode, on_change: Callable[[Slot], None]) -> None:
+        self._node, self._on_change = node, on_change
+        self._loop = asyncio.get_running_loop()
+        self._open: dict[str, GuestAccess] = {}
+        self._loading: dict[str, float] = {}
+        """States that may still lack the values of other members, with the time of their opening."""
+        self._woken: set[str] = set()
+        self._announced: set[str] = set()
+        self._announce()
+
+    def _announce(self) -> None:
+        self._node.set_header(HOST_HEADER, json.dumps({"states": sorted(self._announced)}, ensure_ascii=False))
+
+    def use(self, group: str) -> None:
+        """Open a state for a device of this host. Raises UsageError."""
+        self._access(group)
+        if group not in self._announced:
+            self._announced.add(group)
+            self._announce()
+
+    def stand_by(self, permits: Callable[[str], bool]) -> None:
+        """Open the permitted states of other hosts, and those that the program has closed."""
+        groups = set(self._announced)
+        for peer in self._node.peers.nodes:
+            if header := peer.headers.get(HOST_HEADER):
+                with suppress(DecodeError):
+                    groups.update(texts_field(json_object(header), "states")[:_MOST_STATES])
+        for group in filter(permits, groups):
+            with suppress(UsageError):  # a device gets this error when it needs the state
+                self._access(group)
+
+    def _access(self, group: str) -> GuestAccess:
+        if group not in self._open and len(self._open) >= _MOST_STATES:
+            raise UsageError(f"this host keeps {_MOST_STATES} states, which is the limit")
+        if group not in self._open or self._open[group].is_closed:
+            self._open[group] = GuestAccess(self._node.state(group), _ROOM, partial(self._wake, group))
+            self._loading[group] = time.monotonic()
+        return self._open[group]
+
+    def _wake(self, group: str) -> None:
+        """Called in any thread, with the lock of the state."""
+        if group not in self._woken:
+            self._woken.add(group)
+            with suppress(RuntimeError):  # the event loop has ended
+                self._loop.call_soon_threadsafe(self._pass_on, group)
+
+    def _pass_on(self, group: str) -> None:
+        self._woken.discard(group)
+        with suppress(NodeStopped):  # the state was closed, or the node has stopped
+            for entry in self._open[group].take():
+                if not entry.section:
+                    self._on_change(Slot(group, entry.key))
+
+    async def loaded(self, group: str) -> None:
+        """Wait until a state has the values of the other members. Raises UsageError."""
+        access = self._access(group)
+        while (began := self._loading.get(group)) is not None and not access.is_complete:
+            if time.monotonic() - began > (_PATIENCE if access.is_fetching else ANSWER_TIME):
+                break
+            await asyncio.sleep(_SOON)
+        self._loading.pop(group, None)
+
+    def read(self, slot: Slot) -> tuple[object, bool]:
+        """Return the value of a key or DELETED, and whether the key was ever written. Raises UsageError."""
+        entry = self._access(slot.group).read(slot.key)
+        return entry.value, bool(entry.time)
+
+    async def write(self, author: GuestBatch, slot: Slot, value: object) -> None:
+        """Write a value, and wait a moment until another member has it, too. ``author`` is an empty batch. A batch
+        counts once, also if it is repeated at another host. Raises UsageError."""
+        await self.loaded(slot.group)
+        access = self._access(slot.group)
+        write = GuestWrite("", {slot.key: value}, at=_LATEST)
+        (outcome,), written_at = access.write(author._replace(writes=[write]))
+        if outcome.message:
+            raise UsageError(outcome.message)
+        deadline = time.monotonic() + ANSWER_TIME
+        while access.copied < written_at and time.monotonic() < deadline:
+            await asyncio.sleep(_SOON)
+
+    def close(self) -> None:
+        """Stop following the states. They stay open on the node."""
+        for access in self._open.values():
+            access.close()
+        with suppress(NodeStopped):
+            self._node._host.remove_header(HOST_HEADER)

@@ -1,0 +1,63 @@
+"""The values of a shared state in the records of devices."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Final
+
+from zyre.devices.hello import Slot
+from zyre.devices.mailbox import Delivery
+from zyre.errors import UsageError
+from zyre.state.guest_writes import DELETED
+
+__all__ = ["decode_value", "value_delivery"]
+
+#: Lists, objects, keys and elements in one value. Each takes up to 100 bytes of a device's heap, but may have only 2 in
+#: JSON. A device that takes long values gets one for each ``_BYTES_PER_PART``.
+_MOST_PARTS: Final = 32
+_BYTES_PER_PART: Final = 16
+
+
+def decode_value(content: Sequence[bytes], is_bytes: bool) -> object:
+    """Return the value that a device writes. Raises UsageError."""
+    if not content:
+        return DELETED
+    try:
+        return content[0] if is_bytes else json.loads(content[0])
+    except (ValueError, RecursionError):
+        raise UsageError("the value is not JSON") from None
+
+
+def value_delivery(slot: Slot, value: object, longest: int, written: bytes) -> Delivery:
+    """Return the delivery of a value. ``written`` is the JSON that the device has written last. If it has this value,
+    the device gets its own spelling back, and so sees no change. Raises UsageError if the value is too large."""
+    head = {"type": "value", "group": slot.group, "key": slot.key, "bytes": isinstance(value, bytes)}
+    if value is DELETED:
+        return Delivery(head)
+    frame = value if isinstance(value, bytes) else _to_json(value)
+    if written and not isinstance(value, bytes) and _to_json(json.loads(written)) == frame:
+        return Delivery(head, (written,))
+    if len(frame) > longest:
+        raise UsageError(f"its {len(frame):,} bytes are more than the {longest:,} that fit; see room= and longest=")
+    most = max(_MOST_PARTS, longest // _BYTES_PER_PART)
+    if _count_parts(value) > most:
+        raise UsageError(f"it has more than {most} keys and elements; see room= and longest=")
+    return Delivery(head, (frame,))
+
+
+def _to_json(value: object) -> bytes:
+    try:
+        return json.dumps(value, ensure_ascii=False, allow_nan=False).encode("utf-8", "replace")
+    except (ValueError, RecursionError):
+        raise UsageError("JSON cannot express it") from None
+
+
+def _count_parts(value: object) -> int:
+    parts = [value]
+    for part in parts:
+        if isinstance(part, list | dict):
+            parts.extend(part)
+        if isinstance(part, dict):
+            parts.extend(part.values())
+    return len(parts)

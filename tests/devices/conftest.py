@@ -1,0 +1,64 @@
+"""A cluster with a host and a laptop, and boards that join it."""
+
+import textwrap
+from contextlib import ExitStack
+
+import pytest
+
+import zyre
+from tests.devices.boards import compile_module, start_board
+from tests.support.nodes import maker
+from tests.support.patience import PATIENCE
+
+
+@pytest.fixture(scope="session")
+def library(tmp_path_factory):
+    return compile_module(tmp_path_factory.mktemp("lib"))
+
+
+@pytest.fixture
+def running():
+    """Enters a context until the end of the test."""
+    with ExitStack() as stack:
+        yield stack.enter_context
+
+
+@pytest.fixture
+def node(running, port):
+    """Starts a node of the test's cluster."""
+    return running(maker(port=port, interface="lo"))
+
+
+@pytest.fixture
+def laptop(node):
+    return node("laptop", groups=["HOME"])
+
+
+@pytest.fixture
+def new_host(running, node, laptop):
+    """Starts a host that knows the laptop."""
+
+    def start(name="hall", groups=None):
+        hall = node(name)
+        hall.wait_for("laptop", timeout=PATIENCE)
+        laptop.wait_for(name, timeout=PATIENCE)
+        return running(zyre.devices.serve(hall, groups))
+
+    return start
+
+
+@pytest.fixture
+def host(new_host):
+    return new_host()
+
+
+@pytest.fixture
+def board(running, library, port):
+    """Starts a program that has ``bulb``, a Device in the group HOME."""
+
+    def start(program, heap="32K", **arguments):
+        arguments = {"name": "bulb", "groups": ["HOME"], "port": port} | arguments
+        beginning = f"import sys, zyre\nbulb = zyre.Device(**{arguments!r})\n"
+        return running(start_board(library, beginning + textwrap.dedent(program), heap))
+
+    return start
