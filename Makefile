@@ -90,6 +90,7 @@ test-peers: $(VENV)/.test
 	@-$(BIN)/python -m tests.peers.zyrejs_setup
 	@-$(BIN)/python -m tests.web.npm_setup
 	@-$(BIN)/python -m tests.pages.hosting.nmcli_setup
+	@-$(BIN)/python -m tests.devices.boards
 
 lab: $(VENV)/.compiled test-peers
 	$(PYTEST) -m "slow and not full"

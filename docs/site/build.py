@@ -25,6 +25,7 @@ PARTS = ("docs", "examples", "*.md", "LICENSE")
 REFERENCE = (
     *("zyre", "zyre.config", "zyre.errors", "zyre.events", "zyre.streams", "zyre.groups", "zyre.gossip"),
     *("zyre.clock", "zyre.state", "zyre.eventlog", "zyre.timeline", "zyre.files", "zyre.share", "zyre.guests"),
+    "zyre.devices",
     *("zyre.web", "zyre.bridge", "zyre.jobs", "zyre.compute", "zyre.logs", "zyre.metrics", "zyre.recording"),
     *("zyre.triggers", "zyre.sockets", "zyre.testing"),
 )

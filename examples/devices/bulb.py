@@ -1,0 +1,16 @@
+"""A light bulb, for MicroPython. Switch it with: zyre state HOME set light true"""
+
+import zyre
+
+bulb = zyre.Device("bulb", groups=["HOME"])
+home = bulb.state("HOME", keys=["light"])
+home.on_change(lambda key, on: print("light on" if on else "light off"))  # on a board: pin.value(on)
+
+
+@bulb.service("toggle")
+def toggle(request):
+    home["light"] = not home.get("light")
+    return home["light"]
+
+
+bulb.run()

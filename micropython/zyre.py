@@ -1,0 +1,654 @@
+"""zyre for MicroPython: makes a microcontroller a member of a cluster. A computer must run ``zyre devices``.
+
+    bulb = zyre.Device("bulb", groups=["HOME"])
+    bulb.on_message(lambda message: print(message.name, message.text))
+    bulb.run()
+
+The manual is docs/devices.md, and docs/topics/page-protocol.md has the protocol. License: MPL-2.0.
+
+Code lies in the heap, where each function and each message takes about 100 bytes. So the host makes most checks.
+"""
+
+import errno
+import gc
+import json
+import os
+import select
+import socket
+import sys
+import time
+
+import machine
+from micropython import const
+
+if False:  # for editors: MicroPython skips annotations, and lacks this module
+    from collections.abc import Awaitable, Callable, Generator
+
+#: The UDP port at which hosts answer, and the usual TCP port of a host.
+_PORT = const(5669)
+#: Bytes of a record besides its content, enough for a uuid and two long names.
+_HEAD = const(256)
+#: Bytes of heap that a waiting record takes besides its own.
+_OVERHEAD = const(256)
+#: Hosts that have failed, and are skipped until no other one answers.
+_MOST_AVOIDED = const(4)
+#: Mbed TLS ends a handshake with this result: MBEDTLS_ERR_X509_FATAL_ERROR.
+_FALSE_HOST = const(-0x3000)
+#: The unix port lacks these names.
+_IPPROTO_TCP = const(6)
+_TCP_NODELAY = const(1)
+#: The topic of ``sync`` and ``sleep``; see ``_Session.post``.
+_MARK = const(-1)
+_UNSENT = const("not sent: no host")
+
+# Times in milliseconds. A pulled cable is noticed after _PING_MS and _ANSWER_MS.
+_PING_MS = const(2000)
+_ANSWER_MS = const(4000)
+_CONNECT_MS = const(2000)
+_HANDSHAKE_MS = const(12000)  # elliptic curves are slow on a board
+_SEARCH_MS = const(500)
+_BACKOFF_MS = const(100)  # added to the pause after each failed search, to spare radio and battery
+_LONGEST_PAUSE_MS = const(2000)
+_STEP_MS = const(10)
+
+#: Bytes of a heap in which a collection is quick, and garbage would push small objects into the last large gap.
+_SMALL_HEAP = const(100_000)
+_HEAP = gc.mem_free() + gc.mem_alloc()
+#: Bytes for records that wait for a host: six short ones in a heap of 32 KiB.
+_QUEUE = min(_HEAP // 18, 20_000)
+_tidy_heap = gc.collect if _HEAP < _SMALL_HEAP else lambda: None
+
+
+class Error(Exception):
+    """A request has failed."""
+
+
+class Message:
+    """A whisper, shout, request or answer. ``content`` has its frames, and ``name`` and ``peer`` tell the sender.
+    ``group`` is None unless it is a shout."""
+
+    def __init__(self, head: dict) -> None:
+        self.name, self.peer, self.group = head.get("name"), head.get("peer"), head.get("group")
+        self.content = head["content"]
+
+    @property
+    def text(self) -> str:
+        """The first frame as text. Raises UnicodeError."""
+        return self.content[0].decode() if self.content else ""
+
+    def json(self) -> object:
+        """Return the value in the first frame. Raises ValueError."""
+        try:
+            return json.loads(self.text)
+        except (MemoryError, RuntimeError):  # short JSON can describe hundreds of nested lists
+            pass
+        raise ValueError("too large")
+
+
+def _to_frame(value: object) -> bytes:
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)  # copies only what can change
+    return (value if isinstance(value, str) else json.dumps(value)).encode()
+
+
+def _encode(head: dict, content: list) -> list:
+    """Return the parts of a record. Joining them would need the memory twice."""
+    if content:
+        head["sizes"] = list(map(len, content))
+    text = _to_frame(head)
+    content.insert(0, len(text).to_bytes(2, "big") + text)
+    return content
+
+
+def _listed(names: str | list) -> list:
+    return [names] if isinstance(names, str) else list(names)
+
+
+def _steps(milliseconds: float) -> Generator:
+    """Yield True at least once, and until this time has passed. So ``any(steps)`` tells whether time is left."""
+    began = time.ticks_ms()
+    yield True
+    while abs(time.ticks_diff(time.ticks_ms(), began)) < milliseconds:  # negative after days
+        yield True
+
+
+def _go_on(steps: Generator) -> None:
+    if not any(steps):
+        raise OSError(errno.ETIMEDOUT)
+
+
+def _address(host: str, port: int | str = _PORT) -> object:
+    return socket.getaddrinfo(host, int(port), socket.AF_INET)[0][-1]
+
+
+class _Session:
+    """Keeps a device connected to one of the hosts, and its records until a host has confirmed them. Its generators
+    yield instead of waiting, so they serve with and without asyncio."""
+
+    def __init__(self, hello: dict, hosts: list, pin: str) -> None:
+        self.hello, self.hosts, self.pin = hello, hosts, pin
+        self.queue = []  # (number, topic, record)
+        self.answers = {}  # by the number of the request; None until the answer arrives
+        self.number = self.seen = self.waiting = 0
+        self.socket = self.host = None
+        self.restart()
+
+    def restart(self) -> None:
+        self.close()
+        self.error = None  # during the pause between two searches: the reason of the failure
+        self.steps = self.run()
+
+    def close(self) -> None:
+        if self.socket:
+            self.stream.close()
+            self.socket.close()  # TLS forgets its socket after an error
+        if self.host:
+            self.answers.clear()
+        self.socket = self.stream = self.host = self.delivery = None
+        self.poll = select.poll()
+
+    def open(self, kind: int) -> None:
+        self.close()
+        self.socket = self.stream = socket.socket(socket.AF_INET, kind)
+        self.socket.setblocking(False)
+        self.poll.register(self.socket, select.POLLIN)
+
+    def post(self, head: dict, frames: tuple, topic: object) -> None:
+        """Queue a record. It replaces one with the same topic, so only records without a topic can pile up."""
+        _tidy_heap()
+        content = list(map(_to_frame, frames))
+        if sum(map(len, content)) + _HEAD > self.hello["longest"]:
+            raise ValueError("too long; see longest=")
+        head["n"] = self.number = self.number + 1
+        record = _encode(head, content)
+        self.remove(topic)
+        self.queue.append((self.number, topic, record))
+
+    def remove(self, topic: object) -> None:
+        for item in self.queue:
+            if topic and item[1] == topic:
+                self.queue.remove(item)
+
+    def run(self) -> Generator:
+        avoided, pause = [], 0
+        while True:
+            host = None
+            try:
+                host = yield from self.find(avoided)
+                if host:
+                    yield from self.connect(host)
+                    yield from self.exchange(host)
+                elif not avoided:
+                    why = "no host answers; does 'zyre devices' run?"
+            except Exception as error:  # also MemoryError, and any nonsense of a false host
+                why = f"{host}: {error}"
+            if self.host:
+                avoided, pause = [], 0
+            elif host and len(avoided) < _MOST_AVOIDED:
+                avoided.append(host)
+            else:
+                self.close()
+                avoided, pause, self.error = [], min(pause + _BACKOFF_MS, _LONGEST_PAUSE_MS), why
+                yield from _steps(pause)
+                self.error = None
+            self.close()
+            yield
+
+    def find(self, avoided: list) -> Generator:
+        """Return the next of the given hosts, or else the first one that answers a broadcast; or None."""
+        if self.hosts:
+            return self.hosts[len(avoided)] if len(avoided) < len(self.hosts) else None
+        question = {"pin": self.pin}
+        for name in ("name", "groups", "cluster", "port"):
+            question[name] = self.hello[name]
+        self.open(socket.SOCK_DGRAM)
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+        for everyone in ("255.255.255.255", "127.255.255.255"):
+            try:
+                self.socket.sendto(_to_frame(question), _address(everyone))
+            except OSError:  # the Wi-Fi is not up yet, or the board has no loopback
+                pass
+        for _ in _steps(_SEARCH_MS):
+            if self.poll.poll(0):
+                port, source = self.socket.recvfrom(5)
+                # Boards give a tuple, and the unix port a struct sockaddr_in.
+                ip = source[0] if isinstance(source, tuple) else ".".join(map(str, source[4:8]))
+                if port.isdigit() and (host := ip + ":" + port.decode()) not in avoided:
+                    return host
+            yield
+
+    def connect(self, host: str) -> Generator:
+        self.open(socket.SOCK_STREAM)
+        self.socket.setsockopt(_IPPROTO_TCP, getattr(socket, "TCP_NODELAY", _TCP_NODELAY), 1)
+        try:
+            self.socket.connect(_address(*host.split(":")))
+        except OSError as error:
+            if error.errno != errno.EINPROGRESS:
+                raise
+        self.poll.modify(self.socket, select.POLLOUT)
+        patience = _steps(_CONNECT_MS)
+        while not self.poll.poll(0):
+            yield _go_on(patience)
+        self.poll.modify(self.socket, select.POLLIN)
+        if not self.pin:
+            return
+        import tls
+
+        context = tls.SSLContext(tls.PROTOCOL_TLS_CLIENT)
+        context.verify_mode, context.verify_callback = tls.CERT_OPTIONAL, self.verify
+        context.set_ciphers(["TLS-ECDHE-ECDSA-WITH-AES-128-GCM-SHA256"])
+        self.is_proven, patience = False, _steps(_HANDSHAKE_MS)
+        self.stream = context.wrap_socket(self.socket, server_hostname=self.pin, do_handshake_on_connect=False)
+        while not self.is_proven:  # only then may the host get the ticket
+            self.stream.read(1)
+            yield _go_on(patience)
+
+    def verify(self, cert: bytes, depth: int) -> int:
+        """Accept only the certificate that the key names. Its dates do not count, so no clock is needed."""
+        import hashlib
+
+        self.is_proven = not depth and hashlib.sha256(cert).digest()[:16].hex() == self.pin
+        return 0 if self.is_proven else _FALSE_HOST
+
+    def exchange(self, host: str) -> Generator:
+        """Talk with a host, until an exception ends it."""
+        record, written, told, patience = _encode(self.hello, []), 0, 0, None
+        while True:
+            if record:
+                yield from self.write(record)
+                # Silence counts only after a record, because the program may not have called for a long time.
+                record, patience = None, patience or _steps(_ANSWER_MS)
+            if (start := self.stream.read(1)) is not None:
+                yield from self.receive(host, start)
+                quiet, patience = _steps(_PING_MS), None
+            elif patience:
+                _go_on(patience)
+            if self.host:
+                for item in self.queue:
+                    if item[0] > written:
+                        written, _, record = item
+                        self.remove(written)  # a request is not sent again, because it could run twice
+                        break
+                else:
+                    if told != self.seen or not (patience or any(quiet)):
+                        told = self.seen
+                        record = _encode({"type": "ack", "seen": told}, [])
+            item = None  # frees a confirmed record
+            if not record:
+                yield
+
+    def write(self, record: list) -> Generator:
+        patience = _steps(_ANSWER_MS)
+        for rest in map(memoryview, record):
+            while len(rest):
+                if count := self.stream.write(rest):
+                    rest = rest[count:]
+                else:
+                    yield _go_on(patience)
+
+    def read(self, size: int) -> Generator:
+        data, patience = b"", _steps(_ANSWER_MS)
+        while len(data) < size:
+            if more := self.stream.read(size - len(data)):
+                data = data + more if data else more
+            elif more is None:
+                yield _go_on(patience)
+            else:
+                raise OSError(errno.ECONNRESET)
+        return data
+
+    def receive(self, host: str, start: bytes) -> Generator:
+        """Read and process the record that begins with this byte."""
+        _tidy_heap()
+        head, sizes = None, [int.from_bytes(start + (yield from self.read(1)), "big")]
+        for size in sizes:  # the head appends the sizes of the frames
+            if sum(sizes) > self.hello["longest"]:
+                raise Error("too large")
+            if head:
+                _tidy_heap()
+                head["content"].append((yield from self.read(size)))
+            else:
+                head = json.loads((yield from self.read(size)))
+                sizes += head.pop("sizes", ())
+                head["content"] = []
+        if "n" in head:  # the host sends the next delivery only after this one is confirmed
+            self.delivery = head
+        elif "got" in head:
+            self.host, self.waiting = host, head["waiting"]
+            while self.queue and self.queue[0][0] <= head["got"]:
+                topic, delivery = self.queue.pop(0)[1], self.delivery
+                if delivery and topic == (delivery.get("group"), delivery.get("key")):
+                    delivery["type"] = None  # a value from before this write
+        elif "why" in head:
+            self.close()
+            raise Error(head["why"])
+        elif head.get("id") in self.answers:
+            self.answers[head["id"]] = head
+
+
+class State:
+    """Chosen keys of a shared state; see ``Device.state``. Use it like a dict."""
+
+    def __init__(self, device: "Device", group: str, keys: list, longest: int) -> None:
+        self._device, self.group, self._longest = device, group, longest
+        self._values = dict.fromkeys(keys)  # JSON as text, which is smaller than its objects; bytes; or None
+        self._function = None
+
+    def on_change(self, function: Callable) -> Callable:
+        """Call ``function(key, value)`` for the first values, and for each change. A deleted key has None."""
+        self._function = function
+        return function
+
+    def get(self, key: str, default: object = None) -> object:
+        """Return the value of a key, or the default."""
+        value = self._values.get(key)
+        return default if value is None else json.loads(value) if isinstance(value, str) else value
+
+    def __iter__(self) -> Generator:
+        for key, value in self._values.items():
+            if value is not None:
+                yield key
+
+    def __getitem__(self, key: str) -> object:
+        if key not in self:
+            raise KeyError(key)
+        return self.get(key)
+
+    def __setitem__(self, key: str, value: object) -> None:
+        self._send(key, (bytes(value) if isinstance(value, (bytes, bytearray)) else json.dumps(value),))
+
+    def __delitem__(self, key: str) -> None:
+        self._send(key, ())
+
+    def _send(self, key: str, frames: tuple) -> None:
+        value = frames[0] if frames else None
+        if key not in self._values or len(_to_frame(value)) > self._longest:
+            raise ValueError("not in keys=, or too long for room=")
+        if isinstance(value, str):
+            json.loads(value)  # MicroPython writes any object, and NaN, without an error
+        head = {"type": "write", "group": self.group, "key": key, "bytes": isinstance(value, bytes)}
+        self._device._session.post(head, frames, (self.group, key))
+        self._change(key, value)
+        self._device._flush(False)
+
+    def _change(self, key: str, value: str | bytes | None) -> None:
+        before, self._values[key] = self._values[key], value
+        if value != before:
+            self._device._call(self._function, (key, self.get(key)))
+
+
+class Device:
+    """A member of a cluster. It finds a host by itself, and goes on at another one if that fails.
+
+    ``key`` comes from ``zyre keys device``. ``host`` is ``"IP"``, ``"IP:PORT"`` or a list of them, for networks without
+    broadcasts. ``cluster`` and ``port`` are those of the nodes. ``longest`` limits each message, in bytes.
+    ``on_problem`` gets a sentence whenever something is lost or refused.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        groups: list = (),
+        key: str = "",
+        host: str | list = (),
+        headers: dict | None = None,
+        cluster: str = "",
+        port: int = 5670,
+        longest: int = 512,
+        on_problem: Callable = print,
+    ) -> None:
+        pin, _, ticket = (key or "").strip().partition(".")
+        if key and (len(pin) != 32 or not ticket):
+            raise ValueError("key= is not a device's key")
+        self.name, self.groups, self._longest, self.on_problem = name, _listed(groups), longest, on_problem
+        hello = {
+            "type": "hello",
+            "name": name,
+            "id": getattr(machine, "unique_id", bytes)().hex(),
+            "life": os.urandom(8).hex(),
+            "groups": self.groups,
+            "headers": headers,
+            "states": {},
+            "longest": longest + _HEAD,
+            "cluster": cluster,
+            "port": port,
+            "ticket": ticket,
+        }
+        self._session = _Session(hello, _listed(host or ()), pin)
+        self._services, self._states = {}, {}
+        self._function = self._asyncio = self._reported = None
+        self._delivered = 0  # the number of the last delivery
+        self._running = 0  # functions of the program that have not returned yet
+
+    @property
+    def host(self) -> str | None:
+        """The present host as ``IP:PORT``, or None without a connection."""
+        return self._session.host
+
+    def on_message(self, function: Callable) -> Callable:
+        """Call ``function(message)`` for each whisper and shout."""
+        self._function = function
+        return function
+
+    def service(self, name: str) -> Callable:
+        """Return a decorator for ``function(request)``, which returns a frame, a tuple of frames, or nothing."""
+
+        def register(function: Callable) -> Callable:
+            self._services[name] = function
+            return function
+
+        return register
+
+    def state(self, group: str, keys: list, room: int = 1024) -> State:
+        """Follow these keys of a group's shared state. Their values share ``room`` bytes equally."""
+        keys = _listed(keys)
+        if group in self._states or not keys:
+            raise ValueError("name all keys in one state()")
+        longest = min(room // len(keys), self._longest)
+        self._states[group] = State(self, group, keys, longest)
+        self._session.hello["states"][group] = {"keys": keys, "longest": longest}
+        self._session.restart()
+        return self._states[group]
+
+    def join(self, group: str) -> None:
+        """Join a group."""
+        if group not in self.groups:
+            self.groups.append(group)
+        self._send({"type": "join", "group": group}, (), group)
+
+    def leave(self, group: str) -> None:
+        """Leave a group."""
+        if group in self.groups:
+            self.groups.remove(group)
+        self._send({"type": "leave", "group": group}, (), group)
+
+    def shout(self, group: str, *frames: object) -> bool:
+        """Send bytes, text, or other values as JSON to a group. Returns False if too much waits for a host."""
+        return self._send({"type": "shout", "group": group}, frames, None)
+
+    def whisper(self, peer: str, *frames: object) -> bool:
+        """Like ``shout``, to the peer with this name or uuid."""
+        return self._send({"type": "whisper", "peer": peer}, frames, None)
+
+    def request(self, peer: str, service: str, *frames: object, timeout: float = 10) -> Message:
+        """Call a service of a peer, and return its answer. Raises Error."""
+        return self._block(self._request(peer, service, frames, timeout))
+
+    def request_async(self, peer: str, service: str, *frames: object, timeout: float = 10) -> Awaitable:
+        """Like ``request``, for a task of asyncio."""
+        return self._await(self._request(peer, service, frames, timeout))
+
+    def run(self, seconds: float = sys.maxsize) -> None:
+        """Call the program's functions for this time, by default for ever."""
+        self._block(_steps(seconds * 1000))
+
+    def serve(self, seconds: float = sys.maxsize) -> Awaitable:
+        """Like ``run``, for a task of asyncio. The program's functions may then be ``async``."""
+        return self._await(_steps(seconds * 1000))
+
+    def sync(self, timeout: float = 15) -> bool:
+        """Wait until a host has all that was sent, and waiting messages and values are here. False at the timeout."""
+        session = self._session
+        session.post({"type": "sync"}, (), _MARK)
+        for _ in _steps(timeout * 1000):
+            self.run(0)
+            if not session.queue and (self._running or not session.waiting):
+                return True
+        return False
+
+    def sleep(self, seconds: float, timeout: float = 15) -> None:
+        """``sync``, and go into deep sleep. The device stays a peer, and its host keeps its messages."""
+        self.sync(timeout)
+        self.close(seconds)
+        getattr(machine, "deepsleep", time.sleep_ms)(max(1, int(seconds * 1000)))  # 0 would be for ever
+
+    def close(self, seconds: float = 0) -> None:
+        """Disconnect until the next call. The device leaves the cluster, unless it returns within ``seconds``."""
+        session = self._session
+        session.post({"type": "sleep", "seconds": seconds, "seen": self._delivered}, (), _MARK)
+        self._flush(True)
+        session.remove(_MARK)
+        session.restart()
+        if session.queue:
+            self._report(_UNSENT)
+
+    def _send(self, head: dict, frames: tuple, topic: object) -> bool:
+        session = self._session
+        size = 0
+        for item in session.queue:
+            size += sum(map(len, item[2])) + _OVERHEAD
+        if not topic and size > _QUEUE:
+            self._flush(self.host)
+            if session.queue:
+                self._report(_UNSENT)
+                return False
+        session.post(head, frames, topic)
+        self._flush(False)
+        return True
+
+    def _flush(self, must_wait: bool) -> None:
+        """Wait for the host's confirmation, because a blocking program may not call again for a long time."""
+        session = self._session
+        if must_wait or not self._asyncio:
+            for _ in _steps(_HANDSHAKE_MS):
+                self._advance()
+                if not session.queue or session.error:
+                    return
+                session.poll.poll(_STEP_MS)
+
+    def _request(self, peer: str, service: str, frames: tuple, timeout: float) -> Generator:
+        session = self._session
+        number = session.number + 1
+        head = {"type": "request", "id": number, "peer": peer, "service": service, "timeout": timeout}
+        session.post(head, frames, number)
+        session.answers[number] = None
+        try:
+            for _ in _steps(timeout * 1000):
+                yield
+                if head := session.answers.get(number, {"error": "host lost"}):
+                    if "error" in head:
+                        raise Error(head["error"])
+                    return Message(head)
+            raise Error("no answer")
+        finally:
+            session.answers.pop(number, None)
+            session.remove(number)
+
+    def _block(self, steps: Generator) -> object:
+        try:
+            while True:
+                next(steps)
+                self._step(_STEP_MS)
+        except StopIteration as end:
+            return end.value
+
+    async def _await(self, steps: Generator) -> object:
+        import asyncio
+
+        self._asyncio = asyncio
+        try:
+            while True:
+                next(steps)
+                self._step(0)
+                await asyncio.sleep_ms(_STEP_MS)  # its streams know neither UDP nor several readers
+        except StopIteration as end:
+            return end.value
+        finally:
+            steps.close()
+
+    def _advance(self) -> None:
+        session = self._session
+        if not self._running:
+            session.seen = self._delivered
+        try:
+            next(session.steps)
+        except StopIteration:  # Ctrl-C has ended the generator
+            session.restart()
+        if session.host:
+            self._reported = None
+        elif session.error and self._reported != _UNSENT:
+            self._report(session.error)
+
+    def _report(self, why: str) -> None:
+        if why != self._reported:
+            self._reported = why
+            self.on_problem(why)
+
+    def _step(self, milliseconds: int) -> None:
+        """Deliver the next message, or wait for one. The functions of the last one must have ended, which bounds the
+        memory."""
+        session = self._session
+        self._advance()
+        head = session.delivery
+        if self._running or not head:
+            session.poll.poll(milliseconds)
+            return
+        session.delivery = None
+        if head["n"] != self._delivered:
+            self._delivered = head["n"]
+            _tidy_heap()
+            self._call(self._deliver, (head,))
+            self._advance()
+
+    def _deliver(self, head: dict) -> None:
+        kind, content = head["type"], head["content"]
+        if kind == "value":
+            for item in self._session.queue:
+                if item[1] == (head["group"], head["key"]):
+                    return  # the device's own write is newer
+            value = (content[0] if head["bytes"] else content[0].decode()) if content else None
+            self._states[head["group"]]._change(head["key"], value)
+        elif kind == "request":
+            self._call(self._services.get(head["service"]), (Message(head),), head["id"])
+        elif "why" in head:
+            self._call(self.on_problem, (head["why"],))
+        elif "peer" in head:
+            self._call(self._function, (Message(head),))
+
+    def _call(self, function: Callable | None, args: tuple, request: int = 0) -> None:
+        self._running += 1
+        call = self._answer(function, args, request)
+        if any(call):
+            self._asyncio.create_task(call)
+
+    def _answer(self, function: Callable | None, args: tuple, request: int) -> Generator:
+        """Run a function of the program, and answer the request, if there is one. Yields True to become a task."""
+        head = {"type": "answer", "id": request}
+        try:
+            result = function and function(*args)
+            if hasattr(result, "throw"):
+                if not self._asyncio:
+                    raise TypeError("async needs serve()")
+                yield True
+                result = yield from result
+            if not function:
+                head["error"] = ""
+            if request:
+                frames = () if result is None else result if isinstance(result, tuple) else (result,)
+                self._session.post(head, frames, None)
+        except Exception as error:
+            sys.print_exception(error)
+            if request:
+                self._session.post({"type": "answer", "id": request, "error": repr(error)[:_HEAD]}, (), None)
+        finally:
+            self._running -= 1

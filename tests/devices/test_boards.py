@@ -1,0 +1,159 @@
+"""The calls of micropython/zyre.py, with the real MicroPython in 32 KiB."""
+
+import pytest
+
+import zyre
+from tests.support.nodes import drain, expect, until
+from tests.support.patience import PATIENCE
+
+pytestmark = [pytest.mark.slow, pytest.mark.lan]
+
+BLOCKING, ASYNC = "bulb.run()", "import asyncio; asyncio.run(bulb.serve())"
+both_ways = pytest.mark.parametrize("run", [BLOCKING, ASYNC], ids=["blocking", "asyncio"])
+
+
+def ask(laptop, service, *frames):
+    return laptop.request(laptop.wait_for("bulb", timeout=PATIENCE), service, *frames, timeout=PATIENCE)
+
+
+@both_ways
+def test_messages_and_groups(host, laptop, board, run):
+    board(f"""
+        bulb.on_message(lambda message: bulb.whisper(message.peer, message.name, message.group, *message.content))
+        @bulb.service("move")
+        def move(request):
+            bulb.leave("HOME")
+            bulb.join("Küche")
+            for number in range(50):
+                bulb.shout("HOME", number)
+        {run}
+    """, headers={"watts": "9"})  # fmt: skip
+    assert expect(laptop, zyre.Enter, name="bulb").headers == {"watts": "9"}
+    frames = ("💡\n".encode(), b"", bytes(range(256)))
+    laptop.whisper("bulb", *frames)
+    assert expect(laptop, zyre.Whisper, name="bulb").content == (b"laptop", b"null", *frames)
+    ask(laptop, "move")
+    assert [expect(laptop, zyre.Shout).json() for _ in range(50)] == list(range(50))
+    until(lambda: laptop.wait_for("bulb").groups == {"Küche"})
+    laptop.shout("HOME", "left")
+    laptop.shout("Küche", "joined")
+    assert expect(laptop, zyre.Whisper).content[1:] == ("Küche".encode(), b"joined")
+
+
+@pytest.mark.parametrize(
+    ("define", "call", "run"), [("def", "bulb.request", BLOCKING), ("async def", "await bulb.request_async", ASYNC)]
+)
+def test_requests_in_both_directions(host, laptop, board, define, call, run):
+    laptop.service("echo")(lambda request: request.content)
+    laptop.service("film")(lambda request: bytes(100_000))
+    board(f"""
+        @bulb.service("relay")
+        {define} relay(request):
+            return ({call}(*request.text.split(), [1, "ü"])).json()
+        bulb.service("long")(lambda request: bytes(513))
+        {run}
+    """)
+    failures = {
+        "laptop film": "too long",
+        "laptop fly": "no such service",
+        "nobody echo": "no peer",
+        "x" * 5000: "5,000",
+    }
+    for text, reason in failures.items():
+        with pytest.raises(zyre.ServiceError, match=reason):
+            ask(laptop, "relay", text)
+    with pytest.raises(zyre.ServiceError, match="longest="):
+        ask(laptop, "long")
+    with pytest.raises(zyre.NoSuchService):
+        ask(laptop, "fly")
+    assert ask(laptop, "relay", "laptop echo").json() == [1, "ü"]
+
+
+@both_ways
+def test_chosen_keys_of_a_state(host, laptop, board, run):
+    home = laptop.state("HOME")
+    home.update({f"other {number}": "x" * 100 for number in range(2000)}, light={"hue": "💛"})
+    bulb = board(f"""
+        home = bulb.state("HOME", keys=["light", "raw"])
+        home.on_change(lambda key, value: print(key, value["hue"] if isinstance(value, dict) else value))
+        @bulb.service("write")
+        def write(request):
+            home["raw"] = request.content[0]
+            del home["light"]
+            return list(home)
+        {run}
+    """)
+    bulb.expect("light 💛")
+    home["light"] = "x" * 5000
+    bulb.expect("'light' is left out")
+    assert ask(laptop, "write", b"\xff").json() == ["raw"]
+    until(lambda: "light" not in home)
+    assert next((change.name, change.value) for change in home.changes() if change.key == "raw") == ("bulb", b"\xff")
+    del home["raw"]
+    bulb.expect("raw None")
+    assert bulb.lines[-3:] == ["raw b'\\xff'", "light None", "raw None"]
+
+
+def test_the_echo_of_a_write_never_undoes_a_later_one(host, laptop, board):
+    bulb = board("""
+        home = bulb.state("HOME", keys=["count"])
+        changes = []
+        home.on_change(lambda key, value: changes.append(value))
+        for number in range(60):
+            home["count"] = home.get("count", 0) + 1
+            if number % 3 == 0:
+                bulb.run(0)
+        print("done", bulb.sync(), changes)
+    """)
+    assert bulb.expect("done") == f"done True {list(range(1, 61))}"
+    until(lambda: laptop.state("HOME").get("count") == 60)
+
+
+def test_messages_wait_for_a_host_until_the_queue_is_full(new_host, laptop, board):
+    bulb = board("""
+        print("accepted", sum(bulb.shout("HOME", number) for number in range(200)))
+        bulb.run()
+    """)
+    bulb.expect("does 'zyre devices' run?")
+    bulb.expect("not sent")
+    accepted = int(bulb.expect("accepted").split()[1])
+    assert 4 < accepted < 30
+    new_host()
+    assert [expect(laptop, zyre.Shout).json() for _ in range(accepted)] == list(range(accepted))
+
+
+def test_a_sleeping_device_stays_a_peer_and_gets_its_messages_once(host, laptop, board):
+    program = """
+        class machine:
+            def deepsleep(milliseconds):
+                print("asleep", milliseconds)
+                sys.exit()
+        zyre.machine = machine
+        bulb.on_message(lambda message: print("got", message.text))
+        bulb.shout("HOME", "awake")
+        bulb.sleep(600)
+    """
+    for texts in ([], ["one", "two"], ["three"]):
+        for text in texts:
+            laptop.whisper("bulb", text)
+        laptop.whisper("hall", "all have arrived", mode="reliable").wait(PATIENCE)
+        bulb = board(program)
+        bulb.expect("asleep 600000")
+        assert [line[4:] for line in bulb.lines if line.startswith("got")] == texts
+        laptop.wait_for("bulb", timeout=PATIENCE)
+    assert not [event for event in drain(laptop) if isinstance(event, zyre.Exit)]
+    board("bulb.close()")
+    expect(laptop, zyre.Exit, name="bulb")
+
+
+def test_a_device_tries_its_hosts_in_turn(host, laptop, board):
+    bulb = board("bulb.sync(); print('at', bulb.host)", host=["127.0.0.1:1", f"127.0.0.1:{host.tcp_port}"])
+    bulb.expect(f"at 127.0.0.1:{host.tcp_port}")
+
+
+def test_a_device_takes_only_a_host_of_its_cluster_and_groups(running, node, new_host, board, caplog):
+    running(zyre.devices.serve(node("neighbour", cluster="next door")))
+    new_host("shed", groups=["GARDEN"])
+    bulb = board("bulb.sync(600); print('at', bulb.host)")
+    until(lambda: "cluster='next door'" in caplog.text and "see its --group" in caplog.text)
+    bulb.expect(f"at 127.0.0.1:{new_host().tcp_port}")

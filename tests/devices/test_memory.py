@@ -1,0 +1,55 @@
+"""Nothing that peers do exhausts the 32 KiB of a device."""
+
+import random
+from contextlib import suppress
+
+import pytest
+
+import zyre
+from tests.devices.test_boards import ask, both_ways
+from tests.support.patience import PATIENCE
+
+pytestmark = [pytest.mark.slow, pytest.mark.lan]
+
+KEYS = ["a", "b"]
+
+
+def awkward_value(chance):
+    size = chance.choice([15, 31, 120, 165, 500, 510, 640, 660, 15_000])
+    return chance.choice(
+        ["x" * size, bytes(size), [0] * size, [[]] * size, [0.5] * (size // 2), [{"": 1}] * (size // 3)]
+    )
+
+
+@both_ways
+@pytest.mark.parametrize("rounds", [60, pytest.param(1500, marks=pytest.mark.full)])
+def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, rounds):
+    chance, home = random.Random(rounds), laptop.state("HOME")
+    crowd = [laptop.guests.add(f"{number:0255}", groups=["HOME"]) for number in range(300)]
+    bulb = board(f"""
+        home = bulb.state("HOME", keys={KEYS})
+        home.on_change(lambda key, value: home.get(key))
+        bulb.service("echo")(lambda request: request.content[0][:512])
+        @bulb.on_message
+        def repeat(message):
+            try:
+                bulb.whisper(message.peer, message.content[0][:512])
+                message.json()
+            except ValueError:
+                pass
+        {run}
+    """)
+    ask(laptop, "echo", "here")
+    laptop.shout("HOME", bytes(5_000_000))
+    laptop.shout("HOME", *[b""] * 300)
+    laptop.shout("HOME", "[" * 600)
+    for number in range(rounds):
+        with suppress(zyre.UsageError):  # too large for any state
+            home[chance.choice(KEYS)] = awkward_value(chance)
+        value = awkward_value(chance)
+        chance.choice([laptop, chance.choice(crowd)]).shout("HOME", value if isinstance(value, bytes) else str(value))
+        if number % 5 == 0:
+            frame = chance.randbytes(512)
+            assert ask(laptop, "echo", frame).content == (frame,), bulb.lines[-10:]
+    bulb.expect("lost: from laptop", PATIENCE)
+    assert not [line for line in bulb.lines if "memory" in line.lower()]
