@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from tests.specification.manual import VECTORS
 from zyre.engine.direct.ciphers import AES_GCM, CHACHA20_POLY1305
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
@@ -12,7 +13,7 @@ from zyre.engine.direct.records import BURST, LONGEST, ForgedRecord, RecordReade
 from zyre.engine.direct.streams import NOW
 from zyre.wire.direct_stream import HEADER
 
-KEY = bytes.fromhex("81414b1e9ff7ab352d359616df2c620e3fbea9d23c2ed9e83f790611d4f92009")
+KEY = VECTORS["A's key"]
 both_ciphers = pytest.mark.parametrize("cipher", [AES_GCM, CHACHA20_POLY1305])
 
 
@@ -58,8 +59,8 @@ def read_all(wire, cipher=AES_GCM):
 
 def test_records_match_the_documented_values_also_after_the_key_was_replaced():
     records = records_of([b"hello"] * 65537)
-    assert records[1].hex() == "1500000042db70a6104e18156a6eeae7f0deda9354c4baf2d4"
-    assert records[65536].hex() == "15000000c01424b490db550f7b5ba6a3d9bfa01c3170633914"
+    assert records[1] == VECTORS['A\'s record 1, "hello"']
+    assert records[65536] == VECTORS['A\'s record 65536, "hello"']
     assert read_all(Wire(b"".join(records))) == (b"hello" * 65537, False)
 
 

@@ -1,0 +1,1 @@
+"""Checks the wire formats of the manual against the code."""
