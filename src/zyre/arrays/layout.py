@@ -1,13 +1,4 @@
-"""The layout of a frame with arrays; docs/arrays.md describes it for other languages.
-
-    4 bytes    MARK
-    4 bytes    position of the data in the frame, little-endian
-    header     the value as JSON, padded with spaces
-    data       the elements of each array, in C order
-
-In the header, an object with the key "$" stands for a value that JSON lacks:
-``{"$":"array","type":"|u1","shape":[480,640,3],"offset":0}``. Offsets count from the start of the data.
-"""
+"""The layout of a frame with arrays; docs/arrays.md describes it for other languages."""
 
 from __future__ import annotations
 

@@ -1,18 +1,6 @@
-"""The messages for requests and replies. They are ordinary whispers and shouts. Nodes without this feature get them as
-events with unknown content. Any program can implement the protocol.
+"""The messages for requests and replies. They are ordinary whispers and shouts.
 
-The first frame belongs to the protocol; the others are the content. The first frame starts with 13 bytes, with numbers
-in network byte order:
-
-    "ZYC" and 1        protocol and version
-    kind               1 ASK, 2 ANSWER, 3 FAULT, 4 CANCEL
-    id                 8 bytes: chosen by the caller, repeated in the reply
-
-Then follow, in the field types of 36/ZRE:
-
-    ASK                number-4 time limit in milliseconds (all ones: none), string service; optionally a dictionary
-                       of headers that continue the caller's trace, such as traceparent
-    FAULT              number-1 reason, string kind, longstr text
+Specified in docs/topics/formats.md.
 """
 
 from __future__ import annotations

@@ -8,12 +8,12 @@ The signature is stored in the metadata of the node's certificate, so that the f
         signing-key = "..."     Ed25519, in Z85: signs the node's announcements
         issued, expires = "..." seconds since 1970
         salt = "..."            prevents guessing the metadata from its digest
-        signature = "..."       Ed25519, by the authority, of the bytes below
-
-    signed: "zyre certificate 1" NUL, CURVE key (32), signing key (32), issued (8), expires (8), digest of metadata (32)
+        signature = "..."       Ed25519, by the authority, of ``Credential.signed``
 
 Only a hash of the metadata is signed, so beacons can contain a credential without revealing the node's name. This
 module does not sign or verify; zyre.engine.security.signing does.
+
+Specified in docs/topics/wire-security.md.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """The list of revoked keys of a certificate authority. Keys are only added, never removed. If a node knows several
 versions of the list, the highest one is valid.
 
-    signed: "zyre revocations 1" NUL, version (8), count (4), the CURVE keys (32 each), in order
-
 The file is ZPL: ``revocations`` with ``version``, ``signature``, and a ``key`` for each revoked key. This module does
 not sign or verify; zyre.engine.security.signing does.
+
+Specified in docs/topics/wire-security.md.
 """
 
 from __future__ import annotations

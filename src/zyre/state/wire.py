@@ -1,20 +1,7 @@
 """Messages of shared state. Each message has two frames: a head, which differs for each receiver, and a body, which is
 encoded only once for all receivers.
 
-    head   number-1 version, number-1 kind, number-8 time of the sender, number-8 "seen", string group,
-           number-4 audience, number-8 ticket unless it is 0. Earlier versions end after the group
-    body   CHECK    number-8 digest, number-1 flags
-           HAVE     number-8 life of the sender, number-1 flags, writers
-           CHANGES  number-8 digest, number-1 flags, number-4 count, for each writer: number-8 life, number-8 after,
-                    number-8 upto, string name; number-4 count, for each section: string name, number-4 count, for each
-                    item: number-4 writer, number-8 time, number-4 length of the value, number-2 length of the key, key,
-                    value
-                    With the flag PACKED, everything after the flags is compressed by zlib.
-           LISTING  number-1 flags, writers, number-4 count, number-8 digest of each item
-           CLOSED   no fields: the program of the sender has closed the state
-
-"writers" is a count in four bytes, then number-8 life and number-8 time of each. Numbers are in network byte order,
-times in microseconds of the cluster's clock. "seen" is the time up to which the sender had seen the receiver's writes.
+Specified in docs/topics/wire-services.md.
 """
 
 from __future__ import annotations

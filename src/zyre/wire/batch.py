@@ -1,17 +1,6 @@
-"""The message BATCH: several reliable messages in one frame, for peers that support the extension ``reliable`` or
-``bundle``.
+"""The message BATCH: several reliable messages in one frame. Large frames stay apart, so that they are never copied.
 
-    BATCH  header | flags | stream, 8 bytes | first, 8 | count, 4 | [table] | [lengths]     then the contents
-
-``first`` is the number of the first message in its stream; the others are numbered consecutively. If the batch has only
-whispers of one frame each, it has no table. Otherwise the flag MIXED is set, and the table gives the group and the
-number of frames of each message:
-
-    table    number of groups, 2 | groups, strings | for each message: group, 2 (0: a whisper) | frames, 2
-
-The contents are joined into one frame, and ``lengths`` (4 bytes for each frame) says where to split it. With the flag
-APART the contents follow as separate frames instead, so that large frames are never copied. PROMPT asks for an
-immediate acknowledgement.
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

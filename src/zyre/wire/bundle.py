@@ -1,13 +1,9 @@
 """The message BUNDLE: many messages in one frame, for peers that support the extensions ``bundle`` and ``tally``.
 
-    BUNDLE  header | flags | frames, 2 bytes | messages, 4 | [group, string] | sizes    then all contents, as one frame
-
-A bundle has consecutive messages with the same number of ``frames``: whispers or, with the flag SHOUTED, shouts to one
-group. ``sizes`` has 4 bytes for each frame or, with the flag EQUAL, a single size for all frames. Messages without
-frames or with very many frames are sent individually.
-
 A bundle is checked when it arrives, but split only while its messages are read. So a malformed bundle needs no more
 memory than its own size.
+
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

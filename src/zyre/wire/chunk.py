@@ -1,20 +1,6 @@
 """The messages CHUNK, CHUNKED and WHOLE: large messages, for peers that support the extension ``chunk``.
 
-    CHUNK    header | transfer, 8 bytes | offset, 8 | [length, 4 | head | plan]     then bytes of the message
-    CHUNKED  header | flags | transfer, 8 | bytes received, 8
-             acknowledges a transfer. GAP: bytes before the last chunk are missing. REFUSED: the message is larger than
-             the receiver accepts. WAIT: the receiver's program reads too slowly; begin no further best-effort message
-             until a CHUNKED without this flag comes.
-    WHOLE    header | transfer, 8 | previous transfer, 8 | head                     then the frames of the message
-
-The frames of the large message are joined and sent as one sequence of bytes. The chunk with offset 0 describes the
-message: ``head`` is its message id (1 byte) and its fields, and ``plan`` has the length of each frame (8 bytes each). A
-sender uses a transfer number only once while its process runs, and completes a transfer to a peer before it begins the
-next one.
-
-WHOLE is a transfer in one piece, for peers that have announced a size for it (READING in zyre.wire.direct). Several may
-be on their way. Each names the unconfirmed transfer before it, or 0, and is ignored unless that one has arrived. So the
-acknowledgement of a complete transfer also confirms all earlier ones.
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

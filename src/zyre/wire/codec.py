@@ -10,20 +10,8 @@ A message is a ``typing.NamedTuple``, and a ``Codec`` knows all messages of a pr
     codec: Codec[Put | Delete] = Codec(Put, Delete)  # the type tells type checkers the result of ``decode``
     codec.decode(codec.encode(Put("a", b"1")))
 
-A message begins with its kind in one byte: the position of its class in the codec, from 1. Then follow its fields, with
-numbers in network byte order:
-
-    bool                            1 byte
-    int                             8, with a sign
-    float                           8
-    str                             length, 4 | UTF-8
-    bytes                           length, 4 | content
-    PeerId                          16
-    list[T], tuple[T, ...]          count, 4 | elements
-    tuple[A, B]                     A | B
-    dict[K, V]                      count, 4 | for each item: key | value
-    T | None                        0, 1 byte; or 1, 1 byte | value
-    another NamedTuple              its fields
+A message begins with its kind in one byte: the position of its class in the codec, from 1. Then follow its fields;
+docs/topics/wire-services.md has the bytes of each type.
 
 A later version of a protocol can add fields at the end of a message, and classes at the end of a codec. Earlier
 versions ignore the additional fields. If the new fields have defaults, messages of earlier versions can be decoded,

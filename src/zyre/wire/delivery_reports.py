@@ -1,14 +1,6 @@
 """The messages TALLY and TALLIED: reports about how many messages have arrived, for peers with the extension ``tally``.
 
-36/ZRE gives senders no delivery reports. This extension does, with two small messages per second while there is
-something to report.
-
-    TALLY    header | link, 4 bytes | sent, 8                 "on this connection I have sent you so many messages"
-    TALLIED  header | link, 4 | sent, 8 | base, 8 | got, 8    "of the messages from number base on I received so many"
-
-Only WHISPER and SHOUT are counted. A connection keeps the order of messages. So a message that was sent before a TALLY,
-but has not arrived before it, is lost. A node that is about to stop sends a last TALLIED about all messages that it has
-received. In this message, ``sent`` has the special value FINAL.
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,20 +1,6 @@
 """The message LINK, with which two nodes of this package agree on a direct connection (extension ``direct``).
 
-    LINK  header with sequence number 0 | step, 1 byte | attempt, 4 | ...
-
-    OFFER     offer, any bytes      "connect to me": where, and with which secrets (see zyre.wire.direct_offers)
-    FAILED                          "I have no such connection": could not connect, or have closed it
-    SWITCHED                        the sender's next message comes by the direct connection
-    READING   [bytes, 8]            the sender reads the direct connection from now on, and accepts a WHOLE of this size
-                                    on it (see zyre.wire.chunk). Earlier versions omit and ignore the size
-    BROKEN                          "the connection broke: how many of my messages did you get by it?"
-    RECEIVED  messages, 8           the answer to BROKEN
-    ACCEPT    acceptance, any bytes in secured clusters, the answer to OFFER, with the secret of the other node
-    WRITTEN   records, 8            on an encrypted connection, the number of records that the sender has written
-
-LINK messages go over ZeroMQ and have no sequence numbers, so they never change the numbering of other messages. An
-``attempt`` is a number that the offering node has not used before. One of the two nodes uses only even numbers, the
-other one only odd numbers.
+Specified in docs/topics/links.md.
 """
 
 from __future__ import annotations

@@ -1,20 +1,9 @@
-"""The bytes with which two nodes open a direct connection. A offers and listens, B connects. Numbers are big endian.
-
-Version 1, in open clusters:
-
-    offer       over ZeroMQ   1 | port, 2 | B's secret, 16 | A's secret, 16 | name of a Unix domain socket
-    greeting    from B        GREETING | B's secret
-    answer      from A        A's secret
-
-Version 2, in secured clusters:
-
-    offer       over ZeroMQ   2 | port, 2 | cipher, 1 | id, 16 | A's secret, 32 | name of a Unix domain socket
-    acceptance  over ZeroMQ   cipher, 1 | B's secret, 32
-    greeting    from B        SECURED_GREETING | id | B's proof
-    answer      from A        A's proof
+"""The bytes with which two nodes open a direct connection: version 1 in open clusters, version 2 in secured ones.
 
 The secrets of version 2 never travel on the direct connection; ``zyre.security.direct_keys`` derives the keys and the
 proofs from them. Each node refuses the version of the other kind of cluster.
+
+Specified in docs/topics/links.md.
 """
 
 from __future__ import annotations

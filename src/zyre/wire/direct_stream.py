@@ -1,25 +1,6 @@
 """The bytes on a direct connection: the frames of 36/ZRE messages, one message after the other.
 
-    size, 8 bytes | size of the first frame, 4 | number of frames, 4 | first frame | [sizes, 8 each] | other frames
-
-All numbers are little endian. ``size`` is the number of bytes after the first 16. ``sizes`` has the size of each of the
-other frames. It is left out if there are only two frames, as in nearly all messages.
-
-The highest bit of the number of frames (ASK) asks for an acknowledgement. This is a message of 0 frames, with the
-number of messages received so far in the field ``size``.
-
-With the extension ``memory``, the second highest bit (MEMORY) turns the number of frames into a kind. A *notice* has
-only numbers of 8 bytes, and does not count as a message. The *loans* are the references on a connection, counted from
-1.
-
-    OFFER                                   the sender wants to use shared memory
-    READY                                   the sender accepts segments
-    SEGMENT   number | slot size | slots    describes the next descriptor that came with this or earlier bytes
-    FORGET    number                        the segment is not written or referred to again
-    RETURN    loans                         their slots may be written again, unless the bit INHERITED is set
-    SHARED_MESSAGE   first frame | for each other frame: segment, 8 | slot, 4 | size, 8 | [its bytes, if segment is 0]
-
-Before the first message, both ends prove their identity; see direct_offers.py.
+Specified in docs/topics/links.md and shared-memory.md.
 """
 
 from __future__ import annotations

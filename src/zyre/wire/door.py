@@ -1,9 +1,7 @@
-"""The first bytes of a connection to a door, the port for circuits. Numbers are big endian.
+"""The first bytes of a connection to a door, the port for circuits. A trial may reach a stranger, so it has a hash in
+place of the token.
 
-    call    "ZYC1" | purpose, 1 | channel, 2 | token, 16
-
-After a call to go forth or back, the connection carries the bytes of its channel. On a standby connection, the door's
-node sends the next call. A trial may reach a stranger, so it has a hash in place of the token, and gets another one.
+Specified in docs/topics/relays.md.
 """
 
 from __future__ import annotations

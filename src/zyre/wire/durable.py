@@ -1,20 +1,10 @@
 """Messages that deliver durable messages from the sender's disk to the receiving program (extension ``durable``).
 
-    OFFER    header | flags | stream, 8 bytes | after, 8 | first, 8
-             "My stream has no more messages with numbers between after and first." With ASK: "Which do you have?"
-    LETTERS  header | the fields of BATCH: flags, stream, first, count, table, lengths     then the contents
-             messages with consecutive numbers, starting at first
-    HAVE     header | flags | stream, 8 | arrived, 8 | taken, 8 | messages, 4 | bytes, 8
-             "I have received all messages up to arrived. My program has processed all up to taken, and that is stored
-             on my disk, so delete those. You may send so many more messages and bytes."
-
-Stream and message numbers stay valid when either process restarts. The first message of a stream has number 1. The
-sender stores a message before it sends it, so that a number never stands for two messages. The last message may exceed
-the limit in bytes.
-
 The number of a stream comes from the sender's clock and store, and both can go back. So the sender offers a stream as
 NEW until its first answer. If the receiver knows a later stream, it answers with TOO_LOW, and the sender takes a higher
 number.
+
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

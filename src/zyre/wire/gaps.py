@@ -1,9 +1,8 @@
 """Totals of best-effort messages, by which a receiver notices losses between two connections (extension ``gaps``).
 
-    102 TOTAL     the fields of ``Total``     "so many messages were meant for you until now"
-    103 TOTAL_OK  the fields of ``TotalOk``   the acknowledgement
-
 In a large cluster, a total can also travel with the relayed shouts; see ``zyre.wire.relay``.
+
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,23 +1,6 @@
 """Messages about guests, such as browser pages. They have no node: another node, the gateway, represents them.
 
-They are service messages (zyre.wire.services). Frame 1 is MESSAGE_MARK. Frame 2 begins with a version number (1) and
-the kind of the message, followed by fields in the types of 36/ZRE:
-
-    1 GUESTS   edition number-8, flags number-1, total number-4     each further frame describes one guest
-    2 GONE     edition number-8, guest 16 bytes, flags number-1
-    3 NOTED    edition number-8, flags number-1
-    4 WHISPER  sender 16 bytes, receiver 16 bytes, number-8 or nothing; the further frames are the content
-    5 SHOUT    sender 16 bytes, group string, number-8 and edition number-8 or nothing; the further frames are the
-               content
-    6 SITE     peers number-4, name string
-
-    guest      uuid 16 bytes, claim number-8, name string, headers dictionary, groups strings
-
-``edition`` counts the changes of the gateway's guests. GUESTS with the flag CHANGE describes new or changed guests.
-Otherwise it is a part of the list of all guests: the flags FIRST and LAST mark the ends of the list, and ``total`` is
-the number of guests in it. NOTED confirms an edition; with the flag WANTS_ALL it requests the list. A ``sender`` of
-zeros stands for the node that sends the message. SITE reports that a bridge has lost the connection to the site
-``name``, which has ``peers`` peers. If ``peers`` is 0, the connection is back.
+Specified in docs/topics/wire-services.md.
 """
 
 from __future__ import annotations

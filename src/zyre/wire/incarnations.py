@@ -1,20 +1,6 @@
 """Distinguishes the processes of a node, and detects two that run at the same time (extension ``incarnation``).
 
-A node with a stored identity keeps its UUID when it is restarted. Each process is a new incarnation, with a higher
-number in a HELLO header:
-
-    X-ZYRE-INC: 17a3f09c11d4a2b1           16 hexadecimal digits
-    X-ZYRE-INC: 17a3f09c11d4a2b1 answer    in a HELLO that answers a HELLO, and needs no answer itself
-    X-ZYRE-INC: 17a3f09c11d4a2b1 dial tcp://host:49152
-                                           in a HELLO to an endpoint where the peer is not known yet. The answer repeats
-                                           the endpoint, so the sender knows which HELLO was answered, even if the peer
-                                           announces another address
-
-Two messages report processes that run at the same time:
-
-    45 TWIN       endpoint string                                    "another node with your UUID runs there"
-    46 COLLISION  incarnation number-8, endpoint string, name string "I met another process with our UUID there, and it
-                                                                     must stop"
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """Messages to ask peers whether they have heard from a silent peer (extension ``probe``).
 
-    ENQUIRE  header | UUID, 16 bytes                        "have you heard from this peer?"
-    SEEN     header | UUID, 16 | milliseconds ago, 4        "yes, this long ago"
-
-A node that has not heard from the silent peer does not answer.
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

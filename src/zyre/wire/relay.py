@@ -1,15 +1,6 @@
 """Shouts that the nodes of a large cluster pass on to each other (extension ``roster``).
 
-Each process numbers its relayed shouts from 1. A stream is the UUID and the incarnation of that process, 24 bytes.
-
-     96 RELAYED  the fields of ``Relayed``
-     97 HEADS    for some streams, the number up to which the sender has all shouts
-     98 FETCH    "send me the shouts of this stream, from this number on"
-     99 BEGIN    the answer to a FETCH without a number: "for you, the stream begins with this number"
-    100 AFTER    "I send you nothing until you have my shouts up to this number"
-    101 REACHED  the answer to AFTER
-
-Fields with a default belong to the extension ``gaps``. Nodes without it ignore them, and pass them on.
+Specified in docs/topics/wire-roster.md.
 """
 
 from __future__ import annotations

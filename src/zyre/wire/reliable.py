@@ -1,15 +1,6 @@
 """Messages that open and acknowledge streams of reliable messages (extension ``reliable``). BATCH has the contents.
 
-    OPEN  header | stream, 8 bytes | base, 8 | bytes, 8
-          "This is my stream to you. You have acknowledged the messages before number base, which had so many bytes.
-          Which one do you expect next?"
-    ACK   header | flags | stream, 8 | life, 8 | expected, 8 | allowed, 8 | bytes, 8
-          "I have received all messages before number expected. You may send messages up to number allowed - 1, until
-          the stream has carried so many bytes in total."
-
-A sender uses a stream number only once, and later streams have higher numbers, even after a restart. ``life`` is
-different for each process of the receiver, which forgets its streams when it stops. Before the first ACK, the sender
-may send FIRST_MESSAGES messages and FIRST_OCTETS bytes. The last message may exceed the limit in bytes.
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,12 +1,8 @@
 """Messages with which the nodes of a large cluster tell each other about all members (extension ``roster``).
 
-    92 STATUS   flags number-1, members number-4, digest number-8, root UUID, depth number-1, then entries
-    93 REST     token number-4, the sender's entry          "let us close our connections, they are idle"
-    94 RESTED   token number-4, the sender's entry          "yes"; without an entry "no"
-    95 OTHERS   like INTRODUCE                              peers without this extension, to which all must connect
+Entries have a separator, so a receiver splits a thousand with one call, and decodes only those that are new to it.
 
-An entry has the fields of ``Member``. Entries are separated by the byte 0A. Inside an entry, 1B 31 stands for 1B and
-1B 32 for 0A. So a receiver splits a thousand entries with one call, and decodes only those that are new to it.
+Specified in docs/topics/wire-roster.md.
 """
 
 from __future__ import annotations

@@ -1,11 +1,8 @@
 """First frames of the messages with which services of several nodes communicate, for example the cluster clock.
 
-These messages are ordinary whispers to peers with the extension ``services``. Programs never see them: a node drops
-messages for services that it does not run.
+At least one frame follows the mark, because messages of a single frame may be combined into batches.
 
-    frame 1        "ZYS", then 1 for the version of this format, then one byte for the service
-    frames 2...    belong to the service. There is at least one, because messages of a single frame may be combined
-                   into batches
+Specified in docs/topics/wire-services.md.
 """
 
 from __future__ import annotations

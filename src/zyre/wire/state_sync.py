@@ -3,14 +3,7 @@
 36/ZRE sends JOIN and LEAVE once, and headers only in HELLO. These messages announce changed headers, and check that a
 peer knows the current groups and headers.
 
-    40 CHANGE   version number-8, digest bytes-8, set dictionary, removed strings
-    41 CHECK    version number-8, digest bytes-8
-    42 CONFIRM  version number-8
-    43 ASK
-    44 TELL     version number-8, status number-1, groups strings, headers dictionary
-
-``version`` counts the sender's changes since its start. The digest in CHANGE is a hash of all headers, the digest in
-CHECK one of all groups and headers; see ``digest_of``.
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

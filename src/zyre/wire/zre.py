@@ -1,14 +1,12 @@
 """The messages of 36/ZRE between two nodes.
 
-    [identity, by ROUTER] [header | fields] [content frames, of WHISPER and SHOUT only]
-
-    header:  0 AA A1 signature   2 message id   3 version 02   4 sequence (16 bits, big endian)
-
 The version is always 2, also for nodes with a version-3 beacon: no implementation sends 3, and libzyre drops such
 messages. ELECT, LEADER and GOODBYE are libzyre's additions to 36/ZRE.
 
 Every message is encoded and decoded here. So for speed, the functions for the header, WHISPER and SHOUT create no
 objects.
+
+Specified in docs/topics/formats.md.
 """
 
 from __future__ import annotations

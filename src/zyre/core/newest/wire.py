@@ -1,13 +1,9 @@
 """Messages for readers that want only the newest whisper or shout of a sender (extension ``newest``).
 
-    112 WANT    the fields of ``Want``     reader: "of these groups, I want only the newest message"
-    113 NOTICE  the fields of ``Notice``   sender: a request for GOT, and whether a newer message follows
-    114 GOT     the fields of ``Got``      reader: the acknowledgement of a message, or the answer to NOTICE
-
-The message itself is a WHISPER with the fields of ``Stamp``, also if it was shouted. The group "" stands for whispers.
-
 WANT can only follow the sender's HELLO. Before that, the reader puts its wishes (``format_wishes``) into the header
 X-ZYRE-NEWEST of its own HELLO, and behind the fields of a JOIN. So the sender knows them as early as the membership.
+
+Specified in docs/topics/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The UDP beacon with which nodes find each other: 22 bytes (36/ZRE), or 54 with a CURVE public key (43/ZRE).
 
-    0  5A 52 45 "ZRE"     3 version 01 or 03     4 UUID (16)     20 TCP port (2)     22 public key (32, version 3)
-
-Port 0 means that the node is about to stop.
+Specified in docs/topics/formats.md.
 """
 
 from __future__ import annotations

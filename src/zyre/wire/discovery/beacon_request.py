@@ -1,9 +1,9 @@
 """The request for a beacon, by which a node behind a NAT learns the port and the key of a node outside.
 
-It is no new message, but the goodbye beacon (port 0) of a node that does not exist, so other implementations and
-earlier versions ignore it. It has the cluster's envelope and proof, and the size of its answer. In place of a UUID:
+It is the goodbye beacon (port 0) of a node that does not exist, so other implementations and earlier versions ignore
+it. It has the size of its answer.
 
-    0 "ZYB?"    4 the sender's own IPv4 address    8 the address to which it sends    12 first 4 bytes of its UUID
+Specified in docs/topics/formats.md.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """The bytes before each beacon of a named cluster, which keep several clusters on one network apart.
 
-    0  5A 59 43 01 "ZYC"    4 cluster tag (8)    12 a beacon of 36/ZRE or 43/ZRE, or a sealed one
+Other implementations ignore these datagrams, because they do not start with "ZRE".
 
-The cluster tag is the start of the SHA-256 of the cluster's name. Other implementations ignore these datagrams, because
-they do not start with "ZRE". HELLO contains the name itself in a header. The keys of the cluster's nodes in a gossip
-service start with the tag.
+Specified in docs/topics/formats.md.
 """
 
 from __future__ import annotations

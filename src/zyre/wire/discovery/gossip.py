@@ -1,19 +1,6 @@
 """The extended protocol between gossip services of this package, which synchronises their tables of key-value tuples.
 
-    0  AA A2 signature   2 message id   3 version 01   4 fields
-
-A client shows that it supports the protocol by its ZeroMQ identity, which starts with MARK. A hub that supports it,
-too, answers HELLO with WELCOME. Without a WELCOME, the client uses the protocol of CZMQ. So CZMQ never receives one of
-these messages:
-
-    WELCOME  hub's node id, root        the hub supports this protocol; root is the checksum of its table
-    PULSE    root                       client: heartbeat, with the checksum of its table
-    ECHO     root                       hub: answer to PULSE, with the checksum of its table
-    SUMMARY  checksums of all buckets   client, if the roots differ: the checksum of each part of its table
-    LISTING  buckets, their entries     hub: the keys and versions in the parts that differ
-    WANT     keys                       request for the tuples with these keys
-    TUPLES   entries with values        changed tuples, or tuples that the other service lacks
-    BEATS    owners                     heartbeats of publishers
+Specified in docs/topics/wire-gossip.md.
 """
 
 from __future__ import annotations

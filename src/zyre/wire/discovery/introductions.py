@@ -1,7 +1,6 @@
 """Messages to ask a peer for the addresses of other peers (extension ``introduce``).
 
-ASK        header
-INTRODUCE  header, count (2 bytes), then that many of: UUID (16 bytes), endpoint (string)
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,13 +1,10 @@
 """The UDP beacon of a cluster with a secret or a certificate authority: a beacon of 43/ZRE with a timestamp, the
 sender's addresses, and a proof that it belongs to the cluster.
 
-    0  5A 59 52 01 "ZYR"    4 UUID (16)    20 TCP port (2)    22 public key (32)
-    54 time (8, milliseconds since 1970)    62 count of addresses (1)    then each: length (1), address (4 or 16)
-    then the proof of all bytes before it. With a secret: a keyed hash (32). With an authority: the sender's credential
-    (176, see zyre.security.credential) and its signature (64)
-
 Other implementations ignore these datagrams, because they do not start with "ZRE". (zeromq-pyre crashes on a 43/ZRE
 beacon, which has 54 bytes.)
+
+Specified in docs/topics/wire-security.md.
 """
 
 from __future__ import annotations

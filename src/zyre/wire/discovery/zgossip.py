@@ -1,9 +1,9 @@
 """ZGOSSIP, the protocol of CZMQ's zgossip. It spreads tuples of a key and a value. Each message has one frame.
 
-    0  AA A0 signature   2 message id   3 version 01   4 the fields of PUBLISH: key, value, time to live
-
-There is no specification; this is what CZMQ 4.2 sends and reads. CZMQ does not use the time to live: it sends 0, and
+CZMQ has no RFC for it; this is what CZMQ 4.2 sends and reads. CZMQ does not use the time to live: it sends 0, and
 forwards a tuple with the value that it received last.
+
+Specified in docs/topics/wire-gossip.md.
 """
 
 from __future__ import annotations

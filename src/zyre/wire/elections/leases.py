@@ -1,12 +1,6 @@
 """Messages to vote on leases: locks and group leaderships with a time limit (extension ``leases``).
 
-    48 CLAIM    group string, name string, term number-8, attempt number-4, milliseconds number-4    "may I have it?"
-    49 VOTE     group string, name string, term number-8, attempt number-4, granted number-1, highest number-8
-    50 HELD     group string, name string, term number-8, attempt number-4, milliseconds number-4    "I have it"
-    51 RELEASE  group string, name string, term number-8                                             "I released it"
-
-An empty name stands for the leadership of the group. The term is a number that increases with each new holder. A VOTE
-repeats the term and attempt of the CLAIM that it answers, and adds the highest term that the voter knows.
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Messages about the terms of group leaders: numbers that increase with each new leader (extension ``terms``).
 
-52 TERM   group string, term number-8    "I lead the group in this term"; sent before the LEADER that names the sender
-53 SEEN   group string, term number-8    "this is the highest term that I know"; 0 asks for the leader's term
+Specified in docs/topics/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,10 +1,7 @@
 """Messages with which a node replaces connections after a change of keys, without losing messages (extension
 ``renewal``).
 
-83 PAUSE     header | token, 4 bytes       "I send nothing more on this connection; have you received everything?"
-84 PAUSED    header | token, 4 bytes       "I have received everything before the PAUSE with this token"
-85 PARK      header                        "my socket will close: send nothing until my next HELLO"
-86 PARKED    header                        "I have stopped sending, and you have received everything"
+Specified in docs/topics/wire-security.md.
 """
 
 from __future__ import annotations

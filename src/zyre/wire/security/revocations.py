@@ -1,8 +1,6 @@
 """Messages that distribute the list of revoked keys among the nodes of a cluster (extension ``bulletin``).
 
-80 NOTICE     header | version, 8 bytes          "I have this version of the list; which one do you have?"
-81 BULLETIN   header | the signed list           the list itself, see zyre.security.revocation
-82 NOTED      header | version, 8 bytes          "I have this version of the list"
+Specified in docs/topics/wire-security.md.
 """
 
 from __future__ import annotations
