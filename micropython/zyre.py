@@ -26,8 +26,10 @@ if False:  # for editors: MicroPython skips annotations, and lacks this module
 
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
 _PORT = const(5669)
-#: Bytes of a record besides its content, enough for a uuid and two long names.
-_HEAD = const(256)
+#: Free bytes of heap that messages of 512 bytes need, with their copies and the gaps between objects.
+_ROOMY = const(13_000)
+#: Characters of an exception that its caller gets.
+_LONGEST_ERROR = const(160)
 #: Bytes of heap that a waiting record takes besides its own.
 _OVERHEAD = const(256)
 #: Hosts that have failed, and are skipped until no other one answers.
@@ -157,7 +159,7 @@ class _Session:
         """Queue a record. It replaces one with the same topic, so only records without a topic can pile up."""
         _tidy_heap()
         content = list(map(_to_frame, frames))
-        if sum(map(len, content)) + _HEAD > self.hello["longest"]:
+        if sum(map(len, content)) > self.hello["longest"]:
             raise ValueError("too long; see longest=")
         head["n"] = self.number = self.number + 1
         record = _encode(head, content)
@@ -181,6 +183,8 @@ class _Session:
                 elif not avoided:
                     why = "no host answers; does 'zyre devices' run?"
             except Exception as error:  # also MemoryError, and any nonsense of a false host
+                if not isinstance(error, OSError):
+                    self.close()  # the host counts as failed, so the device pauses, and tells the reason
                 why = f"{host}: {error}"
             if self.host:
                 avoided, pause = [], 0
@@ -302,7 +306,7 @@ class _Session:
         _tidy_heap()
         head, sizes = None, [int.from_bytes(start + (yield from self.read(1)), "big")]
         for size in sizes:  # the head appends the sizes of the frames
-            if sum(sizes) > self.hello["longest"]:
+            if sum(sizes) > 2 * self.hello["longest"]:
                 raise Error("too large")
             if head:
                 _tidy_heap()
@@ -320,7 +324,6 @@ class _Session:
                 if delivery and topic == (delivery.get("group"), delivery.get("key")):
                     delivery["type"] = None  # a value from before this write
         elif "why" in head:
-            self.close()
             raise Error(head["why"])
         elif head.get("id") in self.answers:
             self.answers[head["id"]] = head
@@ -330,7 +333,7 @@ class State:
     """Chosen keys of a shared state; see ``Device.state``. Use it like a dict."""
 
     def __init__(self, device: "Device", group: str, keys: list, longest: int) -> None:
-        self._device, self.group, self._longest = device, group, longest
+        self._device, self.group, self.longest = device, group, longest
         self._values = dict.fromkeys(keys)  # JSON as text, which is smaller than its objects; bytes; or None
         self._function = None
 
@@ -362,7 +365,7 @@ class State:
 
     def _send(self, key: str, frames: tuple) -> None:
         value = frames[0] if frames else None
-        if key not in self._values or len(_to_frame(value)) > self._longest:
+        if key not in self._values or len(_to_frame(value)) > self.longest:
             raise ValueError("not in keys=, or too long for room=")
         if isinstance(value, str):
             json.loads(value)  # MicroPython writes any object, and NaN, without an error
@@ -381,8 +384,8 @@ class Device:
     """A member of a cluster. It finds a host by itself, and goes on at another one if that fails.
 
     ``key`` comes from ``zyre keys device``. ``host`` is ``"IP"``, ``"IP:PORT"`` or a list of them, for networks without
-    broadcasts. ``cluster`` and ``port`` are those of the nodes. ``longest`` limits each message, in bytes.
-    ``on_problem`` gets a sentence whenever something is lost or refused.
+    broadcasts. ``cluster`` and ``port`` are those of the nodes. ``longest`` limits each message, by default to 256, 512
+    or 1,024 bytes, as the free heap allows. ``on_problem`` gets a sentence whenever something is lost or refused.
     """
 
     def __init__(
@@ -394,13 +397,15 @@ class Device:
         headers: dict | None = None,
         cluster: str = "",
         port: int = 5670,
-        longest: int = 512,
+        longest: int = 0,
         on_problem: Callable = print,
     ) -> None:
         pin, _, ticket = (key or "").strip().partition(".")
         if key and (len(pin) != 32 or not ticket):
             raise ValueError("key= is not a device's key")
-        self.name, self.groups, self._longest, self.on_problem = name, _listed(groups), longest, on_problem
+        gc.collect()
+        longest = longest or 256 << min(gc.mem_free() // _ROOMY, 2)
+        self.name, self.groups, self.longest, self.on_problem = name, _listed(groups), longest, on_problem
         hello = {
             "type": "hello",
             "name": name,
@@ -409,7 +414,7 @@ class Device:
             "groups": self.groups,
             "headers": headers,
             "states": {},
-            "longest": longest + _HEAD,
+            "longest": longest,
             "cluster": cluster,
             "port": port,
             "ticket": ticket,
@@ -439,12 +444,12 @@ class Device:
 
         return register
 
-    def state(self, group: str, keys: list, room: int = 1024) -> State:
-        """Follow these keys of a group's shared state. Their values share ``room`` bytes equally."""
+    def state(self, group: str, keys: list, room: int = 0) -> State:
+        """Follow these keys of a group's shared state. Their values share ``room`` bytes, or twice ``longest``."""
         keys = _listed(keys)
         if group in self._states or not keys:
             raise ValueError("name all keys in one state()")
-        longest = min(room // len(keys), self._longest)
+        longest = min((room or 2 * self.longest) // len(keys), self.longest)
         self._states[group] = State(self, group, keys, longest)
         self._session.hello["states"][group] = {"keys": keys, "longest": longest}
         self._session.restart()
@@ -626,7 +631,6 @@ class Device:
             self._call(self._function, (Message(head),))
 
     def _call(self, function: Callable | None, args: tuple, request: int = 0) -> None:
-        self._running += 1
         call = self._answer(function, args, request)
         if any(call):
             self._asyncio.create_task(call)
@@ -634,6 +638,7 @@ class Device:
     def _answer(self, function: Callable | None, args: tuple, request: int) -> Generator:
         """Run a function of the program, and answer the request, if there is one. Yields True to become a task."""
         head = {"type": "answer", "id": request}
+        self._running += 1
         try:
             result = function and function(*args)
             if hasattr(result, "throw"):
@@ -649,6 +654,6 @@ class Device:
         except Exception as error:
             sys.print_exception(error)
             if request:
-                self._session.post({"type": "answer", "id": request, "error": repr(error)[:_HEAD]}, (), None)
+                self._session.post({"type": "answer", "id": request, "error": repr(error)[:_LONGEST_ERROR]}, (), None)
         finally:
             self._running -= 1

@@ -58,7 +58,8 @@ def board(running, library, port):
 
     def start(program, heap="32K", **arguments):
         arguments = {"name": "bulb", "groups": ["HOME"], "port": port} | arguments
-        beginning = f"import sys, zyre\nbulb = zyre.Device(**{arguments!r})\n"
+        modules = "asyncio, sys, zyre" if "asyncio" in program else "sys, zyre"
+        beginning = f"import {modules}\nbulb = zyre.Device(**{arguments!r})\n"
         return running(start_board(library, beginning + textwrap.dedent(program), heap))
 
     return start

@@ -8,7 +8,7 @@ from tests.support.patience import PATIENCE
 
 pytestmark = [pytest.mark.slow, pytest.mark.lan]
 
-BLOCKING, ASYNC = "bulb.run()", "import asyncio; asyncio.run(bulb.serve())"
+BLOCKING, ASYNC = "bulb.run()", "asyncio.run(bulb.serve())"
 both_ways = pytest.mark.parametrize("run", [BLOCKING, ASYNC], ids=["blocking", "asyncio"])
 
 
@@ -29,7 +29,7 @@ def test_messages_and_groups(host, laptop, board, run):
         {run}
     """, headers={"watts": "9"})  # fmt: skip
     assert expect(laptop, zyre.Enter, name="bulb").headers == {"watts": "9"}
-    frames = ("💡\n".encode(), b"", bytes(range(256)))
+    frames = ("💡\n".encode(), b"", bytes(range(56, 256)))
     laptop.whisper("bulb", *frames)
     assert expect(laptop, zyre.Whisper, name="bulb").content == (b"laptop", b"null", *frames)
     ask(laptop, "move")
@@ -50,7 +50,7 @@ def test_requests_in_both_directions(host, laptop, board, define, call, run):
         @bulb.service("relay")
         {define} relay(request):
             return ({call}(*request.text.split(), [1, "ü"])).json()
-        bulb.service("long")(lambda request: bytes(513))
+        bulb.service("long")(lambda request: bytes(bulb.longest + 1))
         {run}
     """)
     failures = {

@@ -15,7 +15,7 @@ KEYS = ["a", "b"]
 
 
 def awkward_value(chance):
-    size = chance.choice([15, 31, 120, 165, 500, 510, 640, 660, 15_000])
+    size = chance.choice([15, 31, 62, 120, 165, 250, 254, 510, 660, 15_000])
     return chance.choice(
         ["x" * size, bytes(size), [0] * size, [[]] * size, [0.5] * (size // 2), [{"": 1}] * (size // 3)]
     )
@@ -29,27 +29,29 @@ def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, r
     bulb = board(f"""
         home = bulb.state("HOME", keys={KEYS})
         home.on_change(lambda key, value: home.get(key))
-        bulb.service("echo")(lambda request: request.content[0][:512])
+        bulb.service("echo")(lambda request: request.text)
+        bulb.service("longest")(lambda request: bulb.longest)
         @bulb.on_message
         def repeat(message):
             try:
-                bulb.whisper(message.peer, message.content[0][:512])
+                bulb.whisper(message.peer, *message.content)
                 message.json()
             except ValueError:
                 pass
         {run}
     """)
-    ask(laptop, "echo", "here")
+    longest = ask(laptop, "longest").json()
+    assert longest == (256 if "asyncio" in run else 512)
     laptop.shout("HOME", bytes(5_000_000))
     laptop.shout("HOME", *[b""] * 300)
-    laptop.shout("HOME", "[" * 600)
+    laptop.shout("HOME", "[" * longest)
     for number in range(rounds):
         with suppress(zyre.UsageError):  # too large for any state
             home[chance.choice(KEYS)] = awkward_value(chance)
         value = awkward_value(chance)
         chance.choice([laptop, chance.choice(crowd)]).shout("HOME", value if isinstance(value, bytes) else str(value))
         if number % 5 == 0:
-            frame = chance.randbytes(512)
+            frame = chance.randbytes(longest // 2).hex().encode()
             assert ask(laptop, "echo", frame).content == (frame,), bulb.lines[-10:]
     bulb.expect("lost: from laptop", PATIENCE)
     assert not [line for line in bulb.lines if "memory" in line.lower()]

@@ -18,6 +18,8 @@ __all__ = ["Delivery", "Mailbox", "first_number"]
 #: Deliveries of each kind that wait for a slow or sleeping device, which needs about 10 ms for each. The oldest are
 #: dropped. Each kind has a limit of its own, so a busy group displaces no whisper.
 _MOST_WAITING: Final = 1000
+#: Connections on which a delivery is repeated. Then it is dropped, because it may be the cause of their end.
+_MOST_CUTS: Final = 5
 #: Numbers stay below this one, so that a 32-bit MicroPython needs no heap for them.
 _NUMBERS: Final = (1 << 30) - 1
 
@@ -47,6 +49,7 @@ class Mailbox:
         """The keys of the waiting deliveries, by their type."""
         self._sent: Delivery | None = None
         self._must_send = False
+        self._cuts = 0
         self._number = first_number()
         self._missed, self._reason = 0, ""
 
@@ -89,11 +92,12 @@ class Mailbox:
         because it may have been the cause."""
         self.longest, self._must_send = longest, True
         self.answers.clear()
+        self._cuts += 1
         if self._sent is not None and "key" in self._sent.head:
             self._sent = None
-        elif self._sent is not None and has_crashed:
+        elif self._sent is not None and (has_crashed or self._cuts > _MOST_CUTS):
             self._sent = None
-            self.miss("the device restarted before it confirmed one")
+            self.miss("the device failed before its confirmation")
         for slot in slots:
             self.put_slot(slot)
             self._waiting.move_to_end(slot, last=False)
@@ -107,7 +111,7 @@ class Mailbox:
         """Return the record that is due, or nothing. ``prepare`` reads values, and drops outdated deliveries."""
         while len(self) and (self._sent is None or self._must_send):
             if self._sent is None:
-                self._number = self._number % _NUMBERS + 1
+                self._number, self._cuts = self._number % _NUMBERS + 1, 0
             self._sent, self._must_send = prepare(self._sent or self._pop()), False
             try:
                 if self._sent is not None:

@@ -18,8 +18,10 @@ __all__ = ["encode_record", "fit_record", "read_record"]
 _LENGTH_BYTES: Final = 2
 #: Frames of one message. Each takes memory on the device, also if it is empty.
 _MOST_FRAMES: Final = 8
-#: Fields with sentences for people, which are shortened if a record is too long.
-_SENTENCES: Final = ("why", "error")
+#: Fields for people, which are shortened if a head is too long.
+_SENTENCES: Final = ("why", "error", "name")
+#: Attempts to shorten them, each by an equal step.
+_CUTS: Final = 32
 
 
 def encode_record(head: Record, content: Sequence[bytes] = ()) -> bytes:
@@ -32,17 +34,17 @@ def encode_record(head: Record, content: Sequence[bytes] = ()) -> bytes:
 
 
 def fit_record(head: Record, content: Sequence[bytes], longest: int) -> bytes:
-    """Return a record for a device that takes ``longest`` bytes. Raises UsageError if it does not fit."""
+    """Return a record for ``longest`` bytes of head, and as many of content. Raises UsageError if it does not fit."""
     if len(content) > _MOST_FRAMES:
         raise UsageError(f"{len(content):,} frames are too many: a device takes {_MOST_FRAMES}")
     size = sum(map(len, content))
-    length = longest
-    while size <= longest and length:
+    if size > longest:
+        raise UsageError(f"{size:,} bytes are too long for the device, which has longest={longest}")
+    for length in range(longest, 0, -longest // _CUTS):
         record = encode_record(head | {name: head[name][:length] for name in _SENTENCES if name in head}, content)
-        if len(record) - _LENGTH_BYTES <= longest:
+        if len(record) - _LENGTH_BYTES - size <= longest:
             return record
-        length //= 2
-    raise UsageError(f"{size:,} bytes are too long for the device; see its longest=")
+    raise UsageError(f"a name is too long for the device, which has longest={longest}")
 
 
 async def read_record(reader: asyncio.StreamReader, longest: int) -> tuple[Record, tuple[bytes, ...]]:
