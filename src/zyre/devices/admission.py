@@ -8,9 +8,11 @@ from typing import NamedTuple
 from zyre.config import DISCOVERY_PORT
 from zyre.devices.hello import Hello, texts_field
 from zyre.devices.keys import Keyring
+from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.security.access_rules import is_allowed_address
 from zyre.support.event_json import Record
 
 __all__ = ["Admission", "Rights"]
@@ -33,7 +35,7 @@ class Admission:
     """The rules of one host. ``keyring`` is None in an open cluster, and ``groups`` if the host serves all groups."""
 
     def __init__(self, node: BaseNode, keyring: Keyring | None, groups: frozenset[str] | None) -> None:
-        self.keyring = keyring
+        self.keyring, self._protection = keyring, node._protection
         self._machine, self._groups = node._host.machine, groups
 
     def serves(self, group: str) -> bool:
@@ -41,9 +43,16 @@ class Admission:
         return self._groups is None or group in self._groups
 
     def admits(self, address: str) -> bool:
-        """Whether an IP address is within the ``interface`` and the ``scope`` of the node."""
+        """Whether an IP address is within the ``interface`` and the ``scope`` of the node, and passes its rules."""
+        if self.denies(address):
+            return False
         locality = self._machine.locality
         return locality is not None and locality.covers(address) and locality.admits(address)
+
+    def denies(self, address: str) -> bool:
+        """Whether the node's ``allow`` or ``deny`` excludes an IP address. The program may change them at any time."""
+        protection = self._protection
+        return isinstance(protection, CertificateProtection) and not is_allowed_address(protection.access, address)
 
     def check_wishes(self, head: Record) -> None:
         """Check that a question or a hello is meant for this host. Raises UsageError, DecodeError."""

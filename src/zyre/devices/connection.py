@@ -30,8 +30,8 @@ _STILL_HERE: Final = 1.0
 class Connection:
     """Moves the records between a socket and a session. It must be made in the task that serves the socket."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.reader, self._writer = reader, writer
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, address: str) -> None:
+        self.reader, self._writer, self.address = reader, writer, address
         self._task = asyncio.current_task()
         self._reminder: asyncio.TimerHandle | None = None
 

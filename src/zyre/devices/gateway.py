@@ -11,7 +11,7 @@ from typing import Final
 
 from zyre.devices.admission import Admission, Rights
 from zyre.devices.connection import Connection
-from zyre.devices.handover import handover_frames
+from zyre.devices.handover import handover_frames, is_forged
 from zyre.devices.hello import Hello, Slot
 from zyre.devices.problems import Problems
 from zyre.devices.session import Session
@@ -86,12 +86,16 @@ class Gateway:
         self._in_transit.release()
         if (session := self._sessions.get(uuid)) is None:
             return
+        if isinstance(event, Whisper | Shout) and is_forged(event, self._admission.keyring):
+            self._problems.report(session.hello.name, f"{event.name} is no host, and may not pass on messages")
+            return
         session.on_event(event)
         if isinstance(event, Collision) and not session.guest.is_here:
             self._end(session, "another host serves a device with this name or key")
             with suppress(NodeStopped):
                 for delivery in session.mailbox.messages(with_unconfirmed=session.is_asleep):
-                    self._node._host.sending.whisper_nowait(uuid, handover_frames(delivery))
+                    frames = handover_frames(delivery, self._node.uuid, self._admission.keyring)
+                    self._node._host.sending.whisper_nowait(uuid, frames)
 
     def _on_change(self, slot: Slot) -> None:
         for session in self._sessions.values():
@@ -109,7 +113,8 @@ class Gateway:
             except ZyreError as error:
                 self._problems.report(session.hello.name, str(error))
                 self._end(session, str(error))
-            if now >= session.ends_at:
+            connection = self._connections.get(session.guest.uuid)
+            if now >= session.ends_at or (connection is not None and self._admission.denies(connection.address)):
                 self._end(session)
 
     def _end(self, session: Session, why: str = "") -> None:

@@ -48,7 +48,7 @@ class Listener:
                 self._start(accepted, address)
             else:
                 accepted.close()
-                self._problems.report(f"at {address}", "outside the interface or the scope of this node")
+                self._problems.report(f"at {address}", "outside the interface, scope or address rules of this node")
             await asyncio.sleep(0)
 
     def _start(self, accepted: socket.socket, address: str) -> None:
@@ -65,7 +65,7 @@ class Listener:
         connection, device, why = None, f"at {address}", ""
         try:
             async with asyncio.timeout(_HELLO_TIME):
-                connection = await self._open(accepted)
+                connection = await self._open(accepted, address)
                 head, _ = await read_record(connection.reader, LONGEST_HELLO)
             self._strangers.pop(accepted, None)
             hello = read_hello(head)
@@ -84,10 +84,10 @@ class Listener:
             if connection is not None:
                 connection.end(why)
 
-    async def _open(self, accepted: socket.socket) -> Connection:
+    async def _open(self, accepted: socket.socket, address: str) -> Connection:
         loop, reader, keyring = asyncio.get_running_loop(), asyncio.StreamReader(), self._admission.keyring
         tune(accepted, TCP_NODELAY=1)
         transport, protocol = await loop.connect_accepted_socket(
             lambda: asyncio.StreamReaderProtocol(reader), accepted, ssl=None if keyring is None else keyring.tls
         )
-        return Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop))
+        return Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), address)

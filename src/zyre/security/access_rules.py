@@ -17,7 +17,7 @@ from zyre.refusals import RefusalCode
 from zyre.security.certificate import Certificate
 from zyre.security.keys import decode_key
 
-__all__ = ["ANYONE", "GROUPS", "Access", "groups_of", "judge", "judge_key"]
+__all__ = ["ANYONE", "GROUPS", "Access", "groups_of", "is_allowed_address", "judge", "judge_key"]
 
 #: Value of ``Access.certificates`` that accepts any key. Connections are then encrypted, but open to every client.
 ANYONE: Final = "*"
@@ -86,7 +86,7 @@ def judge(access: Access, known: Mapping[str, Certificate], address: str, key: s
     could reveal a secret. Here it is safe: the key is public, and the client has already proven that it owns the secret
     key.
     """
-    return "denied address" if not _is_allowed_address(access, address) else judge_key(access, known, key)
+    return "denied address" if not is_allowed_address(access, address) else judge_key(access, known, key)
 
 
 def judge_key(access: Access, known: Mapping[str, Certificate], key: str) -> RefusalCode | None:
@@ -111,7 +111,8 @@ def _listed(certificate: Certificate, name: str) -> tuple[str, ...] | None:
     return None if text is None else tuple(item.strip() for item in text.split(",") if item.strip())
 
 
-def _is_allowed_address(access: Access, address: str) -> bool:
+def is_allowed_address(access: Access, address: str) -> bool:
+    """Whether an address passes ``allow`` and ``deny``."""
     if not (access.allowed or access.denied):
         return True
     try:

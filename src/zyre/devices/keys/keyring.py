@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hmac
 import logging
 import secrets
 import ssl
@@ -18,6 +19,7 @@ from zyre.devices.keys.roots import DEVICE_SECRET_VARIABLE, Roots
 from zyre.devices.keys.ticket import SERIAL_SIZE, Grant, KeyRefused, Ticket, read_ticket, write_ticket
 from zyre.engine.security.member_certificates import MemberProtection
 from zyre.errors import InvalidConfig, StoreError
+from zyre.identity import PeerId
 from zyre.security.access_rules import groups_of
 from zyre.services.running import start
 from zyre.support.disk.textfiles import user_path
@@ -126,6 +128,10 @@ class Keyring:
         arrived. Raises InvalidName, and StoreError if this computer could only send the revocation."""
         self._ledger.add([new_revocation(check_name(name))])
         self._sync()
+
+    def host_proofs(self, host: PeerId) -> list[str]:
+        """Return the texts by which a node shows other hosts that it is one of them, one for each secret."""
+        return [hmac.digest(root.host_key, host.octets, "sha256").hex() for root in self._roots.present]
 
     def knows(self, name: str) -> bool:
         """Whether this node has heard of a key for the name."""

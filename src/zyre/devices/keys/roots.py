@@ -33,6 +33,7 @@ class Root:
         self.certificate = HostCertificate(hmac.digest(root, b"tls", "sha256"))
         self.pin = self.certificate.pin
         self.ticket_key = hmac.digest(root, b"ticket", "sha256")
+        self.host_key = hmac.digest(root, b"host", "sha256")
         self.marks_key = hmac.digest(root, b"marks", "sha256")
 
     @cached_property
