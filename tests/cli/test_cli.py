@@ -205,7 +205,7 @@ import os, signal, sys
 class Interrupter:
     def find_spec(name, path, target=None):
         if name == "click":
-            os.kill(os.getpid(), signal.SIGINT)
+            signal.raise_signal(signal.SIGINT)
 
 sys.meta_path.insert(0, Interrupter)
 from zyre_command import main
@@ -235,7 +235,7 @@ import zyre.cli
 
 class Thing:
     def __del__(self):
-        os.kill(os.getpid(), int(sys.argv[1]))
+        signal.raise_signal(int(sys.argv[1]))
         time.sleep(0.01)  # the handler runs here
 
 def command(**options):
@@ -253,7 +253,7 @@ number = int(sys.argv.pop(1))
 
 def interrupt(field, owner, name):
     if signal.getsignal(number) is not signal.SIG_DFL:
-        os.kill(os.getpid(), number)
+        signal.raise_signal(number)
 
 dataclasses.Field.__set_name__ = interrupt
 from zyre_command import main
@@ -261,7 +261,6 @@ main()
 """
 
 
-@pytest.mark.not_on_windows("sends no signals to a single process")
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 @pytest.mark.parametrize(
     ("program", "argument"), [(DESTRUCTOR, str(PATIENCE)), (IN_A_CLASS, "ports")], ids=["destructor", "new class"]

@@ -47,6 +47,7 @@ def test_only_files_of_a_crashed_run_are_removed(tmp_path):
     assert names(tmp_path) == others | {f"{BEN}.json"}
 
 
+@pytest.mark.not_under_wine("makes no symbolic links")
 def test_symbolic_links_are_replaced_not_followed(tmp_path):
     precious = tmp_path / "precious"
     precious.write_text("keep me")

@@ -26,16 +26,23 @@ def test_a_certificate_is_made_and_shown(tmp_path):
     made = zyre.load_certificate(path)
     assert said.splitlines()[0] == made.public_key
     assert (made.metadata["name"], made.metadata["role"]) == ("alice", "printer")
-    secret = tmp_path / "alice.cert_secret"
-    assert stat.S_IMODE(secret.stat().st_mode) == 0o600
     code, said = run("show", path)
     assert made.public_key in said
     assert "with its secret key" in said
     assert made.pair.secret not in said
     assert "chmod" not in said
+
+
+@pytest.mark.not_on_windows("has no permission bits")
+def test_secrets_are_private_and_an_open_one_is_reported(tmp_path):
+    path, secret = tmp_path / "alice.cert", tmp_path / "alice.cert_secret"
+    run("init", path)
+    run("secret", tmp_path / "secret")
+    made = zyre.load_certificate(path)
+    assert {stat.S_IMODE(one.stat().st_mode) for one in (secret, tmp_path / "secret")} == {0o600}
     secret.chmod(0o644)
     assert "chmod 600" in run("show", path)[1]
-    code, said = run("show", "--json", path, secret)
+    _, said = run("show", "--json", path, secret)
     records = [json.loads(line) for line in said.splitlines()]
     assert [record["open_to_others"] for record in records] == [True, True]
     assert made.pair.secret not in said
@@ -74,7 +81,6 @@ def test_a_secret_is_made_and_works(tmp_path, monkeypatch):
     assert len(first.strip()) >= 32
     path = tmp_path / "secret"
     assert run("secret", path)[0] == 0
-    assert stat.S_IMODE(path.stat().st_mode) == 0o600
     monkeypatch.setenv("ZYRE_SECRET_FILE", str(path))
     assert zyre.Node(interface="lo").public_key
 
@@ -199,7 +205,7 @@ def test_a_certificate_in_another_encoding_is_not_signed(tmp_path):
     lab, guest = ("--membership", tmp_path / "lab"), tmp_path / "guest.cert"
     assert run("authority", *lab)[0] == 0
     assert run("init", guest, "--meta", "groups=Café")[0] == 0
-    guest.write_bytes(guest.read_text().encode("latin-1"))
+    guest.write_bytes(guest.read_text("utf-8").encode("latin-1"))
     (tmp_path / "guest.cert_secret").unlink()
     code, said = run("sign", guest, *lab)
     assert (code, "save the file as UTF-8" in said) == (ExitCode.USAGE, True)
@@ -215,7 +221,9 @@ def test_an_invalid_name_creates_no_cluster(tmp_path):
 
 def test_a_home_directory_is_found_as_the_message_says(tmp_path, monkeypatch):
     """Shells replace ~ in ``--membership ~/lab``, but not in ``--membership=~/lab``."""
-    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.setenv("PROMPT", "$P$G")  # as in cmd.exe
     code, said = run("authority", "--membership=~/lab")
     assert (code, f"ZYRE_MEMBERSHIP={tmp_path / 'lab'}" in said) == (0, True)
 

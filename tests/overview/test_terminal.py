@@ -3,9 +3,9 @@
 import io
 import os
 import sys
-import termios
 from unittest.mock import Mock
 
+import pytest
 from rich.console import Console
 
 from tests.support.patience import PATIENCE
@@ -14,7 +14,10 @@ from zyre.overview.lines import Piece
 from zyre.overview.terminal import Terminal, _read_windows
 
 
+@pytest.mark.not_on_windows("has no pseudo-terminals")
 def test_keys_arrive_without_enter_until_the_terminal_is_restored_or_closed(monkeypatch):
+    import termios
+
     outer, inner = os.openpty()
     with open(outer, "wb", buffering=0) as keyboard, open(inner, "w") as device, monkeypatch.context() as patch:
         patch.setattr(sys, "stdin", device)

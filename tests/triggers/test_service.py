@@ -1,5 +1,7 @@
 """The thread that starts programs, and the functions of users that it calls."""
 
+import sys
+
 import pytest
 
 from tests.support.nodes import until
@@ -8,6 +10,7 @@ from zyre.events import Exit
 from zyre.identity import PeerId
 from zyre.triggers import Rule, Trigger
 
+NOTHING = [sys.executable, "-S", "-c", "pass"]
 GONE = Exit(PeerId("A" * 32), "cam", "left")
 
 
@@ -15,7 +18,7 @@ def test_an_error_in_on_run_does_not_end_the_trigger(caplog):
     def fail(run):
         raise OSError("the log is full")
 
-    with Trigger("true", Rule("exit"), on_run=fail) as trigger:
+    with Trigger(NOTHING, Rule("exit"), on_run=fail) as trigger:
         for count in (1, 2):
             trigger.take(GONE)
             until(lambda count=count: trigger.runs == count, f"run {count}")
@@ -25,9 +28,9 @@ def test_an_error_in_on_run_does_not_end_the_trigger(caplog):
 def test_wrong_arguments_are_refused_at_once():
     """Later, they would only end the thread that starts the programs."""
     with pytest.raises(InvalidConfig, match="Rule"):
-        Trigger("true", "exit")
+        Trigger(NOTHING, "exit")
     with pytest.raises(TypeError, match="number of seconds"):
-        Trigger("true", Rule("exit"), timeout="30")
+        Trigger(NOTHING, Rule("exit"), timeout="30")
 
 
 def test_on_run_may_close_the_trigger():
@@ -36,6 +39,6 @@ def test_on_run_may_close_the_trigger():
         closed.append(True)
 
     closed = []
-    with Trigger("true", Rule("exit"), on_run=close) as trigger:
+    with Trigger(NOTHING, Rule("exit"), on_run=close) as trigger:
         trigger.take(GONE)
         until(lambda: closed, "the end")

@@ -3,12 +3,10 @@
 from contextlib import ExitStack
 from pathlib import Path
 
-import pytest
-
 from tests.cli.command import Command
 from tests.pages.host import Host
 
-from .computer import WindowsComputer, windows_path
+from .computer import windows_path
 
 
 class Laptop(ExitStack):
@@ -43,15 +41,3 @@ class Laptop(ExitStack):
 
         words = [windows_path(one) if isinstance(one, Path) else one for one in arguments]
         return self.enter_context(OnWindows(*words, **options))
-
-
-@pytest.fixture(scope="module")
-def computer(wine):
-    with WindowsComputer() as computer:
-        yield computer
-
-
-@pytest.fixture
-def laptop(computer, tmp_path_factory, port):
-    with Laptop(computer, tmp_path_factory.mktemp("home"), port) as laptop:
-        yield laptop

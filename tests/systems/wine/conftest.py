@@ -6,6 +6,7 @@ from tests.lan.conftest import laboratory, made  # noqa: F401, fixtures
 from tests.web.conftest import browser  # noqa: F401, fixture
 
 from . import setup
+from .commands import Laptop
 from .computer import WindowsComputer
 
 
@@ -27,3 +28,17 @@ def windows(wine, made):  # noqa: F811
     """A Windows computer on a host of its own."""
     with WindowsComputer(made.host("windows", "lan")) as computer:
         yield computer
+
+
+@pytest.fixture(scope="module")
+def computer(wine):
+    """A Windows computer in the network of this process."""
+    with WindowsComputer() as computer:
+        yield computer
+
+
+@pytest.fixture
+def laptop(computer, tmp_path_factory, port):
+    """Runs commands on ``computer``, with a new home folder."""
+    with Laptop(computer, tmp_path_factory.mktemp("home"), port) as laptop:
+        yield laptop

@@ -2,13 +2,17 @@
 
 import os
 import re
+import sys
 
 import pytest
 
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.files.media.reading import Unreadable, read_apart
 
-only_on_linux = pytest.mark.only_on_linux("has no RLIMIT_DATA")
+needs_limit = [
+    pytest.mark.not_under_wine("does not enforce the memory limit of a job object"),
+    pytest.mark.skipif(sys.platform == "darwin", reason="macOS: the memory is not limited"),
+]
 
 
 @pytest.mark.parametrize(
@@ -17,7 +21,7 @@ only_on_linux = pytest.mark.only_on_linux("has no RLIMIT_DATA")
         ((decode_any, b"\1\2\3\4"), "it is not text"),
         ((int, "x"), "it is damaged"),
         ((os.abort,), "damaged"),
-        pytest.param((bytearray, 2 << 30), "it needs too much memory", marks=only_on_linux),
+        pytest.param((bytearray, 2 << 30), "it needs too much memory", marks=needs_limit),
     ],
 )
 def test_a_failure_has_a_cause(call, cause):

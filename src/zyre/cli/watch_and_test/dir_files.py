@@ -29,7 +29,7 @@ _OURS = re.compile(r"[0-9A-F]{32}\.json\Z|\.[0-9A-F]{32}\.json\.new\Z")
 #: Flags for opening a file to write. Symbolic links are not followed: another user could have put one in place of a
 #: file.
 _TAKEN = "another `zyre dir` uses it"
-_CREATE = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_NOFOLLOW", 0)
+_CREATE = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_NOFOLLOW", os.O_EXCL)
 
 
 class NodeFiles:
