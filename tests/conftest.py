@@ -49,6 +49,10 @@ gc.set_threshold(50_000)
 # For pytest-timeout: a hanging test is a failure, but one test may contain several long waits.
 os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
 
+# The usual temporary folder of a Mac leaves too few of the 103 bytes that the path of an ipc endpoint may have.
+if sys.platform == "darwin":
+    os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", "/tmp")
+
 # Before any thread exists and before anything can send: from here on, the machine's real interfaces are out of reach.
 NETWORK = enter_private_network()
 HAS_VETH = bool(NETWORK) or (left_out.UNDER_WINE and sees_only_private_network())

@@ -13,6 +13,7 @@ import socket
 import sys
 import sysconfig
 import time
+import unicodedata
 from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib import import_module
@@ -31,6 +32,8 @@ _MISSING = {
 #: Modules that choose a part for the system when they are imported.
 _CHOOSING = ("asyncio", "multiprocessing.connection", "urllib.request", "uuid", "psutil", "trio")
 _F_NOCACHE, _F_FULLFSYNC = 48, 51
+#: The audit events that create a name, and its position among their arguments.
+_NEW_NAME = {"open": 0, "os.mkdir": 0, "os.rename": 1, "os.link": 1, "os.symlink": 1}
 
 
 @dataclass
@@ -62,7 +65,8 @@ def behave_like_macos():
             if hasattr(module, name):
                 delattr(module, name)
     socket.socket.bind, socket.socket.sendto = _bind, _sendto
-    select.poll = _Poll
+    select.poll, os.lseek = _Poll, _lseek
+    sys.addaudithook(_refuse_names)
     fcntl.F_NOCACHE, fcntl.F_FULLFSYNC, fcntl.fcntl = _F_NOCACHE, _F_FULLFSYNC, _fcntl
     ctypes.CDLL.sysctlbyname, ctypes.CDLL.gethostuuid, ctypes.CDLL.syncfs = _sysctlbyname, _gethostuuid, None
     ifaddr.get_adapters = _get_adapters
@@ -105,6 +109,21 @@ class _Poll:
     def register(self, descriptor, *events):
         if events != (0,):
             self._real.register(descriptor, *events)
+
+
+def _lseek(descriptor, offset, whence, real=os.lseek):
+    """From within a region with data, SEEK_DATA goes to the next one."""
+    if whence == os.SEEK_DATA and offset:
+        offset = real(descriptor, offset - 1, os.SEEK_HOLE)
+    return real(descriptor, offset, whence)
+
+
+def _refuse_names(event, arguments):
+    """APFS creates no names with invalid UTF-8 or unassigned characters."""
+    if event in _NEW_NAME and (event != "open" or arguments[2] & os.O_CREAT):
+        name = str(arguments[_NEW_NAME[event]])
+        if not name.isascii() and {"Cs", "Cn"} & set(map(unicodedata.category, name)):
+            _fail(errno.EILSEQ)
 
 
 def _fcntl(file, command, argument=0, real=fcntl.fcntl):

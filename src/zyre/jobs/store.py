@@ -31,6 +31,7 @@ from zyre.engine.storage.sqlite_tables import SealedTables
 from zyre.identity import PeerId
 from zyre.jobs.tables import CONTENTS, FORMAT, JOBS, LARGEST_INLINE, Column, Kind, State
 from zyre.jobs.wire import Assignment, Row
+from zyre.support.disk.syncing import sync
 
 __all__ = ["Book", "Kept", "State", "Syncing"]
 
@@ -407,7 +408,7 @@ class Syncing:
             try:
                 descriptor = os.open(self._path, os.O_RDWR)
                 try:
-                    os.fsync(descriptor)
+                    sync(descriptor)
                 finally:
                     os.close(descriptor)
             except OSError:

@@ -13,6 +13,7 @@ from zyre.errors import UsageError
 from zyre.recording.reading import Reader
 from zyre.recording.records import VERSION, checked_line
 from zyre.support.disk.busy_files import is_busy, remove_file
+from zyre.support.disk.syncing import sync
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.event_json import Record
 
@@ -74,7 +75,7 @@ class LinesFile:
         """Make sure that the lines are on the disk. Without ``at_once``, this happens once a second at most."""
         if self._is_dirty and (at_once or time.monotonic() - self._synced_at >= _SYNC):
             try:
-                os.fsync(self._descriptor)
+                sync(self._descriptor)
             except OSError as error:
                 if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # not supported by some network file systems
                     error.filename = str(self.path)

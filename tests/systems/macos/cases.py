@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 import zyre
+from tests.house.checks import modules
 from tests.support.macos import MAC
 from tests.support.nodes import expect, maker, meeting, until
 from tests.support.patience import PATIENCE
@@ -27,10 +28,13 @@ from zyre.engine.security.inviting import Invitation
 from zyre.engine.storage.downtime import downtime, this_moment
 from zyre.errors import AddressInUse
 from zyre.filemq.publisher import Publisher
+from zyre.files.landing import sync_disk, take_name
 from zyre.gossip import Gossip
 from zyre.localsend.http_server import HttpServer
 from zyre.metrics.port import SharedPort
+from zyre.recording.writing import LinesFile
 from zyre.remote_diagnosis.sentences import SENTENCES
+from zyre.support.folders.changes import read_part, state_of
 from zyre.web.http.ports import listen
 from zyre.web.pages.inbox.backup.folder import FolderTarget
 from zyre.web.pages.inbox.backup.target import Upload
@@ -196,6 +200,33 @@ def test_a_private_page_keeps_its_group_in_a_network_that_renames_the_computer(m
             page.keep_private()
             groups.add(page.group)
     assert len(groups) == 1
+
+
+def test_only_one_function_syncs_files():
+    found = {
+        name for name, path in modules().items() if "os.fsync" in path.read_text() or "os.sync" in path.read_text()
+    }
+    assert found == {"support.disk.syncing", "files.landing"}, "the second calls sync_disk afterwards"
+
+
+def test_files_and_folders_leave_the_cache_of_the_drive(tmp_path):
+    with closing(LinesFile.create(tmp_path / "recording")) as file:
+        file.write(b"line\n")
+    sync_disk(tmp_path)
+    assert {file.path.stat().st_ino, tmp_path.stat().st_ino} <= MAC.flushed
+
+
+def test_the_middle_of_a_file_is_not_taken_for_a_hole(tmp_path):
+    size, path = 1 << 20, tmp_path / "film"
+    path.write_bytes(b"x" * 3 * size)
+    assert read_part(path, state_of(path.stat()), size, size).count(b"x") == size
+
+
+@pytest.mark.parametrize("name", ["caf\udce9.txt", "unassigned \u0378.txt"], ids=ascii)
+def test_a_received_file_gets_a_name_that_apfs_allows(name, tmp_path):
+    (tmp_path / "part").write_text("content")
+    take_name(str(tmp_path / "part"), str(tmp_path / name))
+    assert [path.read_text() for path in tmp_path.glob("*.txt")] == ["content"]
 
 
 def test_a_backup_bypasses_the_cache_so_that_its_check_reads_the_disk(tmp_path):

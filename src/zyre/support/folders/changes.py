@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import sys
 from contextlib import suppress
 from typing import Final, TypeAlias
 
@@ -79,7 +80,8 @@ def _by_name(path: str | os.PathLike[str], opened: os.stat_result) -> os.stat_re
 
 def _is_hole(descriptor: int, offset: int, length: int) -> bool:
     """Whether a part of a sparse file is a hole, which contains only zeros and need not be read."""
-    if length < _SMALLEST_HOLE or not hasattr(os, "SEEK_DATA"):  # Windows lacks it
+    # Windows lacks SEEK_DATA. macOS promises only the start of the next data, which may skip the present ones.
+    if length < _SMALLEST_HOLE or sys.platform != "linux":
         return False
     try:
         return os.lseek(descriptor, offset, os.SEEK_DATA) >= offset + length

@@ -46,7 +46,7 @@ _UNUSABLE: Final = re.compile("[\0-\x08\n\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 _DATES: Final = ("{DAV:}getlastmodified", "{DAV:}lastmodified", "{urn:schemas-microsoft-com:}Win32LastModifiedTime")
 _STATUSES: Final = {
     **dict.fromkeys((errno.ENOSPC, errno.EDQUOT, errno.EFBIG), HTTP_INSUFFICIENT_STORAGE),
-    **dict.fromkeys((errno.EROFS, errno.ENAMETOOLONG, errno.EINVAL), HTTP_FORBIDDEN),
+    **dict.fromkeys((errno.EROFS, errno.ENAMETOOLONG, errno.EINVAL, errno.EILSEQ), HTTP_FORBIDDEN),
 }
 
 _log = logging.getLogger("zyre")
