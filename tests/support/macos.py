@@ -17,6 +17,7 @@ import unicodedata
 from contextlib import suppress
 from dataclasses import dataclass, field
 from importlib import import_module
+from types import SimpleNamespace
 
 import ifaddr
 
@@ -59,6 +60,7 @@ def behave_like_macos():
     for name in _CHOOSING:
         with suppress(ImportError):
             import_module(name)
+    sys.modules["trio._core._io_epoll"].select = SimpleNamespace(**vars(select))  # keeps epoll
     socket.TCP_KEEPALIVE = socket.TCP_KEEPIDLE
     for module, names in _MISSING.items():
         for name in names:
