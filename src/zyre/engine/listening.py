@@ -129,9 +129,11 @@ def bind_first(inbox: zmq.Socket[bytes], wanted: Sequence[str]) -> None:
 def cannot_bind(place: str, error: zmq.ZMQError) -> NetworkError:
     """The exception for an endpoint that is not in use, but still cannot be bound."""
     endpoint, why = Endpoint.parse(place), str(error.strerror)
-    if endpoint.is_tcp and error.errno in (errno.EADDRNOTAVAIL, errno.ENODEV):
+    if endpoint.is_tcp and error.errno in (errno.EADDRNOTAVAIL, zmq.EADDRNOTAVAIL, errno.ENODEV):
         everywhere = Endpoint("tcp", "*", endpoint.port)
         why = f"this computer has no address {endpoint.host} at present; '{everywhere}' uses all its addresses"
+    elif error.errno == zmq.EPROTONOSUPPORT:
+        why = f"libzmq has no {endpoint.transport} transport on this system; use tcp://127.0.0.1:PORT"
     return NetworkError(f"{place} cannot be bound: {why}")
 
 

@@ -10,11 +10,13 @@ import zmq
 
 import zyre
 from tests.peers.harness import unused_port
+from tests.support.features import needs_link_local
 from tests.support.network import add_address, delete_address
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.config import Limits, NodeConfig
 from zyre.engine.context import shared_context
+from zyre.engine.listening import cannot_bind
 from zyre.engine.storage.identity import new_identity
 from zyre.engine.transport import transport as module
 from zyre.engine.transport.descriptor_budget import budget
@@ -223,11 +225,11 @@ def test_an_endpoint_in_use_leaves_nothing_open(tmp_path):
     one.transport.close()
 
 
-def test_beacons_only_where_there_is_a_port_and_tcp(port, tmp_path):
+def test_beacons_only_where_there_is_a_port_and_tcp(port):
     for side, beacons in (
         (Side(port), True),
         (Side(0), False),
-        (Side(port, endpoint=f"ipc://{tmp_path}/node"), False),
+        (Side(port, endpoint="inproc://without-beacons"), False),
     ):
         assert (side.transport.beacons is not None) is beacons
         side.transport.broadcast(b"x")
@@ -285,11 +287,20 @@ def test_a_chosen_interface_that_comes_later_is_awaited(caplog):
         side.transport.close()
 
 
-def test_errno_of_pyzmq_is_the_systems():
-    """The errno decides between AddressInUse and NetworkError."""
-    assert errno.EADDRINUSE == zmq.EADDRINUSE
+@pytest.mark.parametrize(
+    ("name", "endpoint", "advice"),
+    [
+        ("EADDRNOTAVAIL", "tcp://192.0.2.1:7", "this computer has no address 192.0.2.1"),
+        ("EPROTONOSUPPORT", "ipc://node", "has no ipc transport on this system; use tcp"),
+    ],
+)
+def test_errors_are_explained_where_libzmq_has_its_own_numbers(monkeypatch, name, endpoint, advice):
+    """On Windows, they differ from those of the module errno."""
+    monkeypatch.setattr(zmq, name, 4711)
+    assert advice in str(cannot_bind(endpoint, zmq.ZMQError(4711)))
 
 
+@needs_link_local
 def test_new_ipv6_addresses_are_bound_later():
     """The kernel first checks a new address for duplicates, and refuses to bind it until then."""
     side = Side(unused_port(), interface="va")
