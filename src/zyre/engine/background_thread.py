@@ -26,6 +26,7 @@ from zyre.engine import clock
 from zyre.engine.gevent_check import require_unpatched
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.support.signals import install, interruptible
+from zyre.support.system.socket_options import tune
 
 __all__ = ["Engine", "EngineAlarm", "shared_engine"]
 
@@ -81,6 +82,7 @@ class Engine:
         self._wake_out, self._wake_in = socket.socketpair()
         self._wake_out.setblocking(False)
         self._wake_in.setblocking(False)
+        tune(self._wake_in, TCP_NODELAY=1)  # on Windows, the pair is a TCP connection
         self._selector.register(self._wake_out, selectors.EVENT_READ, self._on_wake)
         self._calls: deque[Callable[[], object]] = deque()
         self._retry = EngineAlarm(self._poke_failed)

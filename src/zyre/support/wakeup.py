@@ -7,11 +7,15 @@ import os
 import socket
 from typing import Final
 
+from zyre.support.system.socket_options import tune
+
 __all__ = ["Signal"]
 
 #: Whether the system has eventfd, which needs one descriptor (Linux). Elsewhere a pair of sockets is used, because
 #: select on Windows accepts only sockets.
 _HAS_EVENTFD: Final = hasattr(os, "eventfd")
+#: Seconds that ``clear`` waits for the byte of ``set``. On Windows, the pair is a TCP connection, which may delay it.
+_DELIVERY: Final = 10.0
 
 
 class Signal:
@@ -30,8 +34,9 @@ class Signal:
             self._fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         else:
             self._pair = socket.socketpair()
-            for end in self._pair:
-                end.setblocking(False)
+            self._pair[0].settimeout(_DELIVERY)
+            self._pair[1].setblocking(False)
+            tune(self._pair[1], TCP_NODELAY=1)  # or a byte would wait for the acknowledgement of the one before
             self._fd = self._pair[0].fileno()
 
     def fileno(self) -> int:

@@ -2,14 +2,20 @@
 
 import os
 import select
+import threading
 
 import pytest
 
+from tests.support.features import needs_proc
 from tests.support.nodes import until
 from zyre.support.wakeup import Signal
 
 
-@pytest.fixture(params=[1, 2], ids=["as on Linux", "as elsewhere"], autouse=True)
+@pytest.fixture(
+    params=[pytest.param(1, marks=pytest.mark.only_on_linux("has no eventfd")), 2],
+    ids=["as on Linux", "as elsewhere"],
+    autouse=True,
+)
 def descriptors(request, monkeypatch):
     """Return the number of descriptors that one Signal takes."""
     monkeypatch.setattr("zyre.support.wakeup._HAS_EVENTFD", request.param == 1)
@@ -32,6 +38,7 @@ def test_readable_while_set():
         assert not readable(signal)
 
 
+@needs_proc
 def test_closed_with_the_last_reference(descriptors):
     def count():
         return len(os.listdir("/proc/self/fd"))
@@ -65,3 +72,16 @@ def test_a_closed_signal_cannot_be_set():
 def test_interrupted_constructor_causes_no_warning():
     """As when Ctrl-C interrupts the constructor: exceptions in a finalizer would be printed."""
     Signal.__new__(Signal).__del__()
+
+
+def test_clear_waits_for_a_byte_that_is_on_its_way(monkeypatch):
+    """On Windows, a pair of sockets is a TCP connection, which need not deliver at once."""
+    monkeypatch.setattr("zyre.support.wakeup._HAS_EVENTFD", False)
+    signal = Signal()
+    signal.is_set = True
+    late = threading.Timer(0.02, signal._pair[1].send, [b"x"])
+    late.start()
+    signal.clear()
+    late.join()
+    assert not readable(signal)
+    signal.close()
