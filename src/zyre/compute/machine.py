@@ -37,6 +37,7 @@ from zyre.core.own_addresses import is_address
 from zyre.endpoint import Endpoint
 from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected
 from zyre.identity import PeerId
+from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
 
 __all__ = ["Machine", "News", "Settings", "cores_for_work", "divide"]
@@ -191,7 +192,7 @@ class Machine:
         """Wait for an event or the next planned action, and yield the news."""
         times = [moment for moment in (deadline, self._wake_at) if moment is not None]
         try:
-            source, report = self._events.get(timeout=max(0.0, min(times) - time.monotonic()) if times else None)
+            source, report = take_from(self._events, min(times) - time.monotonic() if times else None)
         except queue.Empty:
             if self._wake_at is not None and self._wake_at <= time.monotonic():
                 self._wake_at = None

@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 import threading
 import time
 from collections.abc import Callable
-from typing import Final
 
-from zyre.support.deadline import deadline_of
+from zyre.support.deadline import deadline_of, piece_of
 from zyre.support.signals import first_piece, interruptible, next_piece
 
-__all__ = ["LONGEST_WAIT", "ThreadParker", "spawn"]
-
-#: Longest wait for a lock, in seconds. On Windows before Python 3.14, Ctrl-C does not end a wait for a lock. So the
-#: limit is short there, and callers wait again and again.
-LONGEST_WAIT: Final = 0.2 if sys.platform == "win32" and sys.version_info < (3, 14) else threading.TIMEOUT_MAX
+__all__ = ["ThreadParker", "spawn"]
 
 
 class ThreadParker:
@@ -36,7 +30,7 @@ class ThreadParker:
         piece = first_piece()
         while True:
             left = piece if deadline is None else min(piece, deadline - time.monotonic())
-            if interruptible(self._lock.acquire, True, min(max(0.0, left), LONGEST_WAIT)):
+            if interruptible(self._lock.acquire, True, piece_of(max(0.0, left))):
                 return True
             if deadline is not None and not time.monotonic() < deadline:
                 return False

@@ -19,7 +19,7 @@ from zyre.filemq.client import Client, Complete, Connect, Delete, Discard, Disco
 from zyre.filemq.inbox import Inbox
 from zyre.filemq.wire import KTHXBAI, MOST_FRAME, Message, encode
 from zyre.filemq.worker import Worker
-from zyre.support.deadline import wait_limit
+from zyre.support.deadline import take_from
 from zyre.support.disk.textfiles import user_path
 from zyre.support.folders.left_out import LeftOut
 
@@ -96,7 +96,7 @@ class Subscriber(Worker):
         """Return the next change in the folder. Returns None if there is none within ``timeout`` seconds, or after
         ``close``."""
         try:
-            change = self._changes.get(timeout=wait_limit(timeout))
+            change = take_from(self._changes, timeout)
         except queue.Empty:
             return None
         if change is None:

@@ -7,11 +7,12 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from zyre.identity import PeerId
 from zyre.node.waiting import checkpoint, new_async_parker
-from zyre.support.deadline import deadline_of, wait_limit
+from zyre.support.deadline import deadline_of, wait_in_pieces
 from zyre.support.plain_text import safe
 
 __all__ = ["RECEIVES_NO_FILES", "Begun", "Ended", "Offer", "Progress", "Tracked", "summary"]
@@ -121,7 +122,7 @@ class Begun(Generic[T]):
             if transfer is not None:
                 return transfer
             left = deadline - time.monotonic()
-            is_woken = woken.wait(min(max(0.0, left), threading.TIMEOUT_MAX))
+            is_woken = wait_in_pieces(woken.wait, left)
             if not is_woken or (self._is_over and not self._begun):
                 self._forget(woken.set)
                 return None
@@ -212,7 +213,7 @@ class Tracked:
     def wait(self, timeout: float | None = None) -> bool:
         """Wait for the end, up to ``timeout`` seconds. Returns whether the transfer has ended."""
         with self._changed:
-            return self._changed.wait_for(lambda: self._state()[3], wait_limit(timeout))
+            return wait_in_pieces(partial(self._changed.wait_for, lambda: self._state()[3]), timeout)
 
     async def wait_async(self, timeout: float | None = None) -> bool:
         """Like ``wait``, for a task of asyncio or trio."""

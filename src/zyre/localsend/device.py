@@ -40,7 +40,7 @@ from zyre.localsend.wire import (
     split_address,
 )
 from zyre.support.background import Background
-from zyre.support.deadline import require_seconds
+from zyre.support.deadline import require_seconds, wait_in_pieces
 
 __all__ = ["Device"]
 
@@ -206,7 +206,7 @@ class Device(Background):
         if not is_known and (device := self._ask(target)):
             return device
         with self._changed:
-            self._changed.wait_for(lambda: self._matching(target), max(0.0, deadline - time.monotonic()))
+            wait_in_pieces(partial(self._changed.wait_for, lambda: self._matching(target)), deadline - time.monotonic())
             found = self._matching(target)
             known = ", ".join(device.name for device, _ in self._devices.values()) or "none"
         if len(found) == 1:

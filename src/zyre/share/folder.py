@@ -29,7 +29,7 @@ from zyre.share.versions import NOTHING, Version, best
 from zyre.share.watching import Watcher
 from zyre.share.wire import PIECE, Question, decode_page
 from zyre.support.closing import Closing
-from zyre.support.deadline import wait_limit
+from zyre.support.deadline import take_from
 from zyre.support.folders.marks import CONTROL, label
 from zyre.valid_names import check_group
 
@@ -156,7 +156,7 @@ class SharedFolder(Closing):
 
     def changes(self) -> Iterator[Change]:
         """Yield each change of a file, here and on other nodes, until the folder is closed."""
-        while (change := self._changes.get()) is not None:
+        while (change := take_from(self._changes, None)) is not None:
             yield change
         self._changes.put(None)
 
@@ -164,7 +164,7 @@ class SharedFolder(Closing):
         """Return the next change. Returns None if there is none within ``timeout`` seconds, or if the folder is
         closed."""
         try:
-            change = self._changes.get(timeout=wait_limit(timeout))
+            change = take_from(self._changes, timeout)
         except queue.Empty:
             return None
         if change is None:

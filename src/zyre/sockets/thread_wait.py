@@ -16,6 +16,7 @@ from typing import Any
 from zyre.sockets.handle import Handle, Watch
 from zyre.sockets.loop_signals import duplicate, ensure_watched, release, signal_to
 from zyre.sockets.waiting import TURN, ThreadWaiter, Wants, enlisted
+from zyre.support.deadline import piece_of
 from zyre.support.event_loop import ask_if_loaded
 
 __all__ = ["hub_here", "park", "taking_turns"]
@@ -66,7 +67,7 @@ def _park_thread(wants: Wants, timeout: float | None, descriptors: Sequence[int]
         stack.callback(waiter.close)
         if not enlisted(stack, waiter, wants):
             watched = [fd for source, interest in wants if interest for fd in source._descriptors()]
-            waiter.park((*watched, *descriptors), timeout)
+            waiter.park((*watched, *descriptors), piece_of(timeout))
 
 
 def _park_greenlet(hub: Any, wants: Wants, timeout: float | None, descriptors: Sequence[int]) -> None:

@@ -1,15 +1,27 @@
-"""Checks the timeout that a program gives, and converts it to the time at which the wait ends."""
+"""Checks the timeout that a program gives, and waits for that time in such a way that Ctrl-C ends the wait."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import queue
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from math import inf
 from numbers import Real
-from threading import TIMEOUT_MAX
+from typing import Final, TypeVar
 
 from zyre.errors import InvalidConfig, InvalidType
 
-__all__ = ["deadline_of", "require_seconds", "seconds_until", "wait_limit"]
+__all__ = ["deadline_of", "piece_of", "require_seconds", "seconds_until", "take_from", "wait_in_pieces"]
+
+_Item = TypeVar("_Item")
+_Timeout = TypeVar("_Timeout", bound=float | None)
+
+#: Longest single wait of the main thread, in seconds. On Windows, Ctrl-C does not end a wait for a lock or a socket:
+#: Python raises KeyboardInterrupt only after it.
+_MAIN_PIECE: Final = 0.2 if sys.platform == "win32" else threading.TIMEOUT_MAX
 
 
 def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None:
@@ -26,12 +38,35 @@ def deadline_of(now: Callable[[], float], timeout: float | None) -> float | None
     return deadline
 
 
-def wait_limit(timeout: float | None) -> float | None:
-    """The timeout within the range that locks and queues accept. Raises InvalidType, InvalidConfig."""
-    if timeout is None:
-        return None
-    require_seconds(timeout)
-    return max(0.0, min(timeout, TIMEOUT_MAX))
+def piece_of(timeout: _Timeout) -> _Timeout | float:
+    """The part of a timeout for which this thread may block at once, without missing Ctrl-C."""
+    if _MAIN_PIECE == threading.TIMEOUT_MAX or threading.current_thread() is not threading.main_thread():
+        return timeout
+    return _MAIN_PIECE if timeout is None else min(timeout, _MAIN_PIECE)
+
+
+def wait_in_pieces(wait: Callable[[float | None], object], timeout: float | None) -> bool:
+    """Call a function such as ``Event.wait`` until its result is true. Returns False after the timeout. Raises
+    InvalidType, InvalidConfig."""
+    return any(map(wait, _pieces(timeout)))
+
+
+def take_from(items: queue.Queue[_Item] | queue.SimpleQueue[_Item], timeout: float | None) -> _Item:
+    """Wait for the next item. Raises queue.Empty after the timeout, InvalidType, InvalidConfig."""
+    for piece in _pieces(timeout):
+        with suppress(queue.Empty):
+            return items.get(timeout=piece)
+    raise queue.Empty
+
+
+def _pieces(timeout: float | None) -> Iterator[float | None]:
+    deadline = deadline_of(time.monotonic, timeout)
+    while True:
+        left = seconds_until(time.monotonic, deadline)
+        piece = piece_of(left and min(left, threading.TIMEOUT_MAX))
+        yield piece
+        if piece == left:
+            return
 
 
 def require_seconds(timeout: object, name: str = "timeout") -> None:
