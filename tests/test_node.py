@@ -14,6 +14,7 @@ import pytest
 
 import zyre
 from tests.peers.harness import unused_port
+from tests.support.features import needs_ipc
 from tests.support.nodes import drain, expect, in_threads, maker, meeting, repeat, until
 from tests.support.patience import PATIENCE
 from zyre import Enter, Exit, Join, Leader, Leave, NodeConfig, Shout, Updated, Whisper
@@ -418,7 +419,7 @@ def test_a_peer_may_be_given_by_its_name(port):
 
 class TestEndpoints:
     @pytest.mark.parametrize("known", [True, False], ids=["with peer id", "without"])
-    @pytest.mark.parametrize("transport", ["tcp", "ipc", "inproc"])
+    @pytest.mark.parametrize("transport", ["tcp", pytest.param("ipc", marks=needs_ipc), "inproc"])
     def test_connected_by_endpoint_without_beacons(self, transport, known, tmp_path):
         place = {"tcp": None, "ipc": f"ipc://{tmp_path}/node", "inproc": f"inproc://{uuid.uuid4()}"}[transport]
         there = zyre.Node("there", port=0, interface="lo", config=NodeConfig(endpoint=place))

@@ -151,6 +151,7 @@ def test_certificates_of_one_secret_accept_each_other_and_no_others() -> None:
         handshake(old, new)
 
 
+@pytest.mark.not_under_wine("makes no symbolic links")
 def test_a_crashed_run_leaves_nothing_for_long(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     crashed, running, young, foreign = (tmp_path / f"zyre-dask-{name}" for name in ("a", "b", "c", "other"))
@@ -171,6 +172,7 @@ def test_a_crashed_run_leaves_nothing_for_long(tmp_path: Path, monkeypatch: pyte
     assert not scratch.folder.exists()
 
 
+@pytest.mark.not_on_windows("gives each user a folder for temporary files")
 def test_a_folder_of_another_user_does_not_matter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     first = Scratch()

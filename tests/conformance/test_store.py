@@ -76,9 +76,6 @@ class RealCabinet(Cabinet):
     def wait(self):
         until(lambda: self.reports and self.reports[-1].serial >= self.last)
 
-    def crash(self):
-        pytest.skip("a real process is killed in tests/bench/test_durable.py")
-
     def pass_time(self, seconds):
         time.sleep(min(seconds, 0.3))
 
@@ -154,7 +151,9 @@ def test_messages_expire_while_the_node_is_stopped(cabinet):
     assert short.left == 0
 
 
+@pytest.mark.parametrize("cabinet", [ModelledCabinet], indirect=True)
 def test_uncommitted_messages_are_lost_in_a_crash(cabinet):
+    """tests/bench/test_durable.py kills a process with the real store."""
     cabinet.open()
     cabinet.write(keep(1, ONE, 1, b"kept"))
     cabinet.wait()

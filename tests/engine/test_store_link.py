@@ -8,6 +8,7 @@ import pytest
 
 import zyre
 from tests.peers.harness import unused_port
+from tests.support.features import needs_fork
 from tests.support.nodes import drain, expect, until
 from tests.support.patience import PATIENCE
 from zyre.engine.store_link import StoreLink
@@ -181,6 +182,7 @@ def test_a_start_that_failed_for_the_store_can_be_retried(pair):
     assert alice.whisper("A" * 32, "x", mode="durable").wait_stored(PATIENCE)
 
 
+@needs_fork
 def test_a_child_after_a_fork_leaves_the_store_alone(pair):
     alice = pair.node("alice")
     assert alice.whisper("A" * 32, "1", mode="durable").wait_stored(PATIENCE)

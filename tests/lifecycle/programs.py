@@ -61,6 +61,9 @@ class Program:
 
     def _kill(self):
         """Kill the program and its forked children, which share its output."""
+        if os.name == "nt":  # has neither fork nor killpg
+            self._process.kill()
+            return
         with suppress(ProcessLookupError):  # all have ended
             os.killpg(self._process.pid, signal.SIGKILL)
 

@@ -154,6 +154,7 @@ with zyre.Node("reader", port=int(sys.argv[1]), interface="lo") as node:
 """
 
 
+@pytest.mark.not_on_windows("has no SIGSTOP")
 def test_nothing_piles_up_for_a_stopped_process():
     port = unused_port()
     with meeting("camera", port=port) as camera, subprocess.Popen([sys.executable, "-c", READER, str(port)]) as child:

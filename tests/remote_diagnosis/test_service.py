@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import zyre
+from tests.support.features import needs_proc
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import InvalidPeer, NetworkError, NodeNotStarted, UsageError
@@ -77,6 +78,7 @@ def test_a_node_without_extensions_does_not_answer(ann):
 
 
 @pytest.mark.lan
+@needs_proc
 def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann, monkeypatch):
     """The sockets for questions receive the datagrams that were sent to this computer alone."""
     address = "10.77.0.1"

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.support.features import needs_ipc
 from tests.support.patience import PATIENCE
 from zyre.sockets import Socket, waiting
 from zyre.sockets.context import _shared
@@ -46,7 +47,7 @@ def no_sockets_left():
     assert _shared.context is None, "sockets were left open"
 
 
-@pytest.fixture(params=["inproc", "ipc", "tcp"])
+@pytest.fixture(params=["inproc", pytest.param("ipc", marks=needs_ipc), "tcp"])
 def endpoint(request, tmp_path):
     """An endpoint for bind, for each transport; connect to the endpoint that bind returns."""
     return {"inproc": "inproc://test", "ipc": f"ipc://{tmp_path}/s", "tcp": "tcp://127.0.0.1:*"}[request.param]

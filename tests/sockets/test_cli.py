@@ -5,6 +5,7 @@ import os
 import sys
 
 import pytest
+import zmq
 from click.testing import CliRunner
 
 from tests.cli.command import Command, run
@@ -18,8 +19,8 @@ def call(*arguments, input=""):
 
 
 @pytest.fixture
-def endpoint(tmp_path):
-    return f"ipc://{tmp_path}/s"
+def endpoint(tmp_path, port):
+    return f"ipc://{tmp_path}/s" if zmq.has("ipc") else f"tcp://127.0.0.1:{port}"
 
 
 #: The command waits so long for a receiver that is still starting.
@@ -85,6 +86,7 @@ def test_json_both_ways(endpoint, start):
         assert result().output.splitlines() == lines
 
 
+@pytest.mark.not_on_windows("has no arguments of arbitrary bytes")
 def test_bytes_that_are_not_utf_8_arrive_unchanged(endpoint):
     with Socket("pull", bind=endpoint) as pull:
         assert CliRunner().invoke(sockets, ["push", "-c", endpoint], input=b"caf\xe9\n").exit_code == 0
@@ -93,9 +95,9 @@ def test_bytes_that_are_not_utf_8_arrive_unchanged(endpoint):
     assert call("push", "-c", endpoint, "--json", '"\udcff"').exit_code == 2
 
 
-def test_frames_are_printed_with_tabs(tmp_path, start):
-    with Socket("push", bind=f"ipc://{tmp_path}/s") as push:
-        result = start(call, "pull", "-c", f"ipc://{tmp_path}/s", "-n", "1")
+def test_frames_are_printed_with_tabs(endpoint, start):
+    with Socket("push", bind=endpoint) as push:
+        result = start(call, "pull", "-c", endpoint, "-n", "1")
         push.send(["a", "b"])
         assert result().output == "a\tb\n"
 
@@ -106,8 +108,8 @@ def test_a_message_does_not_control_the_terminal(monkeypatch, capsys):
     assert capsys.readouterr().out == "\\x1b[2J\tä\n"
 
 
-def test_options_are_set(tmp_path):
-    done = call("push", "-c", f"ipc://{tmp_path}/s", "-o", "sndhwm=1", "-o", "immediate=yes", "-t", "0.01", "x")
+def test_options_are_set(endpoint):
+    done = call("push", "-c", endpoint, "-o", "sndhwm=1", "-o", "immediate=yes", "-t", "0.01", "x")
     assert done.exit_code == 1, done.output
     assert "push.send(): timed out after 0.01 s" in done.stderr
 

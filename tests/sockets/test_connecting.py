@@ -1,5 +1,6 @@
 import pytest
 
+from tests.support.features import needs_ipc
 from tests.support.patience import PATIENCE
 from zyre.sockets import AddressInUse, InvalidEndpoint, Message, Socket, WrongUse
 
@@ -15,6 +16,7 @@ def test_bind_returns_where(endpoint):
         assert pull.recv_string(timeout=PATIENCE) == "hello"
 
 
+@needs_ipc
 def test_wildcards_are_resolved(monkeypatch, tmp_path):
     monkeypatch.setenv("TMPDIR", str(tmp_path))  # the directory in which libzmq creates its paths
     with Socket("pub") as socket:
@@ -47,12 +49,12 @@ def test_unbind(by):
         assert socket.endpoints("bind") == []
 
 
-def test_disconnect(pair, tmp_path):
+def test_disconnect(pair, port):
     push, pull = pair("push", "pull")
-    with Socket("pull", bind=f"ipc://{tmp_path}/other") as other:
-        push.connect(f"ipc://{tmp_path}/other")
+    with Socket("pull", bind=f"tcp://127.0.0.1:{port}") as other:
+        push.connect(f"tcp://127.0.0.1:{port}")
         push.disconnect("inproc://pair")
-        assert push.endpoints("connect") == [f"ipc://{tmp_path}/other"]
+        assert push.endpoints("connect") == [f"tcp://127.0.0.1:{port}"]
         for _ in range(3):
             push.send("x", timeout=PATIENCE)
             assert other.recv_string(timeout=PATIENCE) == "x"

@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.support.features import needs_ipc
 from zyre.sockets import InprocEndpoint, InvalidEndpoint, IpcEndpoint, TcpEndpoint
 from zyre.sockets.endpoint import parse
 
@@ -72,6 +73,7 @@ def test_any_text_is_read_or_refused(text):
     assert endpoint.transport in ("tcp", "ipc", "inproc")
 
 
+@needs_ipc
 def test_the_real_path(tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "real")
     assert IpcEndpoint(f"{tmp_path}/link/../x").real_path == os.path.realpath(tmp_path / "x")

@@ -4,6 +4,7 @@ import threading
 import pytest
 
 import zyre
+from tests.support.features import needs_ipc
 from zyre.sockets import (
     LOOPBACK,
     AccessRefused,
@@ -57,6 +58,7 @@ def test_a_rule(rule, access, text, allowed):
     assert rule.covers(access, parse(text, access)) is allowed
 
 
+@needs_ipc
 def test_a_link_does_not_lead_out(tmp_path):
     (tmp_path / "in").mkdir()
     (tmp_path / "in" / "link").symlink_to(tmp_path)

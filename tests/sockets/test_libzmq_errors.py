@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 import zmq
 
+from tests.support.features import needs_ipc
 from zyre.sockets import (
     AddressInUse,
     AddressNotAvailable,
@@ -36,7 +37,7 @@ def test_eaddrinuse(endpoint):
     with Socket("pub", bind=endpoint) as first, Socket("pub") as second:
         with pytest.raises(AddressInUse, match="another port") as caught:
             second.bind(first.endpoints("bind")[0])
-        assert caught.value.errno == errno.EADDRINUSE
+        assert caught.value.errno == zmq.EADDRINUSE
         assert caught.value.endpoint == first.endpoints("bind")[0]
         assert second.endpoints("bind") == []
 
@@ -44,10 +45,10 @@ def test_eaddrinuse(endpoint):
 @pytest.mark.parametrize(
     ("kind", "verb", "endpoint", "error", "code", "advice"),
     [
-        ("pub", "bind", "tcp://192.0.2.1:*", AddressNotAvailable, errno.EADDRNOTAVAIL, "an address of this machine"),
+        ("pub", "bind", "tcp://192.0.2.1:*", AddressNotAvailable, zmq.EADDRNOTAVAIL, "an address of this machine"),
         ("pub", "bind", "tcp://nosuch0:5555", NoSuchInterface, errno.ENODEV, "an interface or address"),
-        ("pub", "unsafe_bind", "pigeon://loft", TransportNotSupported, errno.EPROTONOSUPPORT, "built_with"),
-        ("pub", "unsafe_connect", "pigeon://loft", TransportNotSupported, errno.EPROTONOSUPPORT, "built_with"),
+        ("pub", "unsafe_bind", "pigeon://loft", TransportNotSupported, zmq.EPROTONOSUPPORT, "built_with"),
+        ("pub", "unsafe_connect", "pigeon://loft", TransportNotSupported, zmq.EPROTONOSUPPORT, "built_with"),
         # every build knows udp, but only draft types of sockets support it
         ("req", "unsafe_bind", "udp://127.0.0.1:5555", TransportNotCompatible, zmq.ENOCOMPATPROTO, "every type"),
         ("pub", "unsafe_bind", "nonsense", InvalidEndpoint, errno.EINVAL, "look like"),
@@ -127,9 +128,10 @@ def test_ehostunreach(pair):
     router.set_option("router_mandatory", True)
     with pytest.raises(HostUnreachable, match="router_mandatory") as caught:
         router.send(["nobody", "x"])
-    assert caught.value.errno == errno.EHOSTUNREACH
+    assert caught.value.errno == zmq.EHOSTUNREACH
 
 
+@needs_ipc
 def test_ipc_paths(tmp_path):
     with Socket("pub") as socket:
         for path in (tmp_path / "no" / "such", tmp_path / ("x" * 200)):

@@ -1,6 +1,6 @@
 import asyncio
-import os
 import threading
+from socket import socketpair
 
 import pytest
 import trio
@@ -45,13 +45,13 @@ def test_until_one_is_closed(broker, which, parked, start):
 
 
 def test_until_a_descriptor_or_a_socket(broker, parked, start):
-    read, write = os.pipe()
-    ended = start(lambda: proxy(*broker, until=read))
+    read, write = socketpair()
+    ended = start(lambda: proxy(*broker, until=read.fileno()))
     parked.wait()
-    os.write(write, b"x")
+    write.send(b"x")
     assert ended().reason == "until"
-    os.close(read)
-    os.close(write)
+    read.close()
+    write.close()
     with Socket("pair", bind="inproc://stop") as stop, Socket("pair", connect="inproc://stop") as stopper:
         ended = start(lambda: proxy(*broker, until=stop))
         parked.wait()

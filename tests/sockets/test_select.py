@@ -29,7 +29,7 @@ def test_it_waits_for_any_of_several_sources(endpoint, pair, parked, start):
     near, far = plain.socketpair()
     read, write = os.pipe()
     event, other = Event(), threading.Event()
-    sources = [pull, near, read, event, other]
+    sources = [pull, near, event, other] + ([] if os.name == "nt" else [read])  # Windows waits for sockets only
     try:
         for source, make_ready, take_back in [
             (pull, lambda: push.send("x"), pull.recv),
@@ -38,6 +38,8 @@ def test_it_waits_for_any_of_several_sources(endpoint, pair, parked, start):
             (event, event.set, event.clear),
             (other, other.set, other.clear),
         ]:
+            if source not in sources:
+                continue
             result = start(select, *sources)
             parked.wait()
             make_ready()
@@ -89,13 +91,13 @@ def test_the_helper_of_a_plain_event_is_shared_and_ends_with_it(start, parked):
 def test_a_signal_handler_may_set_the_event_that_its_thread_waits_for():
     """Regression test: the handler waited forever for the lock of the event, which its own thread held."""
     event = Event()
-    before = signal.signal(signal.SIGUSR1, lambda *_: event.set())
+    before = signal.signal(signal.SIGTERM, lambda *_: event.set())
     try:
         with event._guard:
-            signal.raise_signal(signal.SIGUSR1)
+            signal.raise_signal(signal.SIGTERM)
         assert select(event) == [event]
     finally:
-        signal.signal(signal.SIGUSR1, before)
+        signal.signal(signal.SIGTERM, before)
 
 
 @pytest.mark.parametrize("timeout", [math.inf, 1e8])

@@ -7,11 +7,10 @@ import warnings
 import pytest
 import zmq
 
+from tests.support.features import needs_fork
 from tests.support.patience import PATIENCE
 from zyre.sockets import LINGER, TYPES, Socket, SocketClosed
 from zyre.sockets.context import _shared, shared_context
-
-needs_fork = pytest.mark.not_on_windows("has no fork")
 
 
 @pytest.mark.parametrize("name", TYPES)
@@ -144,14 +143,14 @@ def test_a_context_of_ones_own_is_left_alone():
 def test_a_signal_handler_may_close_the_socket_its_thread_is_using(pair):
     """The handler interrupts the main thread at any point, also while that holds the socket's lock."""
     _, pull = pair("push", "pull")
-    before = signal.signal(signal.SIGUSR1, lambda *_: pull.close())
+    before = signal.signal(signal.SIGTERM, lambda *_: pull.close())
     try:
         with pull._lock:
-            signal.raise_signal(signal.SIGUSR1)
+            signal.raise_signal(signal.SIGTERM)
         with pytest.raises(SocketClosed):
             pull.recv()
     finally:
-        signal.signal(signal.SIGUSR1, before)
+        signal.signal(signal.SIGTERM, before)
 
 
 @needs_fork

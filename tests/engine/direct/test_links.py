@@ -12,6 +12,7 @@ import pytest
 
 import zyre
 from tests.engine.direct.helpers import connected, connection_of, receive
+from tests.support.features import needs_link_local
 from tests.support.nodes import expect, meeting, until
 from tests.support.patience import PATIENCE
 from zyre.config import peer_ports
@@ -335,6 +336,7 @@ def test_a_sender_of_large_messages_reads_the_acknowledgements_itself(alice, bob
 
 
 @pytest.mark.parametrize("is_near", [True, False])
+@needs_link_local
 def test_nodes_that_have_met_by_ipv6_get_a_connection(monkeypatch, is_near):
     """Regression test: a node with a selected interface listened only at the IPv4 address of this interface."""
     if not is_near:

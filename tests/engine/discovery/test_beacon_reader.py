@@ -17,6 +17,15 @@ from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.nat_crossing import Requests
 
 
+def datagram_pair():
+    if hasattr(socket, "AF_UNIX"):
+        return socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
+    sender, receiver = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
+    receiver.bind(("127.0.0.1", 0))
+    sender.connect(receiver.getsockname())
+    return sender, receiver
+
+
 class Station:
     """An engine that reads from two socket pairs. This class also takes the place of the driver and the beacon
     sockets."""
@@ -24,7 +33,7 @@ class Station:
     def __init__(self):
         self.heard = []
         self.requests = Requests(0, 0)
-        pairs = [socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in range(2)]
+        pairs = [datagram_pair() for _ in range(2)]
         self.mouths, self.receivers = zip(*pairs, strict=True)
         for receiver in self.receivers:
             receiver.setblocking(False)

@@ -3,7 +3,6 @@
 import errno
 import json
 import socket
-import stat
 import threading
 import time
 from unittest.mock import Mock
@@ -12,6 +11,7 @@ import pytest
 
 import zyre
 from tests.support import network
+from tests.support.features import has_mode
 from tests.support.nodes import expect, until, unused_port
 from zyre.engine.discovery import known_peers
 from zyre.engine.discovery.known_peers import KnownPeers, read_places, write_places
@@ -32,7 +32,7 @@ def test_a_node_that_starts_again_finds_the_others(tmp_path):
     with node("one") as one, node("two", join=one.endpoint):
         with node("three", join=one.endpoint, remember=file) as three:
             expect(three, zyre.Enter, name="two")
-        assert stat.S_IMODE(file.stat().st_mode) == 0o600
+        assert has_mode(file, 0o600)
         assert len(read_places(file, NOW + 1e9)) == 2, "one start with a wrong clock loses no address"
         with node("three again", remember=file) as again:
             until(lambda: {peer.name for peer in again.peers} == {"one", "two"})

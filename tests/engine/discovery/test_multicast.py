@@ -5,12 +5,14 @@ from contextlib import ExitStack, closing
 
 import pytest
 
+from tests.support.features import needs_link_local
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.core.own_addresses import Interface, is_link_local
 from zyre.engine.discovery.beacon_sockets import BeaconSockets
 from zyre.engine.discovery.multicast import Multicast
 from zyre.engine.network.interfaces import list_interfaces
+from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 
 pytestmark = pytest.mark.lan
@@ -47,6 +49,7 @@ def opened(port):
         yield lambda interfaces: stack.enter_context(closing(BeaconSockets(port, interfaces)))
 
 
+@needs_link_local
 def test_ipv6_sources_name_the_interface(opened):
     if not links():
         pytest.skip("no IPv6 here")
@@ -135,8 +138,7 @@ def test_above_the_datagram_limit_interfaces_take_turns(opened, port):
 
 def _ear(address, port):
     ear = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    ear.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    ear.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    share_port(ear)
     ear.settimeout(PATIENCE)
     ear.bind((address, port))
     return ear

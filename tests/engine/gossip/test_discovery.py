@@ -7,6 +7,7 @@ import pytest
 
 import zyre
 from tests.support.clusters import LabCluster
+from tests.support.features import needs_ipc
 from tests.support.gossip import until, until_all_hold
 from tests.support.nodes import expect, in_threads
 from zyre import Enter, Exit, Gossip, Node, NodeConfig
@@ -45,6 +46,7 @@ def test_a_gossip_service_alone_is_a_hub():
         until(lambda: hub.status() == 0)
 
 
+@needs_ipc
 def test_over_ipc_and_inproc_endpoints(tmp_path):
     with plain("ipc", config=NodeConfig(endpoint=f"ipc://{tmp_path}/ipc")) as one:
         one.gossip_bind(f"ipc://{tmp_path}/hub")

@@ -10,6 +10,7 @@ import trio
 import zmq
 
 import zyre
+from tests.support.features import needs_fork, needs_ipc
 from tests.support.gossip import until, until_all_hold
 from tests.support.nodes import unused_port
 from tests.support.patience import PATIENCE
@@ -53,6 +54,7 @@ def test_scenario_of_czmqs_test():
         until_all_hold({delivery.key: delivery.value for delivery in got if delivery.value}, base, alpha, beta)
 
 
+@needs_ipc
 def test_tcp_ipc_and_inproc_at_once(tmp_path):
     with Gossip("hub") as hub, Gossip("a") as a, Gossip("b") as b, Gossip("c") as c:
         tcp, ipc, inproc = hub.bind("tcp://127.0.0.1:*"), hub.bind(f"ipc://{tmp_path}/hub"), hub.bind("inproc://all")
@@ -377,7 +379,8 @@ def test_settings_that_change_are_read_again(tmp_path, caplog):
 def test_new_addresses_wait_for_their_certificate(tmp_path, monkeypatch, caplog):
     """Regression test: if the certificate in a changed file was missing, the new address was open to everyone. And a
     file below ``~`` was not read again."""
-    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(tmp_path))
     file, text = tmp_path / "hub.zpl", "zgossip\n    bind\n        endpoint = inproc://first\n"
     file.write_text(text)
     security = "    security\n        mechanism = curve\n        secret-key = ~/hub.cert\n"
@@ -424,6 +427,7 @@ def test_verbose_writes_to_the_log(caplog):
     assert "silent" not in text
 
 
+@needs_fork
 def test_forked_child_does_not_affect_the_service():
     with Gossip("hub") as hub, Gossip("a") as a:
         hub.bind("inproc://fork")

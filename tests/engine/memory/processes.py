@@ -6,6 +6,7 @@ python -m tests.engine.memory.processes kills 500
 import multiprocessing.connection  # now, because another user may not be able to read it
 import os
 import random
+import resource
 import sys
 import threading
 import time
@@ -173,8 +174,6 @@ def few_descriptors():
         peer = node.wait_for("camera", PATIENCE)
         fetch = lambda size: node.whisper(peer, str(size)) and expect(node, zyre.Whisper).view[0]  # noqa: E731
         until(lambda: place_of(fetch(65536)))
-        import resource  # Windows imports this module, too
-
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
         assert all(bytes(fetch(size)) == frame(1, size) for size in SIZES)

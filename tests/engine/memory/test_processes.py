@@ -7,10 +7,8 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.lan, pytest.mark.only_on_linux("has no memfd_create, so nodes share no memory")]
-IS_ROOT = (
-    sys.platform == "linux" and os.geteuid() == 0 and int(Path("/proc/self/uid_map").read_text().split()[2]) > 65535
-)
+pytestmark = pytest.mark.lan
+IS_ROOT = os.geteuid() == 0 and int(Path("/proc/self/uid_map").read_text().split()[2]) > 65535
 
 
 @pytest.mark.parametrize(

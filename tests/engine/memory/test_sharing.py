@@ -20,7 +20,7 @@ from zyre.engine.memory import borrower, pool, shared_memory
 from zyre.engine.sending import batching
 from zyre.sim.replay import Replay
 
-pytestmark = [pytest.mark.lan, pytest.mark.only_on_linux("has no memfd_create, so nodes share no memory")]
+pytestmark = pytest.mark.lan
 PATIENT = zyre.NodeConfig(timing=zyre.Timing(send_patience=PATIENCE), limits=zyre.Limits(mailbox_patience=PATIENCE))
 
 

@@ -196,6 +196,7 @@ def test_without_netlink_an_error_names_the_remedy(monkeypatch):
         hub.bind("tcp://127.0.0.1:*")
 
 
+@pytest.mark.only_on_linux("has no /sys")
 def test_networks_of_containers_are_recognised(tmp_path, monkeypatch):
     """``docker0`` connects a container, and ``br0`` also the network card ``eth1``."""
     monkeypatch.setattr("zyre.engine.network.interface_kinds._SYSTEM", str(tmp_path))

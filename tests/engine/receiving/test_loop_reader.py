@@ -39,6 +39,7 @@ async def take(node):
 
 @pytest.mark.parametrize("loop", LOOPS)
 class TestLoops:
+    @pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
     async def test_the_loop_reads_while_a_task_waits(self, loop):
         async with loops.meeting() as (alice, bob):
             readers = readers_of(bob)
@@ -192,6 +193,7 @@ def test_an_unfinished_loop_reader_is_collected_silently(kind):
     kind.__new__(kind).__del__()
 
 
+@pytest.mark.not_on_windows("has no SIGUSR1")
 def test_a_signal_handler_that_stops_the_node_ends_the_wait():
     """The handler runs in the loop's own thread while the loop sleeps, and has to wake it."""
 
@@ -209,6 +211,7 @@ def test_a_signal_handler_that_stops_the_node_ends_the_wait():
     assert not loop_reader.READING
 
 
+@pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
 def test_ending_a_reader_of_a_closed_loop_is_no_error():
     reader, writer = os.pipe()
 
@@ -222,6 +225,7 @@ def test_ending_a_reader_of_a_closed_loop_is_no_error():
     os.close(writer)
 
 
+@pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
 async def test_the_loop_reads_again_if_there_is_more():
     reader, writer = os.pipe()
     left = [True, True, False]

@@ -21,6 +21,7 @@ def test_only_secrets_count_in_a_secret_file(text, secrets, tmp_path):
     assert SecretFile(str(tmp_path / "secret")).secrets == secrets
 
 
+@pytest.mark.not_on_windows("has no /dev/fd")
 def test_a_secret_can_come_from_a_pipe():
     """Regression test: commands also read it to warn of a short secret, and then found no secret in the pipe."""
     reader, writer = os.pipe()

@@ -1,11 +1,11 @@
 import errno
-import stat
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 import zyre
 from tests.support.clusters import LabCluster
+from tests.support.features import has_mode
 from zyre.engine.clock import EARLIEST
 from zyre.engine.security import authority
 from zyre.engine.security.authority import Authority, check_member_name, load_member, new_request, save_revoked
@@ -17,18 +17,15 @@ from zyre.security.credential import credential_of
 from zyre.security.revocation import Revocations
 
 
-def mode(path):
-    return stat.S_IMODE(path.stat().st_mode)
-
-
 def test_a_member_has_what_it_needs(lab):
     folder = lab.member("alice", groups="lab-*")
     member = load_member(folder)
     assert (member.cluster, member.authority.octets) == ("lab", lab.authority.public.octets)
     assert (member.certificate.metadata["name"], member.certificate.metadata["groups"]) == ("alice", "lab-*")
     assert member.revocations.version == 0
-    assert mode(folder) == 0o700
-    assert mode(folder / "node.cert_secret") == mode(lab.authority.directory / "authority_secret") == 0o600
+    assert has_mode(folder, 0o700)
+    assert has_mode(folder / "node.cert_secret", 0o600)
+    assert has_mode(lab.authority.directory / "authority_secret", 0o600)
     assert not (folder / "authority_secret").exists()
 
 
@@ -208,7 +205,7 @@ def test_a_forged_revocation_list_raises_an_error(lab):
         load_member(folder)
     save_revoked(folder, revoked)
     assert load_member(folder).revocations == revoked
-    assert mode(folder / "revoked") == 0o600
+    assert has_mode(folder / "revoked", 0o600)
 
 
 def test_no_certificate_is_issued_with_a_clock_that_is_years_behind(lab, monkeypatch):

@@ -1,12 +1,12 @@
 import builtins
 import errno
 import os
-import stat
 from pathlib import Path
 
 import pytest
 
 from tests.security.test_keys import PUBLIC, SECRET
+from tests.support.features import has_mode
 from zyre.engine.security import certificate_files
 from zyre.engine.security.certificate_files import (
     CertificateStore,
@@ -40,7 +40,7 @@ def test_the_two_files_of_a_certificate(tmp_path):
     made = new_certificate(name="alice")
     save_certificate(made, tmp_path / "alice.cert")
     secret = tmp_path / "alice.cert_secret"
-    assert stat.S_IMODE(secret.stat().st_mode) == 0o600
+    assert has_mode(secret, 0o600)
     assert made.secret_key not in (tmp_path / "alice.cert").read_text()
     for path in (tmp_path / "alice.cert", secret):
         loaded = load_certificate(path)

@@ -8,6 +8,7 @@ import zmq
 import zyre
 from tests.engine.helpers import see_each_other
 from tests.peers import raw
+from tests.support.features import needs_ipc
 from tests.support.nodes import drain, expect, maker, until
 from zyre.endpoint import Endpoint
 from zyre.engine.background_thread import shared_engine
@@ -113,7 +114,8 @@ def test_mistakes_in_the_path_of_the_certificates_are_reported(tmp_path, monkeyp
     own, peer = zyre.new_certificate(), zyre.new_certificate()
     (tmp_path / "peers").mkdir()
     zyre.save_certificate(peer.public, tmp_path / "peers" / "bob.cert")
-    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(tmp_path))
     assert CertificateProtection(own, zyre.Access("~/peers")).judge("10.0.0.1", peer.public_key) is None
     assert not caplog.records
     CertificateProtection(own, zyre.Access("~/peesr"))
@@ -159,6 +161,7 @@ def test_a_connection_with_the_wrong_key_fails(nodes):
     assert not one.peers
 
 
+@needs_ipc
 def test_over_ipc_it_is_encrypted_too(nodes, tmp_path):
     place = f"ipc://{tmp_path}/one"
     one = nodes("one", port=0, config=zyre.NodeConfig(endpoint=place))

@@ -30,6 +30,7 @@ from zyre.engine.security.secret_text import new_secret
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
 from zyre.security.secret import cluster_keys
 from zyre.sim.replay import Replay
+from zyre.support.system.socket_options import share_port
 from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.discovery.sealed_beacon import sealed_time
 from zyre.wire.zre import identity_frame
@@ -143,8 +144,8 @@ class Attacker:
     def _open(self, address, port):
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.sockets.append(udp)
-        for option in (socket.SO_REUSEADDR, socket.SO_REUSEPORT, socket.SO_BROADCAST):
-            udp.setsockopt(socket.SOL_SOCKET, option, 1)
+        share_port(udp)
+        udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         udp.bind((address, port))
         return udp
 

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 import zmq
 
+from tests.support.features import needs_ipc
 from tests.support.nodes import until
 from zyre.core.effects import LinkLost
 from zyre.engine.context import shared_context
@@ -50,7 +51,7 @@ class Inbox:
         return self.lost
 
 
-@pytest.fixture(params=["tcp://127.0.0.1:*", "ipc://{folder}/inbox"])
+@pytest.fixture(params=["tcp://127.0.0.1:*", pytest.param("ipc://{folder}/inbox", marks=needs_ipc)])
 def inbox(request, tmp_path):
     made = Inbox(request.param.format(folder=tmp_path))
     yield made
@@ -131,6 +132,7 @@ def test_a_connection_with_a_reused_descriptor_is_not_closed(inbox, pair, ended,
     assert ended == []
 
 
+@pytest.mark.only_on_linux("has no packet filters on sockets")
 def test_a_replaced_connection_is_closed_after_waiting_messages(inbox, pair, ended):
     connections, (theirs, new) = inbox.connections, pair
     connections.note(NAMES[0], by(theirs))

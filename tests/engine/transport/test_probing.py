@@ -9,6 +9,7 @@ import pytest
 import zmq
 
 from tests.engine.helpers import instant_engine
+from tests.support.features import needs_ipc
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.core.effects import LinkAnswered, LinkRefused
@@ -66,6 +67,7 @@ def test_a_process_that_closes_the_connection(probes, listener):
     assert verdict(probes, 1, begun) == LinkRefused(1), "what dies closes one socket after the other"
 
 
+@needs_ipc
 def test_ipc_endpoints_with_and_without_a_listener(probes, tmp_path):
     path = str(tmp_path / "node")
     endpoint = Endpoint("ipc", path)

@@ -4,6 +4,7 @@ import json
 import logging
 import pickle
 import subprocess
+import sys
 import traceback
 from http.client import HTTPConnection
 
@@ -110,5 +111,6 @@ def test_a_header_stays_one_header():
 def test_no_text_keeps_a_program_from_starting(monkeypatch):
     monkeypatch.setenv("ZYRE_B", "of an outer command")
     environment = environment_with({"A": "-\0\ud83d", "B": "\u732b" * 50_000, "C": None})
-    output = subprocess.check_output(["sh", "-c", 'echo "$ZYRE_A ${ZYRE_B-unset} ${ZYRE_C-unset}"'], env=environment)
-    assert output.decode() == "-\ufffd? unset unset\n"
+    code = "import json, os; print(json.dumps([os.getenv('ZYRE_' + name) for name in 'ABC']))"
+    output = subprocess.check_output([sys.executable, "-c", code], env=environment)
+    assert json.loads(output) == ["-\ufffd?", None, None]
