@@ -10,7 +10,6 @@ import asyncio
 import inspect
 import json
 import os
-import resource
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -146,6 +145,8 @@ class End:
 
     def usage(self) -> Answer:
         """CPU seconds (user and system), memory in KiB, descriptors and threads of this process."""
+        import resource  # Windows lacks it, and imports this module for tests
+
         times = resource.getrusage(resource.RUSAGE_SELF)
         status = dict(line.split(":", 1) for line in Path("/proc/self/status").read_text().splitlines())
         return {
@@ -162,6 +163,8 @@ def serve(make: Callable[..., End]) -> None:
     The first argument of the process has the options as JSON. If the second is "asyncio" or "trio", the commands are
     coroutine functions and share one event loop.
     """
+    import resource  # Windows lacks it, and imports this module for tests
+
     soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft_limit != hard_limit:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))

@@ -48,6 +48,8 @@ def echo(node):
 
 
 def main(folder, options):
+    if sys.platform == "win32":  # its libraries would wait for the read of the standard input while they are loaded
+        import numpy  # noqa: F401
     node = zyre.Node("partner", headers={"X-PLACE": "Küche"}, **options)
     with node:
         offer_services(node, folder)

@@ -129,6 +129,7 @@ def test_between_nodes(options):
 
 
 @pytest.mark.lan
+@pytest.mark.not_on_windows("has no select.poll, so only the engine's thread reads")
 def test_a_waiting_thread_gets_a_single_large_frame_as_bytes():
     with meeting("alice", "bob", extensions=()) as (alice, bob):
 

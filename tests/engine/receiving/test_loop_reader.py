@@ -19,6 +19,7 @@ from zyre.engine.receiving import loop_reader
 from zyre.engine.receiving.loop_reader import is_loop_running, watch_in_running_loop
 
 pytestmark = pytest.mark.lan
+loop_reads = pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
 
 
 def readers_of(node):
@@ -39,7 +40,7 @@ async def take(node):
 
 @pytest.mark.parametrize("loop", LOOPS)
 class TestLoops:
-    @pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
+    @loop_reads
     async def test_the_loop_reads_while_a_task_waits(self, loop):
         async with loops.meeting() as (alice, bob):
             readers = readers_of(bob)
@@ -91,6 +92,7 @@ class TestLoops:
             for _ in range(20):
                 assert sorted(await loop.together(*[partial(take, bob)] * 3, send)) == [b"", b"0", b"1", b"2"]
 
+    @loop_reads
     async def test_a_task_that_begins_to_wait_later_displaces_no_other(self, loop):
         """When the first task has waited for a while, the engine reads. The second task then lets the loop read."""
         async with loops.meeting() as (alice, bob):
@@ -111,6 +113,7 @@ class TestLoops:
 
             assert sorted(await loop.together(partial(take, bob), take_later, send)) == [b"", b"1", b"2"]
 
+    @loop_reads
     async def test_no_event_is_lost_if_the_waiting_task_is_cancelled(self, loop):
         async with loops.meeting() as (alice, bob):
             for number in range(20):
@@ -133,6 +136,7 @@ class TestLoops:
                 ]
                 assert [event.content for event in whispers] == [(str(number).encode(),)]
 
+    @loop_reads
     async def test_a_service_gets_messages_while_a_task_waits_for_events(self, loop):
         """The service begins when the task has already borrowed the descriptor."""
         async with loops.meeting() as (alice, bob):
@@ -211,7 +215,7 @@ def test_a_signal_handler_that_stops_the_node_ends_the_wait():
     assert not loop_reader.READING
 
 
-@pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
+@loop_reads
 def test_ending_a_reader_of_a_closed_loop_is_no_error():
     reader, writer = os.pipe()
 
@@ -225,7 +229,7 @@ def test_ending_a_reader_of_a_closed_loop_is_no_error():
     os.close(writer)
 
 
-@pytest.mark.not_on_windows("its event loops cannot watch the descriptors of libzmq")
+@loop_reads
 async def test_the_loop_reads_again_if_there_is_more():
     reader, writer = os.pipe()
     left = [True, True, False]
