@@ -25,7 +25,7 @@ if False:  # for editors: MicroPython skips annotations, and lacks this module
     from collections.abc import Awaitable, Callable, Generator
 
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
-_PORT = const(5669)
+_PORT = const(5667)
 #: Free bytes of heap that messages of 512 bytes need, with their copies and the gaps between objects.
 _ROOMY = const(13_000)
 #: Characters of an exception that its caller gets.

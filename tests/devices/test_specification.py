@@ -35,7 +35,7 @@ def test_the_search(host):
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
         udp.settimeout(PATIENCE)
         for datagram in (b"", b"[" * 1400, b'{"name":1}', b'{"name":"x","groups":7}', question.encode()):
-            udp.sendto(datagram, ("127.0.0.1", 5669))
+            udp.sendto(datagram, ("127.0.0.1", 5667))
         assert udp.recv(100) == answer.encode()
 
 

@@ -18,7 +18,7 @@ __all__ = ["PORT", "answer_questions"]
 
 #: The UDP port for questions, and the usual TCP port of a host. On the port of the beacons, this socket would take
 #: datagrams away from the node.
-PORT: Final = 5669
+PORT: Final = 5667
 #: Seconds by which the host that has a device's session answers first.
 _HEAD_START: Final = 0.15
 #: Seconds between two questions, so that a flood leaves time for the devices.

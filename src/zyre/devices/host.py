@@ -17,10 +17,12 @@ from zyre.devices.keys import open_keyring
 from zyre.devices.listener import Listener
 from zyre.devices.problems import Problems
 from zyre.engine.discovery.udp import open_udp
+from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import InvalidConfig, NetworkError, NodeStopped
 from zyre.node.base import BaseNode
 from zyre.services.closing import Closable
 from zyre.support.background import Background
+from zyre.support.system.server_loop import run_server
 from zyre.valid_names import check_collection, check_group
 
 __all__ = ["DeviceHost", "serve"]
@@ -34,7 +36,7 @@ _MEETING: Final = 0.5
 def serve(node: BaseNode, groups: Iterable[str] | None = None, *, tcp_port: int | None = None) -> DeviceHost:
     """Let microcontrollers join the cluster through a started node, until the result is closed or the node stops.
 
-    With ``groups``, devices may use only these. ``tcp_port`` is 5669 by default, or any port if that one is taken.
+    With ``groups``, devices may use only these. ``tcp_port`` is 5667 by default, or any port if that one is taken.
     Raises NodeNotStarted, InvalidName, InvalidConfig, NetworkError.
     """
     require_started(node._host, "devices.serve")
@@ -68,7 +70,7 @@ class DeviceHost(Background, Closable):
 
     def _run(self) -> None:
         with self._resources, suppress(NodeStopped):
-            asyncio.run(self._serve())
+            run_server(self._serve())
 
     async def _serve(self) -> None:
         node, admission, problems = self._node, self._admission, Problems()
@@ -93,5 +95,6 @@ class DeviceHost(Background, Closable):
 def _listen(port: int | None) -> socket.socket:
     if port is None:
         with suppress(OSError):  # a second host on this computer
-            return socket.create_server(("", PORT))
+            return _listen(PORT)
+    refuse_overlap("", port or 0)
     return socket.create_server(("", port or 0))

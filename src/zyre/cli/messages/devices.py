@@ -26,7 +26,7 @@ __all__ = ["devices"]
     "--tcp-port",
     type=click.IntRange(1, 65535),
     metavar="PORT",
-    help="TCP port to which devices connect.  [default: 5669, or a free one]",
+    help="TCP port to which devices connect.  [default: 5667, or a free one]",
 )
 @node_options
 def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | None, as_json: bool) -> None:
