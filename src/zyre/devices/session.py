@@ -35,8 +35,6 @@ _LONGEST_SLEEP: Final = 7 * 86_400.0
 _MOST_REQUESTS: Final = 64
 #: The latest senders, which a device may answer although they are in none of its groups.
 _MOST_SENDERS: Final = 32
-#: Begins the names of the services for files, shared folders and Dask's key, which are not for a stolen device.
-_OWN_SERVICES: Final = "zyre."
 
 
 class Session:
@@ -149,8 +147,6 @@ class Session:
     def _ask(self, head: Record, content: tuple[bytes, ...], now: float) -> None:
         number = number_field(head, "id")
         try:
-            if text_field(head, "service").startswith(_OWN_SERVICES):
-                raise UsageError("a device may not call the services of zyre itself")
             self.calls.ask(head, self._find(head), content, now)
         except (UsageError, DecodeError) as error:
             self.calls.fail(number, str(error))

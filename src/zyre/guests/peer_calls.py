@@ -19,6 +19,8 @@ __all__ = ["PeerCalls", "is_request"]
 #: Default timeout of a request, and the largest possible one, in seconds.
 _USUAL_TIME: Final = 10.0
 _MOST_TIME: Final = 3600.0
+#: Begins the names of the services for files, shared folders and Dask's key, which are only for members with a node.
+_OWN_SERVICES: Final = "zyre."
 
 _REASONS: Final = {
     Reason.UNKNOWN: "offers no such service",
@@ -95,7 +97,10 @@ class PeerCalls:
         if self._is_full(len(self._asked)):
             raise UsageError(f"{self._most} requests wait for an answer already")
         seconds = float(min(max(0.0, seconds), _MOST_TIME))  # a longer integer may not fit into a float
-        ask = encode_ask(Ask(id, seconds, check_service(text_field(record, "service"))))
+        service = check_service(text_field(record, "service"))
+        if service.startswith(_OWN_SERVICES):
+            raise UsageError("a guest may not call the services of zyre itself")
+        ask = encode_ask(Ask(id, seconds, service))
         if not self._whisper(peer, ask, *content):
             raise UsageError("the peer is not here, or reads too slowly")
         self._asked[id] = _Asked(peer, now + seconds)
