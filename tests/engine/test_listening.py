@@ -1,7 +1,9 @@
 """The choice of the port at which a node listens."""
 
 import errno
+import re
 import socket
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -98,3 +100,10 @@ def test_a_chosen_address_stays_and_another_one_follows_the_interfaces():
         moving.follow([ETH])
         moving.adjust()
         assert list(moving.places) == [str(moving.endpoint_at(ETH.address))]
+
+
+def test_all_listeners_recognise_a_taken_port_by_one_function():
+    """A comparison with EADDRINUSE misses the other numbers of Windows. taken_ports.py is for macOS only."""
+    sources = Path(listening.__file__).parents[1].rglob("*.py")
+    comparing = {path.name for path in sources if re.search(rb"[=!]= \w+\.EADDRINUSE", path.read_bytes())}
+    assert comparing == {"taken_ports.py"}

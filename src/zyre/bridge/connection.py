@@ -16,6 +16,7 @@ from zyre.bridge.keys import BridgeKeys
 from zyre.bridge.site import Site
 from zyre.bridge.tls import TlsStream
 from zyre.bridge.wire import LONGEST, is_part, pack
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.dns_lookup import is_address, resolve_beside
 from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, DecodeError, ZyreError
@@ -213,7 +214,7 @@ def listening_socket(port: int) -> socket.socket:
             ("", port), family=socket.AF_INET6 if is_dual else socket.AF_INET, dualstack_ipv6=is_dual
         )
     except OSError as error:
-        if error.errno == errno.EADDRINUSE:
+        if is_in_use(error):
             raise AddressInUse(f"tcp://*:{port}") from None
         raise
     listener.setblocking(False)

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -20,6 +19,7 @@ from distributed.protocol.serialize import Serialized, deserialize, register_ser
 
 from zyre.compute.missing_packages import ASK_WORKER, describe
 from zyre.compute.process import Control
+from zyre.engine.listening import is_in_use
 
 with suppress(ImportError):  # the dashboard needs bokeh. Loading it takes seconds, so load it now
     import distributed.dashboard.scheduler
@@ -146,7 +146,7 @@ async def _start(order: dict[str, Any], control: Control) -> _Scheduler:
             scheduler.machine, scheduler.tell = order["name"], control.report
             return scheduler
         except OSError as error:
-            if error.errno != errno.EADDRINUSE:
+            if not is_in_use(error):
                 raise
     raise AssertionError("the system has no free port")
 

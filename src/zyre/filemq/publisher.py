@@ -13,7 +13,7 @@ from typing import Final
 import zmq
 
 from zyre.endpoint import Endpoint
-from zyre.engine.listening import bind_alone
+from zyre.engine.listening import bind_alone, is_in_use
 from zyre.errors import AddressInUse, NetworkError, UsageError
 from zyre.filemq.folder import Scan
 from zyre.filemq.server import Read, Send, Server
@@ -84,7 +84,7 @@ class Publisher(Worker):
             """The endpoint to which clients connect, with the real port if the program asked for a free one."""
         except zmq.ZMQError as error:
             self._context.destroy(linger=0)
-            if error.errno == zmq.EADDRINUSE:
+            if is_in_use(error):
                 raise AddressInUse(str(place)) from error
             raise NetworkError(f"{place} cannot be bound: {error.strerror}") from error
         self._start()
@@ -96,7 +96,7 @@ class Publisher(Worker):
             try:
                 return self._bind_to(place)
             except zmq.ZMQError as error:
-                if error.errno != zmq.EADDRINUSE:
+                if not is_in_use(error):
                     raise
                 place = Endpoint(place.transport, place.host, port)
         return self._bind_to(place)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import logging
 import os
 import platform
@@ -19,6 +18,7 @@ from http.client import HTTPException
 from typing import Any, Final
 
 from zyre.core.own_addresses import is_loopback, ranked
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.interfaces import Selection, choose_interfaces, selection_words, without_carrier
 from zyre.errors import AddressInUse, DecodeError, InvalidConfig, InvalidPeer, NetworkError
 from zyre.files.source import FixedSource
@@ -153,10 +153,10 @@ class Device(Background):
         try:
             return HttpServer((address, port), routes, context)
         except OSError as error:
-            if error.errno == errno.EADDRINUSE and port == PORT:
+            if is_in_use(error) and port == PORT:
                 return HttpServer((address, 0), routes, context)
             where = f"tcp://{address or '*'}:{port}"
-            if error.errno == errno.EADDRINUSE:
+            if is_in_use(error):
                 raise AddressInUse(where) from error
             raise NetworkError(f"{where} cannot be bound: {error.strerror}") from error
 

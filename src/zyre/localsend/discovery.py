@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import errno
 import json
 import socket
 from collections.abc import Iterable
 from typing import Final
 
 from zyre.engine.discovery.udp import open_udp
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.local_network import warn_if_denied
 from zyre.errors import AddressInUse, DecodeError, NetworkError
 from zyre.localsend.wire import GROUP, RemoteDevice, decode_device, decode_object
@@ -34,7 +34,7 @@ class Multicast:
         except OSError as error:
             self._receiver.close()
             where = f"udp://*:{port}"
-            if error.errno == errno.EADDRINUSE:
+            if is_in_use(error):
                 raise AddressInUse(where) from error
             raise NetworkError(f"{where}: {error.strerror}") from error
         self.use(addresses)

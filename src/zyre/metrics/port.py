@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable
 from contextlib import AsyncExitStack, suppress
 from typing import Final
 
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError, ZyreError
 from zyre.metrics.collector import PORT_HEADER, collect
@@ -89,7 +90,7 @@ class SharedPort:
         try:
             sockets = self._open()
         except OSError as error:
-            if error.errno == errno.EADDRINUSE:
+            if is_in_use(error):
                 return False
             raise NetworkError(f"metrics cannot use port {self.port}: {error.strerror}") from error
         server = Server(self.port, self.hosts, self._report)

@@ -25,6 +25,7 @@ from zyre.core.own_addresses import Interface
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.multicast import IPV4_GROUP, IPV6_GROUP
 from zyre.engine.discovery.udp import open_udp
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.interfaces import list_interfaces
 from zyre.errors import DecodeError, NetworkError
@@ -209,7 +210,7 @@ class Station:
                 receiver.bind((address, port))
             except OSError as error:
                 receiver.close()
-                self._port_taken |= error.errno == errno.EADDRINUSE and port == self._ports[0]
+                self._port_taken |= is_in_use(error) and port == self._ports[0]
                 continue
             opened.append(receiver)
             self._selector.register(receiver, selectors.EVENT_READ, lambda receiver=receiver: self._read(receiver))

@@ -209,6 +209,7 @@ def test_a_look_up_that_ends_after_close_is_ignored(monkeypatch):
     assert (followed.endpoints, followed.aims) == ([], [])
 
 
+@pytest.mark.not_under_wine("its registry has no name servers for dnspython")
 def test_srv_records_are_sorted_by_priority(monkeypatch):
     resolver = pytest.importorskip("dns.resolver", reason="needs dnspython")
     from dns import rdata, rdataclass, rdatatype

@@ -115,6 +115,7 @@ def test_a_target_host_gets_each_beacon(opened):
     assert heard(beacon_sockets, "127.0.0.1") == {"127.0.0.1"}
 
 
+@pytest.mark.not_under_wine("binds a UDP socket to a whole interface, not to one address")
 def test_above_the_datagram_limit_interfaces_take_turns(opened, port):
     """The first beacons, and the last, are sent on all interfaces nevertheless."""
     targets = tuple(f"127.0.1.{number}" for number in range(1, 41))

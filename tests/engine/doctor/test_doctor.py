@@ -15,6 +15,7 @@ import pytest
 
 import zyre
 from tests.peers.harness import unused_port
+from tests.support.features import needs_link_local
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE, tolerance
 from zyre.core.own_addresses import Interface
@@ -59,7 +60,7 @@ def test_a_port_in_exclusive_use_is_reported():
         greedy.bind(("", 0))
         facts = NetworkFacts(greedy.getsockname()[1], 0.1)
         listen(facts)
-    assert "in use" in facts.port_error
+    assert ("denied" if os.name == "nt" else "in use") in facts.port_error
 
 
 def test_endpoints_answer_refuse_or_say_nothing():
@@ -79,6 +80,7 @@ def test_connections_leave_descriptors_for_libzmq(monkeypatch):
     assert list(reach(endpoints)) == endpoints[:2]
 
 
+@needs_link_local
 def test_a_link_local_address_is_reached():
     """Regression test: the interface in the address was ignored, so peers that have only IPv6 seemed unreachable."""
     link = next(one.address for one in list_interfaces() if one.is_ipv6)

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 import zyre
+from tests.support.features import needs_link_local
 from tests.support.nodes import expect, until, unused_port
 from tests.support.patience import PATIENCE, patience
 from zyre.engine.network import dns_lookup
@@ -37,6 +38,7 @@ def test_ipv4_addresses_come_first_and_are_written_as_such(monkeypatch):
     assert [without_mapping(address) for address in ("::ffff:10.0.0.7", "::1")] == ["10.0.0.7", "::1"]
 
 
+@needs_link_local
 def test_link_local_addresses_keep_their_interface(monkeypatch):
     """Regression test: the address of a name such as ``robot.local`` could not be reached in a network without IPv4."""
     number = socket.if_nametoindex("lo")

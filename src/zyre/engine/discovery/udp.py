@@ -7,7 +7,6 @@ otherwise need hundreds of open file descriptors.
 
 from __future__ import annotations
 
-import errno
 import socket
 import sys
 from collections.abc import Iterable
@@ -15,6 +14,7 @@ from typing import Final
 
 from zyre.core.beacon import Source
 from zyre.core.own_addresses import Interface
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.local_network import warn_if_denied
 from zyre.engine.network.packet_filter import accept_beacons_only, dropped_by_kernel
 from zyre.errors import AddressInUse, NetworkError
@@ -46,9 +46,7 @@ class UdpSockets:
             self.receiver = open_receiver(socket.AF_INET, "", port)
         except OSError as error:
             where = f"udp://*:{port}"
-            raise (
-                AddressInUse(where) if error.errno == errno.EADDRINUSE else NetworkError(f"{where}: {error.strerror}")
-            ) from error
+            raise (AddressInUse(where) if is_in_use(error) else NetworkError(f"{where}: {error.strerror}")) from error
 
     def use(self, interfaces: Iterable[Interface]) -> None:
         """Send beacons on these interfaces from now on."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import socket
 import sys
 from typing import Final
 
+from zyre.engine.listening import is_in_use
 from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.errors import AddressInUse, InvalidConfig, NetworkError
 from zyre.support.system.socket_options import tune
@@ -42,6 +42,6 @@ def listen(address: str, port: int | None, preferred: int = 0, interface: str = 
             return listener
         except OSError as error:
             listener.close()
-            if error.errno != errno.EADDRINUSE:
+            if not is_in_use(error):
                 raise NetworkError(f"cannot serve pages at {address}:{candidate}: {error.strerror}") from error
     raise AddressInUse(f"http://{address}:{_PORTS.start if port is None else port}")
