@@ -69,7 +69,8 @@ class Cloud:
 
     def __call__(self, environ, start_response):
         method, body = environ["REQUEST_METHOD"], environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"] or 0))
-        self.methods.append(method)
+        if not environ["PATH_INFO"].endswith(".claim"):
+            self.methods.append(method)
         if status := self.refuses(method, environ["PATH_INFO"]):
             start_response(status, [])
             return [f"not with {environ['HTTP_AUTHORIZATION']}".encode()]

@@ -114,12 +114,65 @@ def test_after_a_crash_only_our_own_half_copy_is_replaced(start, target):
     assert sorted(files(there).values()) == [b"our photo", b"theirs", b"whole film"]
 
 
-def test_the_file_of_a_second_writer_is_not_taken_for_our_damaged_copy(start, tmp_path):
+@pytest.mark.parametrize("theirs", [b"theirs", b"same size"])
+def test_the_file_of_a_second_writer_is_not_taken_for_our_damaged_copy(start, tmp_path, theirs):
     inbox = start(disk := tmp_path / "disk")
     fill(inbox.folder, {"a": b"our photo"})
-    inbox.copier.target.send = lambda uploads: fill(disk, {"a": b"theirs"}) or {}
+    inbox.copier.target.send = lambda uploads: fill(disk, {"a": theirs}) or {}
     assert (inbox.work(), start(disk).work()) == (set(), {"a"})
-    assert sorted(files(disk).values()) == [b"our photo", b"theirs"]
+    assert sorted(files(disk).values()) == [b"our photo", theirs]
+
+
+@pytest.fixture
+def computers(tmp_path, cloud):
+    """Two inboxes for one folder in the cloud. Their photos have the same name and size."""
+    fill(tmp_path, {"1/inbox/a.jpg": b"photo 1", "2/inbox/a.jpg": b"photo 2"})
+    return [Inbox(tmp_path / name / "inbox", "cloud:Photos") for name in "12"]
+
+
+@needs_rclone
+@pytest.mark.parametrize(
+    "moment",
+    [
+        pytest.param(("PUT", "jpg"), marks=pytest.mark.slow),
+        *(pytest.param((method, "claim"), marks=pytest.mark.full) for method in ("PUT", "GET", "DELETE")),
+    ],
+    ids=" ".join,
+)
+def test_a_computer_that_overtakes_another_keeps_its_copy(computers, cloud, monkeypatch, moment):
+    def overtake(method, path):
+        if (method, path.rpartition(".")[2]) == moment:
+            cloud.refuses = lambda method, path: None
+            fast.work()
+
+    monkeypatch.setattr(remote, "_WATCH_PAUSE", HOUR)
+    (slow, fast), cloud.refuses = computers, overtake
+    assert (slow.work() or slow.work(), fast.safe) == ({"a.jpg"}, {"a.jpg"})
+    assert sorted(files(cloud.folder).values()) == [b"photo 1", b"photo 2"]
+    assert "a.jpg" in files(cloud.folder)
+
+
+@pytest.mark.full
+@needs_rclone
+def test_the_claim_of_a_crashed_computer_holds_up_no_other_and_goes_with_its_restart(computers, cloud):
+    def crash(uploads):
+        raise Interrupted
+
+    crashed, other = computers
+    crashed.copier.target.send = crash
+    fill(other.folder, {"b.jpg": b"photo 3"})
+    assert (crashed.work(), other.work()) == (set(), {"a.jpg", "b.jpg"})
+    assert Inbox(crashed.folder, "cloud:Photos").work() == {"a.jpg"}
+    there = files(cloud.folder)
+    assert (there.pop("a.jpg"), there.pop("b.jpg"), *there.values()) == (b"photo 1", b"photo 3", b"photo 2")
+
+
+@pytest.mark.full
+@needs_rclone
+def test_a_server_that_refuses_claims_still_gets_copies(computers, cloud, caplog):
+    cloud.refuses = lambda method, path: path.endswith(".claim") and "403 Forbidden"
+    assert (computers[0].work(), files(cloud.folder)) == ({"a.jpg"}, {"a.jpg": b"photo 1"})
+    assert "names cannot be reserved" in caplog.text
 
 
 @pytest.mark.slow
@@ -128,7 +181,7 @@ def test_a_slow_upload_stops_when_another_writer_takes_its_name(start, cloud, mo
     def stall(method, path):
         if method != "PUT":
             return None
-        fill(cloud.folder, {"a": b"theirs"})
+        fill(cloud.folder, {"a": b"same size"})
         over.wait(PATIENCE)
         return "403 Forbidden"
 
@@ -142,9 +195,9 @@ def test_a_slow_upload_stops_when_another_writer_takes_its_name(start, cloud, mo
         target.send([upload])
     monkeypatch.setattr(remote, "_WATCH_PAUSE", HOUR)
     assert "taken the name" in target.send([upload])["a"].cause
-    assert files(cloud.folder) == {"a": b"theirs"}
+    assert files(cloud.folder) == {"a": b"same size"}
     fill(cloud.folder, {"a": b"our"})  # some servers show a copy while it grows
-    assert not target._is_other_file(upload, 3)
+    assert not target._has_other_file([upload])
 
 
 @pytest.mark.slow

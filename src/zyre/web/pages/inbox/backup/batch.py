@@ -5,10 +5,12 @@ is free                    send the file
 has the same content       record it as checked
 has our own failed copy    send the file again
 has anything else          try the next name, such as "IMG_1 (3fa2c1d0).jpg"
+is reserved by another     try the next name
 """
 
 from __future__ import annotations
 
+import operator
 import os
 import posixpath
 from collections.abc import Mapping
@@ -16,10 +18,10 @@ from typing import Final
 
 from zyre.support.folders.changes import State, file_state
 from zyre.support.folders.left_out import reason_of
-from zyre.support.folders.names import composed
+from zyre.support.folders.other_names import folded
 from zyre.support.folders.writers import open_for_writing
 from zyre.web.pages.inbox.backup.ledger import Copy, Ledger
-from zyre.web.pages.inbox.backup.target import Problem, Proceed, Stamp, Target, Upload, digest_of
+from zyre.web.pages.inbox.backup.target import Problem, Proceed, Stamp, Target, Upload, digest_of, part_of
 from zyre.web.pages.inbox.contents import Contents
 
 __all__ = ["Batch"]
@@ -28,6 +30,8 @@ __all__ = ["Batch"]
 _MOST_NAMES: Final = 5
 #: Longest name in bytes that common file systems allow.
 _LONGEST_NAME: Final = 255
+#: Bytes that tell a damaged copy from another file of the same size. They span many sectors of a disk.
+_SAMPLE: Final = 1 << 16
 
 
 def _variant(name: str, digest: str, attempt: int) -> str:
@@ -47,18 +51,35 @@ class Batch:
         self._contents, self._target, self._ledger, self._proceed = contents, target, ledger, proceed
         self._problems: dict[str, Problem] = {}
         self._unsent: dict[str, Copy] = {}
-        self._claimed: set[str] = set()
+        self._chosen: set[str] = set()
 
     def copy(self, files: Mapping[str, State]) -> dict[str, Problem]:
         """Copy files, and return the problems of single ones. Raises the errors of the target."""
-        unplaced = self._read(files)
-        for attempt in range(_MOST_NAMES):
+        wanted = self._read(files)
+        self._find_names(wanted, first_attempt=0)
+        if self._unsent:
+            self._find_names({name: wanted[name] for name in self._give_way()}, first_attempt=1)
+        if self._unsent:
+            self._send()
+        else:
+            self._target.release()  # a crash may have left a reservation
+        return self._problems
+
+    def _find_names(self, unplaced: Mapping[str, Copy], first_attempt: int) -> None:
+        for attempt in range(first_attempt, _MOST_NAMES):
             if unplaced:
                 unplaced = self._place(unplaced, attempt)
         self._problems |= dict.fromkeys(unplaced, Problem("Other files have all the names for its copy."))
-        if self._unsent:
-            self._send()
-        return self._problems
+
+    def _give_way(self) -> set[str]:
+        """Reserve the chosen names. Returns the files that have lost theirs to another computer."""
+        taken = self._target.reserve({copy.name: copy.digest for copy in self._unsent.values()})
+        # An empty file looks like the beginning of ours, but may have been an upload that has ended since.
+        repairs = {copy.name: copy.stamp for copy in self._unsent.values() if copy.stamp is not None}
+        taken |= {name for name, stamp in self._target.stamps(repairs).items() if stamp != repairs[name]}
+        losers = {name for name, copy in self._unsent.items() if copy.name in taken}
+        self._unsent = {name: copy for name, copy in self._unsent.items() if name not in losers}
+        return losers
 
     def _read(self, files: Mapping[str, State]) -> dict[str, Copy]:
         wanted, busy = {}, open_for_writing()
@@ -96,25 +117,32 @@ class Batch:
             if digest == copy.digest:
                 checked[name] = copy._replace(stamp=stamp, is_checked=True)
             elif stamp is None or self._is_own_failure(name, copy, stamp, digest):
-                self._claim(name, copy._replace(stamp=stamp))
+                self._enqueue(name, copy._replace(stamp=stamp))
             else:
                 unplaced[name] = files[name]
         self._ledger.update(checked)
         return unplaced
 
     def _is_own_failure(self, name: str, copy: Copy, stamp: Stamp, digest: str | None) -> bool:
-        """Whether we have begun this copy, and it is still as we left it, or has only the beginning of the file."""
+        """Whether we have begun this copy, and it has arrived with damage, or has only the beginning of the file."""
         begun = self._ledger.copies.get(name)
         if begun is None or begun.is_checked or (begun.name, begun.digest) != (copy.name, copy.digest):
             return False
-        if stamp == begun.stamp and stamp[0] == copy.state[0]:  # with another size, a second writer may have won
-            return True
+        if stamp == begun.stamp and stamp[0] == copy.state[0]:
+            return self._resembles(name, copy)
         return digest == digest_of(self._contents.folder / name, self._proceed, stamp[0])
 
-    def _claim(self, name: str, copy: Copy) -> None:
+    def _resembles(self, name: str, copy: Copy) -> bool:
+        """Whether most bytes in the middle of a copy are ours. The photos of one camera all begin alike."""
+        offset = max(0, copy.state[0] - _SAMPLE) // 2
+        ours = part_of(self._contents.folder / name, offset, _SAMPLE)
+        equal: int = sum(map(operator.eq, ours, self._target.part(copy.name, offset, len(ours))))
+        return 2 * equal > len(ours)
+
+    def _enqueue(self, name: str, copy: Copy) -> None:
         """Of two names that some targets take for the same, the second waits for the next batch."""
-        if (folded := composed(copy.name).casefold()) not in self._claimed:
-            self._claimed.add(folded)
+        if folded(copy.name) not in self._chosen:
+            self._chosen.add(folded(copy.name))
             self._unsent[name] = copy
 
     def _send(self) -> None:
@@ -122,6 +150,7 @@ class Batch:
         inbox = self._contents.folder
         uploads = [Upload(inbox / name, copy.name, copy.stamp is not None) for name, copy in self._unsent.items()]
         failed = self._target.send(uploads)
+        self._target.release()  # not after an interruption, because the server may still complete an upload
         stamps = self._target.stamps({upload.name for upload in uploads} - failed.keys())
         digests = self._target.digests(stamps)
         written = {}

@@ -7,7 +7,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
@@ -22,7 +22,17 @@ from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.names import OWN, readable
 from zyre.support.folders.walk import Walk
 from zyre.support.system.identifiers import lasting_host_id
-from zyre.web.pages.inbox.backup.target import Problem, Proceed, Stamp, Upload, blocks_of, digest_of, escaped, overlap
+from zyre.web.pages.inbox.backup.target import (
+    Problem,
+    Proceed,
+    Stamp,
+    Upload,
+    blocks_of,
+    digest_of,
+    escaped,
+    overlap,
+    part_of,
+)
 
 __all__ = ["FolderTarget"]
 
@@ -101,6 +111,17 @@ class FolderTarget:
 
     def _is_copy(self, path: Path) -> bool:
         return path.is_file() and not path.is_symlink() and not path.resolve().is_relative_to(self._inbox)
+
+    def part(self, name: str, offset: int, size: int) -> bytes:
+        """Read a part of a copy."""
+        return part_of(self._folder / name, offset, size)
+
+    def reserve(self, digests: Mapping[str, str]) -> set[str]:
+        """Do nothing, because ``publish`` refuses a name that is in use."""
+        return set()
+
+    def release(self) -> None:
+        """Do nothing."""
 
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write copies. Each gets its name only when it is complete."""

@@ -49,7 +49,7 @@ class Outcome(NamedTuple):
     """The result of one run."""
 
     code: int
-    output: str
+    output: bytes
     copied: set[str]
     errors: dict[str, str]
     """The first error of each file, by its name."""
@@ -164,4 +164,4 @@ def _outcome(code: int, output: bytes, log: bytes) -> Outcome:
             last_words = message
         elif "Copied (" in message:
             copied.add(name)
-    return Outcome(code, output.decode(errors="replace"), copied, errors, last_words)
+    return Outcome(code, output, copied, errors, last_words)

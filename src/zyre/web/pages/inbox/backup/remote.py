@@ -6,14 +6,15 @@ import json
 import re
 import shutil
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Final
 
+from zyre.web.pages.inbox.backup.claims import Claims
 from zyre.web.pages.inbox.backup.rclone import Rclone
-from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Proceed, Stamp, Upload, escaped
+from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Proceed, Stamp, Upload, escaped, part_of
 
 __all__ = ["RemoteTarget"]
 
@@ -40,6 +41,7 @@ class RemoteTarget:
         self.label = rclone.label
         self.host: str | None = rclone.host
         self._remote, self._rclone, self._data = remote, rclone, data
+        self._claims = Claims(remote, rclone, data)
 
     def prepare(self) -> None:
         """Try the connection and the login."""
@@ -64,6 +66,18 @@ class RemoteTarget:
         if found.keys() != set(names):
             raise Problem("The copy cannot be read back.")
         return found
+
+    def part(self, name: str, offset: int, size: int) -> bytes:
+        """Download a part of a copy."""
+        return self._fetch("cat", f"--offset={offset}", f"--count={size}", "--no-traverse", self._only([name]))
+
+    def reserve(self, digests: Mapping[str, str]) -> set[str]:
+        """Put a claim beside the copies, and read those of other computers."""
+        return self._claims.reserve(digests)
+
+    def release(self) -> None:
+        """Delete the claim."""
+        self._claims.release()
 
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write copies."""
@@ -90,8 +104,8 @@ class RemoteTarget:
         return {name: self._rclone.problem(outcome.errors.get(name, outcome.last_words)) for name in failed}
 
     def _name_watch(self, uploads: Sequence[Upload]) -> Proceed:
-        """Return a check that interrupts the uploads if another writer takes one of their names. rclone looks only
-        before it begins, and would replace a file that has arrived since."""
+        """Return a check that interrupts the uploads if a program without claims takes one of their names. rclone looks
+        only before it begins, and would replace a file that has arrived since."""
         unseen = {upload.name: upload for upload in uploads if not upload.is_repair}
         due = time.monotonic() + _WATCH_PAUSE
 
@@ -100,21 +114,21 @@ class RemoteTarget:
             if (began := time.monotonic()) < due:
                 return
             with suppress(Problem, OSError):  # the upload reports its own failures
-                for name, (size, _) in self.survey(unseen).items():
-                    if size > 0 and name in unseen and self._is_other_file(unseen.pop(name), size):
-                        raise Interrupted
+                names = [name for name, (size, _) in self.survey(unseen).items() if size > 0 and name in unseen]
+                if names and self._has_other_file([unseen.pop(name) for name in names]):
+                    raise Interrupted
             due = time.monotonic() + max(_WATCH_PAUSE, _WATCH_FACTOR * (time.monotonic() - began))
 
         return watch
 
-    def _is_other_file(self, upload: Upload, size: int) -> bool:
-        if size == upload.source.stat().st_size:  # taken for our finished copy, which saves a process for each
-            return False
-        with upload.source.open("rb") as file:
-            ours = file.read(min(size, _HEAD))
-        theirs = self._ask("cat", f"--head={len(ours)}", "--no-traverse", self._only([upload.name]))
-        is_written = bool(theirs.strip("\0"))  # some servers reserve the space first
-        return is_written and theirs != ours.decode(errors="replace")
+    def _has_other_file(self, uploads: Sequence[Upload]) -> bool:
+        """Most names have our finished copies. One process reads the beginnings of all, in any order."""
+        heads = self._fetch("cat", f"--head={_HEAD}", "--no-traverse", self._only([one.name for one in uploads]))
+        return any(self._is_other_file(one) for one in uploads if part_of(one.source, 0, _HEAD) not in heads)
+
+    def _is_other_file(self, upload: Upload) -> bool:
+        written = self.part(upload.name, 0, _HEAD).rstrip(b"\0")  # some servers reserve the space first
+        return not part_of(upload.source, 0, _HEAD).startswith(written)
 
     def _only(self, names: Collection[str]) -> str:
         path = self._data / "names.txt"
@@ -122,10 +136,13 @@ class RemoteTarget:
         return f"--files-from-raw={path}"
 
     def _ask(self, *arguments: str) -> str:
+        return self._fetch(*arguments).decode(errors="replace")
+
+    def _fetch(self, *arguments: str) -> bytes:
         outcome = self._rclone.run(*arguments, self._remote)
         if outcome.code not in (0, _NO_FOLDER):
             raise self._rclone.problem(outcome.last_words)
-        return "" if outcome.code else outcome.output
+        return b"" if outcome.code else outcome.output
 
 
 def _stamps_in(listing: str) -> dict[str, Stamp]:

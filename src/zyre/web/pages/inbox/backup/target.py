@@ -1,11 +1,11 @@
-"""The interface of a place for copies. It has no call that deletes."""
+"""The interface of a place for copies. It has no call that deletes one."""
 
 from __future__ import annotations
 
 import hashlib
 import os
 import re
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol, TypeAlias
 
@@ -20,6 +20,7 @@ __all__ = [
     "digest_of",
     "escaped",
     "overlap",
+    "part_of",
 ]
 
 #: Bytes that are read between two questions whether to go on.
@@ -76,6 +77,16 @@ class Target(Protocol):
     def digests(self, names: Collection[str]) -> dict[str, str]:
         """Read copies back, and return the SHA-256 of each."""
 
+    def part(self, name: str, offset: int, size: int) -> bytes:
+        """Read at most ``size`` bytes of a copy."""
+
+    def reserve(self, digests: Mapping[str, str]) -> set[str]:
+        """Keep other computers from these names, each for the content with its SHA-256. Returns the names that
+        another computer wants for other content."""
+
+    def release(self) -> None:
+        """End the reservation, if there is one."""
+
     def send(self, uploads: Sequence[Upload]) -> dict[str, Problem]:
         """Write copies. Returns the problem of each name that was not written."""
 
@@ -94,6 +105,13 @@ def digest_of(path: Path, proceed: Proceed, size: int | None = None) -> str:
     for block in blocks_of(path, proceed, size):
         digest.update(block)
     return digest.hexdigest()
+
+
+def part_of(path: Path, offset: int, size: int) -> bytes:
+    """Return at most ``size`` bytes of a file. Raises OSError."""
+    with path.open("rb") as file:
+        file.seek(offset)
+        return file.read(size)
 
 
 def escaped(name: str, unusable: re.Pattern[str]) -> str:
