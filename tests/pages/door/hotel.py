@@ -51,8 +51,18 @@ class Hotel:
             lab.connect(self.router, interface, interface, f"10.42.{number}.1")
             _configure(self.router, f"address add 2001:db8:{number}::1/64 dev {interface}")
         self.forward(True)
-        command = [*self.internet.prefix, sys.executable, Path(__file__).with_name("stand_in.py")]
-        servers = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self._serve(self.internet)
+
+    def printer(self, lan, address):
+        """Return a further host that answers like the Internet."""
+        host = self._host("printer")
+        self._lab.connect(host, "eth0", lan, address)
+        self._serve(host)
+        return host
+
+    def _serve(self, host):
+        command = [*host.prefix, sys.executable, Path(__file__).with_name("stand_in.py")]
+        servers = self._stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         assert servers.stdout.readline()
 
     def _host(self, name):

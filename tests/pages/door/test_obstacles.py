@@ -83,6 +83,7 @@ def test_options_that_cannot_work_are_refused(hotel):
     assert "does not trust" in hotel.refusal("--encrypt")
     assert "behind a proxy" in hotel.refusal("--proxy", "127.0.0.1")
     assert "such as 90s" in hotel.refusal("--time", "2 weeks")
+    assert "no address or network" in hotel.refusal("--reach", "printer")
     assert "needs --internet" in run("web", "door", "--time", "2h", "--interface", "lo")[2]
 
 
@@ -121,7 +122,7 @@ def test_the_host_is_told_of_its_home_network_and_the_manual_closes_it(hotel):
     for host, address in ((hotel.internet, "192.168.1.50/24"), (hotel.router, "192.168.1.2/24")):
         host.run("ip", "address", "add", address, "dev", "eth0")
     door, phone = hotel.door(), hotel.phone()
-    assert door.record("reachable")["networks"] == ["10.42.2.0/24", "192.168.1.0/24"]
+    assert door.record("reachable")["networks"] == ["192.168.1.0/24"]
     phone.tap()
     assert phone.passes(server="192.168.1.50")
     manual = (Path(__file__).parents[3] / "docs/pages/door.md").read_text(encoding="utf-8")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from dataclasses import replace
+from ipaddress import ip_network
 from typing import Any, Final
 
 import click
@@ -32,6 +34,13 @@ class _Duration(click.ParamType):  # type: ignore[type-arg]  # not generic in cl
         return seconds
 
 
+def _network(text: str) -> str:
+    with suppress(ValueError):
+        if "%" not in text:  # nft knows no scopes
+            return str(ip_network(text, strict=False))
+    raise click.BadParameter(f"{text!r} is no address or network, such as 192.168.5.20 or 192.168.5.0/24")
+
+
 internet_options: Final = combined(
     click.option("--internet", metavar="INTERFACE", help="Give Internet to guests there (Linux, root)."),
     click.option("--time", type=_Duration(), default="24h", show_default=True, help="How long, such as 30m or 7d."),
@@ -43,13 +52,14 @@ internet_options: Final = combined(
         metavar="N",
         help="Devices of one guest.",
     ),
+    click.option("--reach", type=_network, multiple=True, metavar="NETWORK", help="Also open this network of yours."),
 )
 
 
 def site_of_door(site: SiteSettings, interface: str | None) -> SiteSettings:
     """Return the settings for a door at ``interface``. Raises UsageError for options that cannot work with it."""
     if interface is None:
-        for name in ("time", "devices"):
+        for name in ("time", "devices", "reach"):
             if click.get_current_context().get_parameter_source(name) is not ParameterSource.DEFAULT:
                 raise click.UsageError(f"--{name} needs --internet INTERFACE")
         return site

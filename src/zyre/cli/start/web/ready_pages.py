@@ -169,7 +169,9 @@ def review(site: SiteSettings, folder: Path | None) -> None:
 @click.option("--places", type=click.IntRange(1), metavar="N", help="Let at most N guests in.")
 @_out_option
 @site_options
-def door(site: SiteSettings, internet: str | None, time: float, devices: int, **options: Any) -> None:
+def door(
+    site: SiteSettings, internet: str | None, time: float, devices: int, reach: tuple[str, ...], **options: Any
+) -> None:
     """One tap gives a guest Internet, or runs your command.
 
     On a router, '--internet wlan0' leads each new device at wlan0 to the page, and lets it through after the tap.
@@ -180,7 +182,7 @@ def door(site: SiteSettings, internet: str | None, time: float, devices: int, **
     if internet is not None:
         from zyre.web.pages.door.guests import Terms
 
-        options |= {"interface": internet, "terms": Terms(time, devices)}
+        options |= {"interface": internet, "terms": Terms(time, devices, reach)}
     _run(site_of_door(site, internet), {"door": options})
 
 

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from string import Template
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import NetworkError
+from zyre.web.pages.door.fence import Fence
 from zyre.web.pages.door.network import run_tool
 
 __all__ = ["Listing", "Table", "Traffic", "list_objects"]
@@ -29,7 +30,14 @@ table inet $table {
     set queries { type ether_addr; flags dynamic, timeout; timeout 1m; size 4096; }
     set answers4 { type ipv4_addr; flags dynamic, timeout; timeout 1m; size 4096; }
     set answers6 { type ipv6_addr; flags dynamic, timeout; timeout 1m; size 4096; }
+    set exits4 { type ifname; $exits4 }
+    set exits6 { type ifname; $exits6 }
+    set side_routers4 { type ipv4_addr; $side_routers4 }
+    set side_routers6 { type ipv6_addr; $side_routers6 }
+    set opened4 { type ipv4_addr; flags interval; auto-merge; $opened4 }
+    set opened6 { type ipv6_addr; flags interval; auto-merge; $opened6 }
     counter tried {}
+    counter fenced {}
     counter passed {}
     counter answered {}
 
@@ -52,10 +60,24 @@ table inet $table {
     chain from_device {
         ether saddr @guests ip saddr != @known4 update @new4 { ip saddr }
         ether saddr @guests ip6 saddr != @known6 update @new6 { ip6 saddr }
-        ether saddr @guests accept
+        ether saddr @guests goto from_guest
         # The check for a portal begins with DNS. The rates suffice for names, and make a tunnel very slow.
         meta l4proto { tcp, udp } th dport 53 \\
             update @queries { ether saddr limit rate 2 kbytes/second burst 32 kbytes } accept
+        meta l4proto tcp reject with tcp reset
+        reject with icmpx type admin-prohibited
+    }
+    chain from_guest {
+        meta nfproto ipv4 oifname @exits4 rt ip nexthop != @side_routers4 accept
+        meta nfproto ipv6 oifname @exits6 rt ip6 nexthop != @side_routers6 accept
+        ip daddr @opened4 accept
+        ip6 daddr @opened6 accept
+        # DHCP may name a DNS server in any network.
+        meta l4proto { tcp, udp } th dport 53 accept
+        # Answers to the host's own devices, and ports that the host's own rules forward, as to a container.
+        ct direction reply accept
+        ct status dnat accept
+        meta nfproto ipv4 tcp dport { 80, 443 } tcp flags & (syn | ack) == syn counter name fenced
         meta l4proto tcp reject with tcp reset
         reject with icmpx type admin-prohibited
     }
@@ -121,8 +143,21 @@ def _elements(seconds: Mapping[str, float]) -> str:
         whole, tenths = divmod(max(1, math.ceil(left * 10)), 10)  # a timeout of 0 would never end
         return f"{whole}s{tenths * 100}ms"
 
-    listed = ", ".join(f"{key} timeout {timeout(left)}" for key, left in seconds.items())
-    return f"elements = {{ {listed} }};" if listed else ""
+    return _listed(f"{key} timeout {timeout(left)}" for key, left in seconds.items())
+
+
+def _listed(elements: Iterable[str]) -> str:
+    text = ", ".join(elements)
+    return f"elements = {{ {text} }};" if text else ""
+
+
+def _sets_of(fence: Fence) -> dict[str, str]:
+    sets = {}
+    for version, exits in ((4, fence.exits4), (6, fence.exits6)):
+        sets[f"exits{version}"] = _listed(f'"{name}"' for name in exits.interfaces if '"' not in name)
+        sets[f"side_routers{version}"] = _listed(exits.side_routers)
+        sets[f"opened{version}"] = _listed(one for one in fence.opened if (":" in one) == (version == 6))
+    return sets
 
 
 class Table:
@@ -133,10 +168,10 @@ class Table:
         self._fields = {"table": self.name, "interface": interface, "address": address, "port": port}
         self._deletion = f"add table inet {self.name}\ndelete table inet {self.name}\n"  # it may be missing
 
-    def write(self, devices: Mapping[str, float], addresses: Mapping[str, float]) -> None:
+    def write(self, devices: Mapping[str, float], addresses: Mapping[str, float], fence: Fence) -> None:
         """Let these MAC addresses and their IP addresses pass, each for its number of seconds."""
         rules = _RULES.substitute(
-            self._fields,
+            self._fields | _sets_of(fence),
             devices=_elements(devices),
             known4=_elements({address: left for address, left in addresses.items() if ":" not in address}),
             known6=_elements({address: left for address, left in addresses.items() if ":" in address}),
@@ -153,6 +188,7 @@ class Table:
         devices = {one if isinstance(one, str) else one["elem"]["val"] for one in elements}
         packets = {counter["name"]: counter["packets"] for counter in found["counter"]}
         traffic = Traffic(*(packets.get(name, 0) for name in Traffic._fields))
+        traffic = traffic._replace(tried=traffic.tried - packets.get("fenced", 0))  # these were not for the Internet
         return Listing(found["table"] + found["rule"], devices, traffic)
 
     def delete(self) -> None:

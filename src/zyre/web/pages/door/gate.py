@@ -14,8 +14,9 @@ from zyre.engine import clock
 from zyre.errors import InvalidConfig, NetworkError
 from zyre.support.closing import Closing
 from zyre.web.pages.door.diagnosis import NOT_ROUTING, TrafficWatch
+from zyre.web.pages.door.fence import Exits, Fence, exits_of
 from zyre.web.pages.door.firewall import Listing, Table
-from zyre.web.pages.door.network import check_interface, is_forwarding, neighbours, run_tool, uplinks
+from zyre.web.pages.door.network import check_interface, is_forwarding, neighbours, routes_from, run_tool, uplinks
 from zyre.web.pages.door.portal import Portal
 
 __all__ = ["Gate"]
@@ -54,11 +55,14 @@ def _claim(interface: str) -> socket.socket:
 
 
 class Gate(Closing):
-    """The first call of ``admit`` closes the interface. Not thread-safe. Raises InvalidConfig, NetworkError."""
+    """The first call of ``admit`` closes the interface. Guests reach the Internet and the networks ``opened``.
+    Not thread-safe. Raises InvalidConfig, NetworkError."""
 
-    def __init__(self, interface: str) -> None:
+    def __init__(self, interface: str, opened: tuple[str, ...] = ()) -> None:
         self.interface, self.address = interface, _check_computer(interface)
         self.traffic = TrafficWatch()
+        self._opened, self._has_seen_exit = opened, False
+        self._fence: Fence | None = None
         self._ends: Mapping[str, float] = {}
         self._owners: dict[str, str] = {}
         """The MAC address for each IP address in the table."""
@@ -73,7 +77,7 @@ class Gate(Closing):
             self.had_uplink = bool(uplinks())
             """Whether there was a default route at the start."""
             if not self.had_uplink:
-                _log.warning("this computer has no default route, so guests reach only the networks beside it")
+                _log.warning("this computer has no default route, so guests reach all networks beside it")
             self._stack = stack.pop_all()
 
     @property
@@ -84,23 +88,32 @@ class Gate(Closing):
     def admit(self, ends: Mapping[str, float]) -> None:
         """Let exactly these MAC addresses pass, each until a time of ``clock.now``. Restores a table that another
         program has changed. Raises NetworkError."""
-        owners, listing = self._find_owners(ends), self._table.read()
+        owners, fence, listing = self._find_owners(ends), self._find_fence(), self._table.read()
         if listing is not None and self._is_intact(listing):
             self.traffic.update(listing.traffic)
-            if (ends, owners) == (self._ends, self._owners):
+            if (ends, owners, fence) == (self._ends, self._owners, self._fence):
                 return
         elif self._rules is not None:
             _log.warning("another program has changed or removed the table %s; the door restores it", self._table.name)
         self._rules = None
         left = {device: end - clock.now() for device, end in ends.items()}
-        self._table.write(left, {address: left[device] for address, device in owners.items()})
-        self._ends, self._owners = ends, owners
+        self._table.write(left, {address: left[device] for address, device in owners.items()}, fence)
+        self._ends, self._owners, self._fence = ends, owners, fence
         self.traffic.on_new_table()
         if not ends:  # no guest is left to disprove an old finding
             self.traffic = TrafficWatch()
         written = self._table.read()
         if written and len(written.rules) >= self._rule_count:  # a flush may have come between writing and reading
             self._rules, self._rule_count = written.rules, len(written.rules)
+
+    def _find_fence(self) -> Fence:
+        """Before the first default route, the networks beside this computer count as the Internet. The loss of that
+        route does not open them again."""
+        exits4, exits6 = (exits_of(routes_from(self.interface, version)) for version in (4, 6))
+        self._has_seen_exit |= bool(exits4 or exits6)
+        # A version of IP without a default route uses the uplink of the other one.
+        uplink = Exits((exits4 or exits6 or Exits()).interfaces)
+        return Fence(exits4 or uplink, exits6 or uplink, self._opened if self._has_seen_exit else ("0.0.0.0/0", "::/0"))
 
     def _is_intact(self, listing: Listing) -> bool:
         running = {device for device, end in self._ends.items() if end > clock.now()}

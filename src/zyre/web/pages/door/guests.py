@@ -36,10 +36,11 @@ _log = logging.getLogger("zyre")
 
 
 class Terms(NamedTuple):
-    """The length of a guest's access, and the number of its devices."""
+    """The length of a guest's access, the number of its devices, and the networks that it gets besides the Internet."""
 
     seconds: float
     devices: int
+    reach: tuple[str, ...] = ()
 
 
 @dataclass

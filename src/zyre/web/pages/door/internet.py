@@ -15,9 +15,10 @@ from zyre.support.plain_text import counted
 from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.door.command import run_command
 from zyre.web.pages.door.diagnosis import find_obstacle
+from zyre.web.pages.door.fence import private_networks
 from zyre.web.pages.door.gate import Gate
 from zyre.web.pages.door.guests import Guest, GuestList
-from zyre.web.pages.door.network import hardware_address, neighbours, private_networks
+from zyre.web.pages.door.network import hardware_address, neighbours, routes_from
 from zyre.web.site.page import Caller, Obstacle, Page, Refusal
 
 __all__ = ["start_internet_door"]
@@ -37,7 +38,7 @@ _log = logging.getLogger("zyre")
 def start_internet_door(page: Page, interface: str, guests: GuestList, command: str) -> list[list[str]]:
     """Close an interface to all but ``guests``. Returns the growing list of rows for the result. Raises InvalidConfig,
     NetworkError."""
-    gate = page.keep(Gate(interface))
+    gate = page.keep(Gate(interface, guests.terms.reach))
     gate.admit(guests.ends(clock.now()))
     door = _InternetDoor(page, gate, guests, command)
     for call in (door.about, door.enter, door.use_code, door.add_device, door.remove_device, door.remove, door.restore):
@@ -75,7 +76,7 @@ class _InternetDoor:
         """One command runs at a time. A slow one must not delay a removal, so it has a lock of its own."""
         self._in_settings: Obstacle | None = None
         self._in_table: Obstacle | None = None
-        self._reachable = private_networks(gate.interface)
+        self._reachable = private_networks(routes_from(gate.interface, 4))
         self._online = self._changes = 0
         self.arrivals: list[list[str]] = []
 

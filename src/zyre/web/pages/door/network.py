@@ -8,20 +8,21 @@ import re
 import shutil
 import subprocess
 from contextlib import suppress
-from ipaddress import ip_network
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zyre.errors import InvalidConfig, NetworkError
 from zyre.support.environment import environment_with
 
 __all__ = [
+    "Route",
     "addresses_of",
     "check_interface",
     "hardware_address",
     "is_forwarding",
     "neighbours",
-    "private_networks",
+    "routes_from",
     "run_tool",
     "uplinks",
     "ways_out",
@@ -36,8 +37,14 @@ _SYSTEM_PATH: Final = "/usr/sbin:/sbin"
 _NAME: Final = re.compile(r"[\w.-]+", re.ASCII)
 #: The flags of an ARP entry that has no answer yet.
 _INCOMPLETE: Final = "0x0"
-#: The addresses of homes and offices (RFC 1918), and those that VPNs such as Tailscale use (RFC 6598).
-_PRIVATE: Final = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10")))
+
+
+class Route(NamedTuple):
+    """One next hop of a route. ``gateway`` is empty if the network is directly at the interface."""
+
+    network: IPv4Network | IPv6Network
+    interface: str
+    gateway: str
 
 
 def run_tool(tool: str, *arguments: str, script: str = "") -> str:
@@ -105,11 +112,15 @@ def uplinks() -> list[str]:
     return _interfaces_of(_ip("-4", "route", "show", "default"))
 
 
-def private_networks(interface: str) -> list[str]:
-    """Return the private IPv4 networks to which this computer routes the packets from ``interface``."""
-    routes = _ip("-4", "route", "show", "table", "all", "type", "unicast")
-    others = (one["dst"] for one in routes if one["dst"] != "default" and set(_interfaces_of([one])) - {interface})
-    return [one for one in dict.fromkeys(others) if any(ip_network(one)[0] in block for block in _PRIVATE)]
+def routes_from(interface: str, version: int) -> list[Route]:
+    """Return the routes of all tables that lead away from ``interface``, for version 4 or 6 of IP."""
+    default = "0.0.0.0/0" if version == 4 else "::/0"
+    return [
+        Route(ip_network(route["dst"].replace("default", default)), hop["dev"], hop.get("gateway", ""))
+        for route in _ip(f"-{version}", "route", "show", "table", "all", "type", "unicast")
+        for hop in route.get("nexthops", [route])
+        if hop.get("dev") not in (None, "lo", interface)
+    ]
 
 
 def ways_out(interface: str, needs_default: bool = False) -> list[str]:
