@@ -5,7 +5,7 @@ import pytest
 from tests.pages.talk.test_markdown import COPIES
 from zyre.web.files.media.encodings import decode_any
 from zyre.web.pages.talk.notes import _BLOCKS
-from zyre.web.pages.talk.slides import read_slides
+from zyre.web.pages.talk.slides import read_slides, read_talk
 
 COMMENTS = [
     *("<!--\n@\n-->", "<!--- @\n--->", "text <!-- @\n--!> text", "<!\u2014 @\n\u2014>", "<!\u2013 @\n\u2192"),
@@ -33,6 +33,8 @@ OTHERS = {
     "bold alone": "**Notes:**\nsecret",
     "German": "**Sprechernotizen:** secret",
     "French": "Notes de l'orateur : secret",
+    "one line": "Note: secret\nsecret\n\n- secret",
+    "one indented line": "- point\n  NOTES: secret",
     "reveal in one line": '<!-- .slide: class="a" -->\nNote: secret',
     "exported": "### Notes:\nsecret",
     "remark in one line": "??? secret",
@@ -93,9 +95,16 @@ def test_a_file_that_is_half_saved_shows_no_note(caplog):
     assert "line 2: the note that begins with '<!--' has no end" in caplog.text
 
 
+@pytest.mark.parametrize(("mark", "is_told"), [("", True), ('<!-- .slide: class="a" -->', False)])
+def test_the_speaker_is_told_of_a_note_that_may_be_meant_for_the_room(caplog, mark, is_told):
+    (first, second), _ = read_talk(f"# One\n{mark}\n---\n# Two\nNote: coats")
+    assert ("coats" in second.html, "coats" in second.notes) == (False, True)
+    assert ["write '**Note:**'" in text for text in (first.notes, second.notes, caplog.text)] == [is_told] * 3
+
+
 def test_text_that_only_resembles_a_note_stays(caplog):
-    (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\nNote: coats -->\n```\n%% d\ne -->\n```")
-    assert (slide.notes, "line 4: the room sees this line" in caplog.text) == ("a", True)
+    (slide,) = read_slides("# One\n<!-- a -->\nA --> B, 5%% `<!-- c -->`\n**Note:** coats -->\n```\n%% d\ne -->\n```")
+    assert (slide.notes, caplog.text) == ("a", "")
     assert all(word in slide.html for word in ("A --&gt; B", "5%%", " c ", "coats", "%% d"))
 
 

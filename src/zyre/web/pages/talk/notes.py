@@ -58,7 +58,7 @@ _NAMES: Final = (
     r"|(?:sprecher|redner|referenten|vortrags)-?notiz(?:en)?|sprekersnotities?|note del relatore"
     r"|notes? (?:du pr\xe9sentateur|de l['\u2019](?:orateur|intervenant))|notas? (?:del|do) (?:orador|a?presentador)"
 )
-#: Signs of a file for reveal.js, which takes a line "Note: text" for a note.
+#: Signs of a file for reveal.js, in which a line "Note: text" is certainly a note, and needs no warning.
 _REVEAL: Final = re.compile(
     r"<!-- *\.(?:slide|element):|^(?:revealOptions|slideOptions|verticalSeparator):|^notes?: *$|<aside class=.notes",
     _FLAGS,
@@ -74,7 +74,7 @@ _BEGINNINGS: Final = {
     "fence": r"^[ \t>]*(?:(?:[-*+]|\d+[.)]) +)?(?P<marks>`{3,}(?!.*`)|~{3,}(?!.*~))",
     "comment": _OPEN,
     "rest": f"^(?:{'|'.join(_LABELS)})",
-    "doubt": r"^(?:notes?|[*_]++notes[*_]*):[*_]*",
+    "doubt": r"^ {0,3}(?:notes?|[*_]++notes[*_]*):[*_]*",
     **{name: patterns[0] for name, patterns in _BLOCKS.items()},
 }
 _BEGIN: Final = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _BEGINNINGS.items()), _FLAGS)
@@ -165,8 +165,7 @@ def _part_at(found: re.Match[str]) -> _Part | None:
     if _is_quoted(found):
         return None
     if kind == "doubt" and not _is_for_reveal(text):
-        _warn(found, f"the room sees this line; for a note, write {found[0]!r} on a line of its own")
-        return None
+        _warn(found, f"{found[0].strip()!r} hides the rest of this slide from the room; to show it, write '**Note:**'")
     if kind in ("rest", "doubt"):
         return _rest_of_slide(found)
     end = _end_of_comment(text, found.end()) if kind == "comment" else _end_of_block(text, found.end(), kind)
