@@ -54,6 +54,14 @@ def test_each_format_gives_the_same_cue(kind, encoding):
             assert as_webvtt(text.replace("\n", line_end).encode(encoding), "de", 10) == f"WEBVTT\n\n{CUE}"
 
 
+@pytest.mark.parametrize("kind", webvtt._FORMATS)
+@pytest.mark.parametrize("words", ["{sighs} oh", "from 0:10:01,5 to 0:10:02,5", "1:02:03.45 - 1:02:04.10 wins"])
+def test_braces_and_times_are_text_in_each_format(kind, words):
+    shown = words.removeprefix("{sighs} ") if kind in ("ssa", "ass") else words  # their form of a comment
+    for text in SAMPLES[kind]:
+        assert as_webvtt(text.replace("an alle", words).encode(), "de", 10).endswith(CUE.replace("an alle", shown))
+
+
 @pytest.mark.parametrize(
     ("text", "cue"),
     [

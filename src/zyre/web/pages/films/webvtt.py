@@ -43,6 +43,12 @@ _FORMATS: Final = {
 }
 #: Colours, fonts and voices. Other words in angle brackets are text.
 _DECORATION: Final = re.compile(r"</?(font|span|c|v|p|lang|ruby|rt)([ .][^<>]*)?>|\{[a-z]:[^{}]*\}", re.IGNORECASE)
+#: The line with the times of a cue. Its number may stand before them, and a position behind them.
+_SRT_TIMES: Final = re.compile(
+    r"\W*+(\d+\s+)?\d+:\d+:\d+[.,]\d+(\s*-+>\W*\d+:\d+:\d|[^\w\n]+\d+:\d+:\d+[.,]\d+\s*($|\w+:\S))"
+)
+#: The formats in which words in braces are comments. In all others they are text, but pysubs2 would drop them.
+_WITH_COMMENTS: Final = ("ssa", "ass")
 
 
 def check_file(path: Path) -> None:
@@ -83,6 +89,9 @@ def as_webvtt(data: bytes, language: str = "", frame_rate: float = 0.0) -> str:
         subtitles = _parse(text, kind, frame_rate or _CINEMA_RATE)
     except (ValueError, LookupError, SyntaxError, ArithmeticError, NotImplementedError):
         raise Unreadable("it is damaged") from None
+    if kind not in _WITH_COMMENTS:
+        for event in subtitles:
+            event.text = re.sub(r"\{(?!\\|[A-Za-z]:)", "&#123;", event.text)
     events = [event for event in sorted(subtitles) if event.end > max(0, event.start) and not event.is_comment]
     cues = dict.fromkeys(filter(None, (_cue(event, subtitles) for event in events)))  # layers repeat a line
     if not cues:
@@ -127,7 +136,8 @@ def _plain_srt(text: str) -> str:
     text = re.sub(rf"(?m)^ *{time} *-+> *{time}", lambda at: f"{at[1]},{at[2] or 0} --> {at[3]},{at[4] or 0}", text)
     text = re.sub(r"(?i)\[br\]|<br */?>", "\n", _DECORATION.sub("", text))
     text = re.sub(r"</?[IBU]>", lambda tag: tag[0].lower(), text)
-    text = re.sub(r"\{(?!\\)", "&#123;", text)  # words in braces would be taken for a style
+    # pysubs2 begins a cue at any line with two times.
+    text = "\n".join(line if _SRT_TIMES.match(line) else line.replace(":", "&#58;") for line in text.split("\n"))
     return f"{text}\n\n0"  # a number in the last line would be taken for that of a further cue
 
 
