@@ -1,6 +1,10 @@
 """The home page, pages that people add to it, and what links open."""
 
+import os
 import re
+import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import httpx
@@ -11,6 +15,7 @@ from websockets.exceptions import ConnectionClosed
 from tests.cli.command import run
 from tests.pages.host import below, opens
 from tests.support.nodes import until
+from tests.support.patience import PATIENCE
 from tests.web.http_client import LOCAL
 from zyre.cli import READY_PAGES, cli
 from zyre.web.pages.home.tiles import HEADINGS
@@ -75,6 +80,23 @@ def test_one_code_leads_to_all_pages_and_stays_the_same(web, guest, home):
     second.stop()
     for option, value in (("--photos", home / "private"), ("--door", "echo open")):
         assert web(option, value).url.partition("#")[2] != first.url.partition("#")[2]
+
+
+@pytest.mark.skipif(not shutil.which("setpriv"), reason="setpriv makes permissions hold for root")
+@pytest.mark.parametrize(
+    "is_new", [pytest.param(True, marks=pytest.mark.slow), pytest.param(False, marks=pytest.mark.full)]
+)
+def test_a_read_only_folder_stops_only_the_pages_that_need_it(home, port, is_new):
+    names = ["Films", "Inbox", "Photos", "Review"]
+    (top := home / "Zyre").mkdir()
+    for name in () if is_new else names:
+        (top / name).mkdir(0o555)
+    top.chmod(0o555)
+    as_user = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] * (os.getuid() == 0)
+    command = [*as_user, sys.executable, "-m", "zyre", "web", "--interface=lo", f"--port={port}", "--http=0", "--for=1"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=3 * PATIENCE, check=False)
+    assert (done.returncode, "http://127.0.0.1:" in done.stdout) == (0, True), done.stderr
+    assert sorted(map(str.title, re.findall(r"starts without (\w+)", done.stderr))) == names * is_new
 
 
 @pytest.mark.slow

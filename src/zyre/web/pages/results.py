@@ -11,13 +11,13 @@ from datetime import datetime
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from zyre.errors import InvalidConfig
+from zyre.errors import InvalidConfig, StoreError
 from zyre.files.names import free_name
 from zyre.support.disk.syncing import write_file
 from zyre.support.disk.textfiles import user_path
 from zyre.web.site.page import Page
 
-__all__ = ["Rows", "as_csv", "home_folder", "recent_result", "replace_file", "save_results"]
+__all__ = ["Rows", "as_csv", "home_folder", "make_home_folder", "recent_result", "replace_file", "save_results"]
 
 Rows: TypeAlias = Sequence[Sequence[object]]
 
@@ -42,6 +42,16 @@ _log = logging.getLogger("zyre")
 def home_folder(name: str) -> Path:
     """Return the default place of a file or folder, such as "Photos"."""
     return Path(user_path(_HOME), name)
+
+
+def make_home_folder(name: str) -> Path:
+    """Create the default folder of a page. Raises StoreError, with which a home page starts without that page."""
+    folder = home_folder(name)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise StoreError(f"{folder} cannot be made ({error.strerror}); allow that, or name another folder") from None
+    return folder
 
 
 def recent_result(page: Page, seconds: float) -> Path | None:

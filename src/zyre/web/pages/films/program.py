@@ -17,7 +17,7 @@ from zyre.web.pages.films.kept_page import KeptPage
 from zyre.web.pages.films.subtitles import ENDINGS, subtitles_of
 from zyre.web.pages.films.tracks import serve_subtitles, tracks_of
 from zyre.web.pages.preview_call import serve_previews
-from zyre.web.pages.results import home_folder
+from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Caller, Obstacle, Page, Stranger
 
 __all__ = ["start"]
@@ -53,8 +53,7 @@ def _obstacle(files: SharedFolder) -> Obstacle | None:
 
 def start(page: Page, folder: Path | None = None) -> None:
     """Show the films in ``folder``. Raises OSError."""
-    if folder is None:
-        (folder := home_folder("Films")).mkdir(parents=True, exist_ok=True)
+    folder = folder or make_home_folder("Films")
     files = page.share(folder, Sharing(is_deep=True, endings=FILMS, has_uploads=False, companions=_COMPANIONS))
     files.files()
     page.keep_personal()

@@ -12,7 +12,7 @@ from zyre.web.pages.inbox.contents import Contents
 from zyre.web.pages.inbox.dav import Dav
 from zyre.web.pages.inbox.logins import Logins
 from zyre.web.pages.inbox.overview import Overview
-from zyre.web.pages.results import home_folder
+from zyre.web.pages.results import make_home_folder
 from zyre.web.site.page import Page
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def start(page: Page, folder: Path | None = None, to: str | None = None, cable: 
     """Receive files in ``folder``, and copy them on ``to`` a folder or an rclone remote. With ``cable``, the copies
     wait for this interface, or for any wired one if it is empty. Raises InvalidConfig, OSError."""
     page.keep_private()
-    folder = (folder or home_folder("Inbox")).resolve()
+    folder = (folder or make_home_folder("Inbox")).resolve()
     folder.mkdir(parents=True, exist_ok=True)
     accounts, contents = Accounts(page, folder), Contents(folder, is_copied=bool(to))
     copier = _copier(page, contents, to, cable) if to else None

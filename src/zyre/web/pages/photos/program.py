@@ -23,7 +23,7 @@ from zyre.web.pages.photos.arrivals import Arrivals
 from zyre.web.pages.photos.first_screen import first_files
 from zyre.web.pages.photos.other_computers import share_with_tied
 from zyre.web.pages.preview_call import serve_previews
-from zyre.web.pages.results import home_folder, save_results
+from zyre.web.pages.results import make_home_folder, save_results
 from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
@@ -41,7 +41,7 @@ def start(
     page.group, page.stores_state = group, hearts
     page.keep_personal()
     sharing = Sharing(hides_place=True, keeps_one_copy=True, may_be_locked=not hearts)
-    files = page.share(folder or home_folder("Photos"), sharing)
+    files = page.share(folder or make_home_folder("Photos"), sharing)
     files.look()
     since = max((file["changed"] for file in files.latest), default=0.0)
     wall = _Wall(page, files.folder)

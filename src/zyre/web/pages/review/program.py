@@ -22,7 +22,7 @@ from zyre.web.files.shared_folder import Sharing
 from zyre.web.files.shared_listing import OTHER_KIND
 from zyre.web.pages.folder_obstacle import folder_obstacle
 from zyre.web.pages.preview_call import serve_previews
-from zyre.web.pages.results import home_folder
+from zyre.web.pages.results import make_home_folder
 from zyre.web.pages.review.edits import edited
 from zyre.web.pages.review.originals import Originals
 from zyre.web.pages.review.outside_changes import OutsideChanges
@@ -55,7 +55,7 @@ _UNSHOWN: Final = (
 def start(page: Page, folder: Path | None = None) -> None:
     """Show the photos in ``folder`` and its subfolders. Raises InvalidConfig, OSError."""
     page.keep_private()
-    folder = folder or home_folder("Review")
+    folder = folder or make_home_folder("Review")
     folder.mkdir(parents=True, exist_ok=True)
     files = page.share(folder, _SHARING)
     files.files()
