@@ -121,7 +121,9 @@ def test_a_large_cluster_announces_the_address_that_its_members_use(network):
     for node in (one, other):
         node.ask(f"globals().update(more=[zyre.Node(node.name, {config}).__enter__() for _ in range(14)])")
     other.wait("sum('//10.3.0.1:' in peer.address for peer in node.peers) == 15")
-    cable.change_address("10.3.0.9")
+    computers[0].ip(f"address delete 10.3.0.1/24 dev {cable.interface}")  # as between two leases of DHCP
+    one.wait("any('10.3.0.1' in getattr(event, 'vanished', ()) for event in events)")
+    cable.add_address("10.3.0.9")
     other.wait("sum('//10.3.0.9:' in peer.address for peer in node.peers) == 15")
 
 

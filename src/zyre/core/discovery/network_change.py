@@ -65,7 +65,7 @@ class NetworkChange(Part):
             self._lost_peers.hurry()
             if vanished:
                 self._repeat_endpoint(present)
-            self._send_new_endpoint(report.locality, now)
+            self._send_new_endpoint(before or report.locality, report.locality, now)
             self._membership.large.on_moved(now)
 
     def _repeat_endpoint(self, addresses: tuple[str, ...]) -> None:
@@ -80,14 +80,17 @@ class NetworkChange(Part):
             if there and record.incarnation and record.found_by != "beacon":
                 self._delivery.send(record, zre.HELLO, self._own_hello.hello(record.told_endpoint))
 
-    def _send_new_endpoint(self, locality: Locality, now: float) -> None:
+    def _send_new_endpoint(self, before: Locality, locality: Locality, now: float) -> None:
         """Reconnect to each peer that only knows an old address of this node, because the connections in both
         directions are dead. The new HELLO contains the new address."""
         for record in list(self._directory):
             where = self._own_hello.endpoint_for(record.endpoint)
             if where == record.told_endpoint or is_loopback(Endpoint.parse(where).host):
                 continue
-            if locality.has(record.told_endpoint):
+            # Between two addresses in a peer's network, this node has named one in another network. Beacons correct
+            # that in a small cluster, but are too rare in a large one.
+            is_back = locality.is_attached_to(record.endpoint) and not before.is_attached_to(record.endpoint)
+            if locality.has(record.told_endpoint) and not (is_back and record.overlay is not None):
                 if record.state is PENDING:  # found in a network that was new, and so got an address of another one
                     self._membership.greet_anew(record)
                 continue

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from enum import Enum
+from itertools import islice
 from operator import attrgetter
 from typing import Final
 
@@ -34,6 +35,8 @@ from zyre.wire.roster import CHOSEN, KEEP, PARENT, QUIET, SEPARATOR, WANTS_WHOLE
 
 __all__ = ["Exchange", "Round"]
 
+#: Members among which a node looks for another computer. A cluster on one computer repeats that at each check.
+_SAMPLED: Final = 64
 #: Shortest time in seconds between two rounds of STATUS messages. News of this time is sent together.
 _ROUND: Final = 0.12
 #: This time while many nodes start, or when there has been news for ``_BRISK`` seconds without a break. Fewer messages
@@ -125,15 +128,26 @@ class Exchange(Component):
 
     def _choose(self, locality: Locality) -> str:
         """Peers on this computer do not count, and those in its containers only if there are no others: they reach
-        addresses that other computers do not."""
-        records = (link.record for link in self._connections.links.values())
+        addresses that other computers do not. Nor do peers that have not answered, which may be out of reach."""
+        records = (link.record for link in self._connections.links.values() if not link.record.awaits_hello)
         told = Counter(one.told_endpoint for one in records if one.endpoint.host not in locality.own_addresses)
         hosts = {text: Endpoint.parse(text).host for text, _ in told.most_common()}
         valid = [text for text, host in hosts.items() if is_reachable_address(host) and locality.listens_at(host)]
         inner = {one.address for one in locality.interfaces if one.kind == "containers"}
         outer = [text for text in valid if hosts[text] not in inner]
         self._is_guess = not outer
-        return (*outer, *valid, locality.endpoint)[0]
+        return outer[0] if outer else self._toward_members(locality, inner) or (*valid, locality.endpoint)[0]
+
+    def _toward_members(self, locality: Locality, inner: set[str]) -> str:
+        """The endpoint in a network that this computer shares with a member on another one, or an empty text. All
+        neighbours of this node may be on its own computer."""
+        for entry in islice(reversed(self._table.entries.values()), _SAMPLED):
+            there = entry.endpoint
+            if there is not None and there.host not in locality.own_addresses and locality.is_attached_to(there):
+                text = self._own_hello.endpoint_for(there)
+                if is_reachable_address(host := Endpoint.parse(text).host) and host not in inner:
+                    return text
+        return ""
 
     def on_moved(self, now: float) -> None:
         if self._own is not None and self._endpoint() != self._published[1]:

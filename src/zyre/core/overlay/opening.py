@@ -112,6 +112,8 @@ class Opening(Component):
                 self._table.unlist(record.peer, "replaced")
                 return False
             self._connect(record, now)
+        if record.overlay is not None and _is_elsewhere(record, hello_fields):
+            self.reopen(record.overlay, now, hello_fields.endpoint, hello_fields.dialled)
         record.awaits_hello = False
         self._membership.apply_hello(record, hello_fields, now)
         return True
@@ -127,10 +129,20 @@ class Opening(Component):
             self.reopen(link, now)
         link.record.received = _NO_SEQUENCE
 
-    def reopen(self, link: Link, now: float) -> None:
+    def reopen(self, link: Link, now: float, endpoint: Endpoint | None = None, answer: str | None = None) -> None:
+        """Like ``Membership.reopen``, but keep the messages that wait."""
         record = link.record
         backlog = tuple(held for held in record.backlog if held[0] not in _IN_HELLO)
         self._connections.hold(link)
-        self._membership.reopen(record, record.endpoint)
+        self._membership.reopen(record, endpoint or record.endpoint, answer)
         record.backlog, record.awaits_hello, record.awaits_count = backlog, True, False
         link.token, link.told, link.is_new, link.opened_at = 0, None, True, now
+
+
+def _is_elsewhere(record: PeerRecord, hello_fields: HelloFields) -> bool:
+    """Whether a member greets on its own, and from another address than the one that this node has tried. That one
+    may be outdated, and the member's messages would keep the dead connection from expiring."""
+    tried, named = record.endpoint, hello_fields.endpoint
+    if hello_fields.is_answer or record.found_by == "connect" or not (tried.is_tcp and named.is_tcp):
+        return False
+    return without_scope(tried.host) != without_scope(named.host)
