@@ -55,7 +55,9 @@ def is_running(process):
 def test_a_running_copy_stops_and_goes_on_later(web, guest, cloud, tmp_path, stack, end):
     may_answer = threading.Event()
     stack.callback(may_answer.set)
-    cloud.refuses = lambda method, path: method == "PUT" and may_answer.wait(10 * PATIENCE) and "408 Timeout"
+    cloud.refuses = lambda method, path: (
+        (method, path) == ("PUT", "/Photos/a.mov") and may_answer.wait(10 * PATIENCE) and "408 Timeout"
+    )
     fill(tmp_path, {"inbox/a.mov": b"film"})
     set_link("eth7-end", up=False)
     until(lambda: not has_carrier("eth7"))
