@@ -8,7 +8,7 @@ BIN    := $(VENV)/bin
 # Packages for tests are installed with --no-compile, which halves the time. Python compiles the used modules, once.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test program program-check docs npm install-check lowest lab full windows test-peers lint types check bench scale swarm presence order fuzz clean help python-version
+.PHONY: demo test program program-check docs npm install-check lowest lab full windows arm test-peers lint types check bench scale swarm presence order fuzz clean help python-version
 
 help:
 	@echo "make demo    four nodes find each other on this machine, and one dies"
@@ -17,6 +17,7 @@ help:
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
 	@echo "make full    the long runs: chaos, large clusters, the one file, further systems; ZYRE_TEST_SEEDS=all plays more"
 	@echo "make windows  the quick tests with Python for Windows under Wine, and its talks with Linux"
+	@echo "make arm     Debian for arm64 and armhf under qemu: installation, wire formats, stores, and talks with x86"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
 	@echo "make npm     zyre.js as a package for Node.js, Deno and Bun, in dist"
 	@echo "make install-check  wheel, source package, clone and git URL, with all Pythons from 3.11 to 3.14 that are here"
@@ -83,6 +84,7 @@ lowest: | python-version
 ON_EVERY_SYSTEM = tests/test_node.py tests/engine/direct tests/files/test_data_connection.py
 # Its 96 real nodes need all processors to close their connections in time.
 ALONE = tests/lan/test_large_cluster.py
+ON_ARM = tests/systems/arm/test_machines.py
 
 # Tests run in private networks, so their foreign peers are installed before.
 test-peers: $(VENV)/.test
@@ -98,11 +100,17 @@ lab: $(VENV)/.compiled test-peers
 # All tests that `make test` and `make lab` leave out.
 full: $(VENV)/.compiled test-peers program-check
 	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
-	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE) --ignore tests/systems/wine
+	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE) --ignore tests/systems/wine --ignore $(ON_ARM)
 	$(BIN)/python -m pytest $(ALONE)
 	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
 	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
-	$(MAKE) windows
+	$(MAKE) --keep-going windows arm
+
+# Needs apt, but installs nothing on this machine: qemu and the two systems go into .cache. Emulators do not wait, so
+# more processes than cores would not help.
+arm: $(VENV)/.test
+	$(BIN)/python -m tests.systems.arm.install
+	$(PYTEST) -n auto $(ON_ARM)
 
 # Needs Wine and micromamba, and says how to get them. Python for Windows and its packages go into .cache.
 windows: $(VENV)/.test
