@@ -104,7 +104,7 @@ def pytest_collection_modifyitems(items):
     if not MAY_BROADCAST:
         _skip(items, {"lan", "interop"}, f"needs a private network: {NETWORK.reason}")
     if not HAS_VETH:
-        _skip(items, {"veth"}, f"{left_out.SYSTEM}: this machine lacks the interfaces va and vb of a private network")
+        _skip(items, {"veth", "interop"}, f"{left_out.SYSTEM}: lacks the interfaces va and vb of a private network")
 
 
 def _skip(items, marks, reason):

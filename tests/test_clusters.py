@@ -53,6 +53,7 @@ def test_plain_nodes_see_no_named_cluster(nodes, port):
 
 
 @pytest.mark.parametrize("theirs", ["b", ""])
+@pytest.mark.veth
 def test_connection_from_another_cluster_is_refused_and_reported_by_both(nodes, theirs):
     one = nodes("one", port=0, cluster="a")
     two = nodes("two", port=0, cluster=theirs)
@@ -79,6 +80,7 @@ def test_clusters_with_a_secret(nodes):
     assert not bare.peers
 
 
+@pytest.mark.veth
 def test_clusters_with_gossip(nodes):
     with zyre.Gossip("hub") as hub:
         at = hub.bind("tcp://127.0.0.1:*")
@@ -96,6 +98,7 @@ def test_clusters_with_gossip(nodes):
         until(lambda: one.gossip_unpublish(gone), "the service of this node knows it, too")
 
 
+@pytest.mark.veth
 def test_plain_peer_that_knows_the_endpoint_is_refused(nodes, port):
     """It sends a HELLO, and gets no answer."""
     one = nodes("one", cluster="a")
@@ -105,6 +108,7 @@ def test_plain_peer_that_knows_the_endpoint_is_refused(nodes, port):
         assert not [event for event in plain.events if event["type"] == "ENTER"]
 
 
+@pytest.mark.veth
 def test_environment_selects_the_cluster(nodes, monkeypatch):
     monkeypatch.setenv("ZYRE_CLUSTER", "a")
     one = nodes("one")

@@ -130,7 +130,7 @@ class TestArguments:
         with pytest.raises(zyre.NoInterface) as caught:
             node.start()
         assert "'nonsense0'" in str(caught.value)
-        assert "lo (127.0.0.1)" in str(caught.value)
+        assert "(127.0.0.1)" in str(caught.value)
         assert caught.value.wanted == "nonsense0"
 
 
@@ -384,6 +384,7 @@ class TestMeeting:
         assert alice.leader("H") is None
 
     @pytest.mark.parametrize(("one", "other"), [("lo", "va"), ("va", "vb"), ("127.0.0.1", "10.77.1.1")])
+    @pytest.mark.veth
     def test_nodes_on_different_interfaces_do_not_meet(self, port, one, other):
         """Although they share a process and the port. A third node on each side proves that beacons were sent."""
 
@@ -492,6 +493,7 @@ class TestEndpoints:
                 assert here.whisper(there, "hello")
                 assert expect(there, Whisper).content == (b"hello",)
 
+    @pytest.mark.veth
     def test_environment_chooses_the_interface(self, monkeypatch):
         monkeypatch.setenv("ZYRE_INTERFACE", "va")
         with zyre.Node(port=unused_port()) as node:

@@ -93,6 +93,7 @@ def test_beacon_from_outside_is_refused_and_reported_once(nodes, port):
             one.recv_nowait()
 
 
+@pytest.mark.veth
 def test_no_connections_to_nodes_outside_the_scope(nodes):
     """Neither by connect, nor by gossip, nor from a host that gets our beacons."""
     with RawPeer(0) as far, zyre.Gossip("hub") as hub:

@@ -123,7 +123,7 @@ def test_unknown_interface_exits_with_code_3():
     result = CliRunner().invoke(cli, ["peers", "--interface", "no-such"])
     assert result.exit_code == 3
     assert result.stderr.startswith("zyre: no usable interface matches 'no-such'")
-    assert "lo (127.0.0.1)" in result.stderr
+    assert "(127.0.0.1)" in result.stderr
 
 
 @pytest.mark.slow

@@ -44,6 +44,7 @@ def tried(endpoint, *names, seconds=USUAL, **options):
     ],
     ids=["ours", "ours for long", "plain"],
 )
+@pytest.mark.veth
 def test_a_node_of_ours_is_right_in_everything(port, extensions, probes):
     with zyre.Node("ours", port=port, interface="va", extensions=extensions) as node:
         options = {"uuid": node.uuid.octets, "beacon_port": port, "deadly": True, "patience": patience(1.0)}

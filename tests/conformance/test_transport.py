@@ -6,7 +6,7 @@ from tests.conformance.stations import ModelledBench, RealBench
 from zyre.errors import AddressInUse, NoInterface
 from zyre.wire import zre
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
 MANY = 500
 #: Starts like a message from which a transport learns the sender of a connection.

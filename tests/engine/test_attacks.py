@@ -59,6 +59,7 @@ def refusals(node):
     ],
     ids=["silence", "half a greeting", "a greeting", "something else"],
 )
+@pytest.mark.veth
 def test_half_open_connections_end(pair, opening):
     with ExitStack() as stack:
         connections = [stack.enter_context(socket.create_connection(address_of(pair[0]))) for _ in range(MANY)]
@@ -139,6 +140,7 @@ def test_repeated_hellos_of_a_connected_stranger(lab):
         assert len(left) <= 16
 
 
+@pytest.mark.veth
 def test_hellos_in_clear_text_are_not_even_read(pair):
     one, two = pair
     with ExitStack() as stack:

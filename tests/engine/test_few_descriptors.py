@@ -56,11 +56,11 @@ def descriptors(monkeypatch):
     monkeypatch.setattr(socket, "socket", Socket)
     for module, names in (
         (socket, ["socketpair"]),
-        (select, ["epoll"]),
+        (select, ["epoll", "kqueue"]),
         (os, ["dup", "open", "listdir", "eventfd"]),
         (builtins, ["open"]),
     ):
-        for name in names:
+        for name in vars(module).keys() & names:
             monkeypatch.setattr(module, name, made.limit(getattr(module, name)))
     yield made
     made.left = None

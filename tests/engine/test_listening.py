@@ -93,6 +93,7 @@ def test_only_a_missing_address_gets_the_advice_to_use_all(code):
     assert ("'tcp://*:5'" in str(error)) == (code == errno.EADDRNOTAVAIL)
 
 
+@pytest.mark.veth
 def test_a_chosen_address_stays_and_another_one_follows_the_interfaces():
     with shared_context().socket(zmq.ROUTER) as inbox:
         fixed, moving = (listening.Listener(inbox, ["tcp://127.0.0.1:*"], follows=follows) for follows in (False, True))

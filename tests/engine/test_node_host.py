@@ -598,6 +598,7 @@ class TestStopping:
         assert select.select([descriptor], [], [], 0)[0]
 
 
+@pytest.mark.veth
 def test_a_beacon_socket_that_dies_is_opened_again(port):
     """Some systems close sockets while the computer sleeps."""
     config = NodeConfig(timing=Timing(beacon=0.05))

@@ -63,6 +63,7 @@ def test_new_nodes_get_the_revocation_list_from_peers(lab, member):
     until(lambda: bad.uuid not in late.peers, "and acts on it")
 
 
+@pytest.mark.veth
 def test_a_machine_that_was_off_is_told_that_others_refuse_it(lab, member):
     """Regression test: the doctor blamed a firewall."""
     folder = lab.member("bad")
@@ -75,6 +76,7 @@ def test_a_machine_that_was_off_is_told_that_others_refuse_it(lab, member):
     assert [finding.code for finding in bad.diagnose(0.5) if finding.severity == "error"] == ["certificate-refused"]
 
 
+@pytest.mark.veth
 def test_a_member_cannot_forge_a_list(lab, member):
     one, two = member("one"), member("two")
     meet_all(one, two)
@@ -93,6 +95,7 @@ def test_a_member_cannot_forge_a_list(lab, member):
     assert not (lab.root / "one" / "revoked").exists()
 
 
+@pytest.mark.veth
 def test_an_invalid_revocation_file_is_ignored(lab, member, caplog):
     one, two = member("one"), member("two")
     meet_all(one, two)

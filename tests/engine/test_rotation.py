@@ -164,6 +164,7 @@ def test_a_member_gets_a_new_key_under_load(lab, start, direction):
     assert late.peers[one.uuid].headers["X-PUBLICKEY"] == load_member(folders[0]).certificate.public_key
 
 
+@pytest.mark.veth
 def test_a_certificate_that_was_signed_again_is_used(lab, start):
     """Regression test: a running node kept the former certificate if its key was the same. So peers disconnected it
     when that expired, and still applied the former permissions."""
@@ -183,6 +184,7 @@ def test_a_certificate_that_was_signed_again_is_used(lab, start):
     expect(two, zyre.Shout, peer=one.uuid, group="office")
 
 
+@pytest.mark.veth
 def test_secrets_are_read_again_from_their_file(start, tmp_path, monkeypatch):
     file = tmp_path / "secret"
     file.write_text(f"{OLD}\n")

@@ -139,6 +139,7 @@ def test_an_unmounted_drive_is_not_a_deletion(tmp_path, monkeypatch, place):
         assert (copy / "photos" / "a").read_text() == "a"
 
 
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_a_name_that_cannot_be_published_is_logged_once(source, caplog):
     (source / os.fsdecode(b"caf\xe9.txt")).touch()
     with zyre.filemq.publish(source, ANY, interval=0.01) as publisher:

@@ -174,6 +174,7 @@ def test_no_service_is_forgotten():
 
 @pytest.mark.parametrize("depth", [0, pytest.param(1100, marks=pytest.mark.full)])
 @pytest.mark.parametrize(("function", "ending"), WAYS)
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_each_file_arrives_or_is_named(function, ending, depth, tmp_path, monkeypatch, caplog):
     (place := tmp_path / "place").mkdir()
     folder = fill(place / "source", ending)
@@ -192,6 +193,7 @@ def test_each_file_arrives_or_is_named(function, ending, depth, tmp_path, monkey
     assert [word for word in missing if not re.search(rf"(?<![a-z])(?<!like a ){word}", said)] == []
 
 
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_certificates_are_found_among_awkward_files(tmp_path, caplog):
     folder, certificate = fill(tmp_path / "keys", ".cert"), new_certificate()
     save_certificate(certificate, tmp_path / "mia.cert")
@@ -201,6 +203,7 @@ def test_certificates_are_found_among_awkward_files(tmp_path, caplog):
     assert {"mia", "fifo", "._apple", "dangling"} & {path.stem for path in files_in(folder, ".cert")} == {"mia"}
 
 
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_subtitles_are_found_in_either_unicode_form_among_awkward_files(tmp_path):
     write(tmp_path, **{"e\u0301.en.srt": b"", "\xe9.fran\udce7ais.srt": b"", "\xe9.folder.srt/a": b""})
     os.mkfifo(tmp_path / "\xe9.fifo.srt")

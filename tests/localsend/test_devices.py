@@ -306,6 +306,7 @@ def test_a_sender_cancels_while_the_user_decides(make, source, tmp_path, encrypt
     assert finished(incoming)[3:] == ("cancelled", "cancelled by the sender")
 
 
+@pytest.mark.veth
 def test_a_device_follows_a_change_of_the_network(make, monkeypatch):
     monkeypatch.setattr("zyre.localsend.device._LOOK", 0.05)
     add_veth("wa", "wb", "10.77.8.1/24")

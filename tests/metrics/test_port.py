@@ -242,6 +242,7 @@ def test_the_command(http, port):
 
 
 @pytest.mark.parametrize("host", ["::1", "127.0.0.2"])
+@pytest.mark.not_on_macos("has only 127.0.0.1 on loopback")
 def test_every_loopback_address_can_be_served(http, host):
     """Regression test: the metrics could be read only at 127.0.0.1."""
     with zyre.Node("here", port=0, interface="lo") as node, zyre.metrics.serve(node, port=http, host=host):
@@ -253,6 +254,7 @@ def test_every_loopback_address_can_be_served(http, host):
         assert "X-METRICS" not in node.headers, "no other computer can read them"
 
 
+@pytest.mark.not_on_macos("has only 127.0.0.1 on loopback")
 def test_another_address_than_that_of_the_process_with_the_port_is_a_warning(http, caplog):
     with like_a_program("first", http, "127.0.0.2"), like_a_program("second", http, "127.0.0.3"):
         assert "listens at 127.0.0.2, not at 127.0.0.3" in caplog.text

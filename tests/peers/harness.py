@@ -147,6 +147,7 @@ class ReferencePeer:
     def __init__(self, kind, *, start=True, prefix=(), **options):
         if unknown := options.keys() - OPTIONS.keys():
             raise TypeError(f"a reference peer has no options {unknown}")
+        only_on_linux("has no network namespaces, in which the reference peers run")
         if not in_private_network():
             raise RuntimeError("a reference peer would broadcast on a real network; call enter_private_network() first")
         if options.get("port") is None and not any(map(options.get, ("endpoint", "gossip_bind", "gossip_connect"))):

@@ -60,6 +60,7 @@ def test_an_examination_is_possible_after_one_without_free_descriptors(monkeypat
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_two_ends_on_one_computer_get_all_test_datagrams_and_try_to_connect(port):
     def observed():
         station, reports = new_station(port), [None, None]
@@ -78,6 +79,7 @@ def test_two_ends_on_one_computer_get_all_test_datagrams_and_try_to_connect(port
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_a_large_datagram_fills_a_packet_of_the_interface():
     with socket.socket(type=socket.SOCK_DGRAM) as receiver:
         receiver.settimeout(PATIENCE)

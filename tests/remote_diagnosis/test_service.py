@@ -79,6 +79,7 @@ def test_a_node_without_extensions_does_not_answer(ann):
 
 @pytest.mark.lan
 @needs_proc
+@pytest.mark.veth
 def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann, monkeypatch):
     """The sockets for questions receive the datagrams that were sent to this computer alone."""
     address = "10.77.0.1"
@@ -96,6 +97,7 @@ def test_a_node_still_gets_beacons_while_a_knock_has_opened_it_for_questions(ann
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_an_unplugged_cable_is_named_before_the_peer(ann, monkeypatch):
     """Regression test: the doctor blamed the other computer if any interface, such as docker0, still had a carrier."""
     monkeypatch.setattr("zyre.remote_diagnosis.inquiry._CONTACT", 0.0)  # the other end never answers
@@ -122,6 +124,7 @@ def test_a_process_that_can_open_no_more_files(ann, monkeypatch):
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_a_node_reports_its_interfaces_and_its_security():
     with zyre.Node("ann", interface="va", secret="correct horse battery staple") as ann:
         report = ann._remote_diagnosis.describe()

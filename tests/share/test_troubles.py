@@ -252,6 +252,7 @@ def test_a_file_that_is_moved_at_the_moment_of_its_arrival_does_not_return(hall,
     hall.until(lambda: content(a) == content(b) == {"done": b"1"})
 
 
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_a_name_that_is_no_text_may_be_in_a_conflict(hall, tmp_path):
     name = os.fsdecode(b"caf\xe9.txt")
     for number, node in enumerate("ab"):

@@ -3,8 +3,10 @@
     @pytest.mark.not_on_windows("has no fork")               # Windows: has no fork
     @pytest.mark.not_under_wine("makes no symbolic links")   # Wine: makes no symbolic links; real Windows runs it
     @pytest.mark.only_on_linux("has no /proc")               # Windows: has no /proc, or macOS: has no /proc
+    @pytest.mark.not_on_macos("has only 127.0.0.1")          # macOS: has only 127.0.0.1
 
-Fixtures and helpers call the functions with the same names. Under Wine, any other skip is a failure.
+For the first three, fixtures and helpers call functions with the same names.
+Under Wine, any other skip is a failure.
 """
 
 import ctypes
@@ -27,7 +29,7 @@ UNDER_WINE = SYSTEM == "Wine"
 ON_WINDOWS = SYSTEM in ("Windows", "Wine")
 
 #: The marks. If several apply, the first gives the reason: a better Wine would not make up for a limit of Windows.
-MARKS = ("not_on_windows", "only_on_linux", "not_under_wine")
+MARKS = ("not_on_windows", "only_on_linux", "not_under_wine", "not_on_macos")
 
 
 def blamed_system(mark, system):
@@ -35,6 +37,8 @@ def blamed_system(mark, system):
     real = "Windows" if system == "Wine" else system
     if mark == "not_under_wine":
         return system if system == "Wine" else None
+    if mark == "not_on_macos":
+        return system if system == "macOS" else None
     applies = real == "Windows" if mark == "not_on_windows" else real != "Linux"
     return real if applies else None
 

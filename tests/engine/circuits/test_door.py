@@ -84,6 +84,7 @@ def test_a_receiver_that_does_not_read_stops_the_sender(row):
     [(b"x" * CALL_SIZE, HOST), (CALL[:-1] + b"0", HOST), (CALL[:4] + b"\x09" + CALL[5:], HOST), (CALL, "127.0.0.2")],
     ids=["no call", "unknown token", "unknown purpose", "overheard token"],
 )
+@pytest.mark.not_on_macos("has only 127.0.0.1 on loopback")
 def test_a_stranger_is_not_forwarded(row, call, source):
     row.link()
     stranger = row.connect(row.relay.port, source)

@@ -337,6 +337,7 @@ def test_a_sender_of_large_messages_reads_the_acknowledgements_itself(alice, bob
 
 @pytest.mark.parametrize("is_near", [True, False])
 @needs_link_local
+@pytest.mark.veth
 def test_nodes_that_have_met_by_ipv6_get_a_connection(monkeypatch, is_near):
     """Regression test: a node with a selected interface listened only at the IPv4 address of this interface."""
     if not is_near:

@@ -26,7 +26,7 @@ from zyre.sim.replay import Replay
 from zyre.wire import zre
 from zyre.wire.direct_offers import decode_secured_offer
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 only_linux = pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 
 MODES = ["secret", "certificates", "authority"]

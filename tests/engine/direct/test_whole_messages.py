@@ -22,6 +22,7 @@ FRAME = random.Random(1).randbytes(2_500_000)
 
 
 @pytest.mark.parametrize("secret", [None, SECRET], ids=["open", "encrypted"])
+@pytest.mark.veth
 def test_a_flood_goes_whole_survives_a_break_and_is_replayed(secret, monkeypatch, tmp_path):
     whole, encode = [], chunk.encode_whole
     monkeypatch.setattr(chunk, "encode_whole", lambda *some: whole.append(some) or encode(*some))

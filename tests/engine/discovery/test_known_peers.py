@@ -117,6 +117,7 @@ def test_secured_nodes_are_found_again(tmp_path):
 
 
 @pytest.mark.parametrize("secret", [None, "correct horse battery"])
+@pytest.mark.veth
 def test_a_peer_with_a_new_address_is_found(tmp_path, secret):
     """The peer has its old identity with a new key and address. The outdated entry must not prevent a connection."""
     file, port = tmp_path / "peers", unused_port()

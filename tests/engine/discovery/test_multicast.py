@@ -67,6 +67,7 @@ def test_ipv6_sources_name_the_interface(opened):
     until(all_came)
 
 
+@pytest.mark.veth
 def test_ipv4_multicast_works_without_broadcast(opened, port):
     (va,) = (one for one in faces("va") if not one.is_ipv6)
     hears = opened([va])
@@ -85,6 +86,7 @@ def test_multicast_works_on_a_loopback_without_broadcast(opened):
     assert heard(beacon_sockets, "127.0.0.1") == {"127.0.0.1"}
 
 
+@pytest.mark.veth
 def test_only_the_first_beacons_always_use_multicast(opened):
     va = Interface("va", "10.77.0.1", 24)  # as if it had no broadcast address
     hears, says = opened(faces("va")), opened([va])
@@ -96,6 +98,7 @@ def test_only_the_first_beacons_always_use_multicast(opened):
     assert got == [HERE] * 7 + [LEAVING], "the first six, 10, and whatever is new"
 
 
+@pytest.mark.veth
 def test_an_interface_that_goes_is_forgotten(opened):
     beacon_sockets = opened(faces("va", "vb"))
     beacon_sockets.broadcast(beacon(1))

@@ -58,6 +58,7 @@ def test_all_sockets_on_a_port_receive_broadcasts_from_the_interface_address(udp
     assert (one.sent, one.failed) == (1, 0)
 
 
+@pytest.mark.veth
 def test_each_datagram_has_the_address_of_its_interface(udp):
     both = udp(LO, VA, POINT)
     both.broadcast(beacon(b"hello"))
@@ -75,6 +76,7 @@ def test_an_interface_that_fails_is_counted_and_tried_again(udp):
     assert heard(sockets)
 
 
+@pytest.mark.veth
 def test_interfaces_can_be_replaced(udp):
     sockets = udp(LO)
     assert sockets.broadcast(beacon(b"one"))

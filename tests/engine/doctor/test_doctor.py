@@ -29,6 +29,7 @@ from zyre.wire.discovery.beacon import Beacon, encode_beacon
 pytestmark = pytest.mark.lan
 
 
+@pytest.mark.veth
 def test_probes_return_and_beacons_are_received(port):
     facts = NetworkFacts(port, 0.3, considered=consider_interfaces("va"))
     with zyre.Node("bob", port=port, interface="va") as bob:
@@ -38,6 +39,7 @@ def test_probes_return_and_beacons_are_received(port):
     assert facts.heard <= {Heard(bob.uuid.octets, "10.77.0.1", number)}
 
 
+@pytest.mark.veth
 def test_what_has_arrived_while_the_computer_stood_still_counts(monkeypatch):
     send = doctor._send_probes
 
@@ -120,6 +122,7 @@ def test_two_nodes_with_one_identity_are_reported(port):
     assert "identity-clash" in diagnosis.result().codes
 
 
+@pytest.mark.veth
 def test_a_peer_that_the_node_has_just_given_up_is_examined(port, monkeypatch):
     """Regression test: until the next beacon of such a peer, the diagnosis called the network healthy."""
     with zyre.Node("a", port=port, interface="va") as a, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as bob:

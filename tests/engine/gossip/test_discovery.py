@@ -77,6 +77,7 @@ def test_restarted_node_with_an_inproc_endpoint_is_found_again():
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_gossip_and_beacons_combine(port):
     with (
         Node("both", port=port, interface="va", gossip_bind="inproc://both") as both,
@@ -115,6 +116,7 @@ def test_gossip_contains_the_advertised_endpoint():
 
 @pytest.mark.lan
 @pytest.mark.parametrize("address", ["10.77.0.1", "10.77.1.1"])
+@pytest.mark.veth
 def test_gossip_contains_the_address_in_the_network_of_the_hub(address):
     """Regression test: with a VPN beside the network at home, nodes published the address at home, and never met."""
     with Gossip("hub") as hub:

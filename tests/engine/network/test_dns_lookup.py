@@ -121,6 +121,7 @@ def test_a_node_tries_all_addresses_of_a_host_name(monkeypatch):
         assert expect(here, zyre.Enter).peer == there.uuid
 
 
+@pytest.mark.not_on_macos("has only 127.0.0.1 on loopback")
 def test_names_that_are_known_later_lead_to_one_connection_each(monkeypatch):
     """Regression test: if a node started before its network, each of these peers left and entered several times. A
     plain 36/ZRE peer does not say which endpoint it answers, so the node must know the addresses of the names."""

@@ -87,6 +87,7 @@ def test_an_interface_may_come_later_or_be_misspelt(wanted, awaited):
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_the_system_knows_our_address_toward_a_host():
     assert own_address_toward("127.0.0.1") == "127.0.0.1"
     assert own_address_toward("10.77.1.9") == "10.77.1.1"
@@ -94,6 +95,7 @@ def test_the_system_knows_our_address_toward_a_host():
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_a_route_is_told_once_and_only_where_netmasks_do_not_show_it():
     routes = Routes()
     vpn = Interface("va", "10.77.0.1", 32)
@@ -107,6 +109,7 @@ def test_a_route_is_told_once_and_only_where_netmasks_do_not_show_it():
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_the_interfaces_of_this_computer():
     found = {interface.address: interface for interface in list_interfaces()}
     assert found["127.0.0.1"].is_loopback
@@ -161,6 +164,7 @@ def test_each_interface_has_a_reason():
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_whether_an_interface_is_up():
     assert is_up("lo")
     assert is_up("va")

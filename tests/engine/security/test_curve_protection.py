@@ -18,7 +18,7 @@ from zyre.engine.security.curve_protection import CertificateProtection
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.security.access_rules import Access
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
 
 @pytest.fixture

@@ -29,7 +29,7 @@ from zyre.engine.security.inviting import TRIES, Invitation
 from zyre.errors import DecodeError
 from zyre.security.keys import encode_key
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
 HERE = (Interface("va", "10.77.0.1", 24, "10.77.0.255"),)
 WRONG = "1-acorn-actor"

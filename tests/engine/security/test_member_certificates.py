@@ -26,7 +26,7 @@ from zyre.security.credential import credential_of, format_certificate
 from zyre.security.revocation import NONE_REVOKED
 from zyre.wire.zre import HEADER_SIZE
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
 
 @pytest.fixture

@@ -35,7 +35,7 @@ from zyre.wire.discovery.beacon import Beacon, encode_beacon
 from zyre.wire.discovery.sealed_beacon import sealed_time
 from zyre.wire.zre import identity_frame
 
-pytestmark = pytest.mark.lan
+pytestmark = [pytest.mark.lan, pytest.mark.veth]
 
 SECRET = "correct horse battery staple"
 LO = Interface("lo", "127.0.0.1", 8, "127.255.255.255")

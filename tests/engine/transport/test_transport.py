@@ -237,6 +237,7 @@ def test_beacons_only_where_there_is_a_port_and_tcp(port):
         side.transport.close()
 
 
+@pytest.mark.veth
 def test_a_failed_beacon_reveals_a_changed_address():
     side = Side(unused_port(), interface="va")
     everywhere = Side(unused_port(), interface="*")
@@ -261,6 +262,7 @@ def test_a_failed_beacon_reveals_a_changed_address():
         everywhere.transport.close()
 
 
+@pytest.mark.veth
 def test_a_chosen_interface_that_comes_later_is_awaited(caplog):
     """A second one, too. Their addresses are bound one by one, so the node listens nowhere else."""
     side = Side(unused_port(), interface="10.78.0.0/16")
@@ -301,6 +303,7 @@ def test_errors_are_explained_where_libzmq_has_its_own_numbers(monkeypatch, name
 
 
 @needs_link_local
+@pytest.mark.veth
 def test_new_ipv6_addresses_are_bound_later():
     """The kernel first checks a new address for duplicates, and refuses to bind it until then."""
     side = Side(unused_port(), interface="va")
@@ -361,6 +364,7 @@ def test_the_inbox_is_bound_with_new_keys_until_that_succeeds(sides):
     assert transport._protection.listen_again.call_count == 2
 
 
+@pytest.mark.veth
 def test_a_chosen_endpoint_is_the_only_address_for_direct_connections():
     with closing(Side(interface="va", endpoint="tcp://127.0.0.1:*").transport) as transport:
         assert transport.listening_hosts() == ("127.0.0.1",)

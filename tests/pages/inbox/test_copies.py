@@ -56,6 +56,7 @@ def target(request, tmp_path):
     return "cloud:Photos", request.getfixturevalue("cloud").folder
 
 
+@pytest.mark.not_on_macos("allows only UTF-8 in file names")
 def test_complete_files_are_copied_whatever_their_names(start, target):
     inbox, there = start(target[0]), target[1]
     kept = ["Mia/a.jpg", "Mia/A.JPG", "-n", "#1 [*].jpg", " K\u00e4se; 5%.jpg", "Zoe\u0308.jpg", "\U0001f600/x"]
