@@ -19,7 +19,7 @@ class Rule(NamedTuple):
 RULES = {
     "print with cli.common.terminal": Rule(
         r"click\.(s?echo|confirm|prompt\((?!\"code\"))|from click import|(?<![.\w])(print|input)\(|traceback\.print_"
-        r"|std(out|err)\.(buffer\.)?write|console\.(out\(|file\.write\((?!\"))",
+        r"|std(out|err)\.(buffer\.)?write|console\.(out\(|file\.write\((?!line_eraser))",
         "click.echo(name)",
         (
             *("cli.common.terminal", "support.log_shield"),

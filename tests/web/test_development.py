@@ -30,7 +30,7 @@ def test_one_file_is_served_with_only_the_files_that_it_names(node, tmp_path):
     (folder / "game.html").write_text("""It's <img src="cat (1).png"><img src=dog.png><img src="a&amp;b%20c.png">
         <link href="/look/own.css"> not taxes.pdf, '.env' or "../outside.txt" <script>import "./rules.js"</script>""")
     with serve(node, folder / "game.html") as site:
-        assert get(site).text == get(site, "game.html").text == (folder / "game.html").read_text()
+        assert get(site).content == get(site, "game.html").content == (folder / "game.html").read_bytes()
         assert [name for name in named if get(site, name).status_code != 200] == []
         hidden = ["taxes.pdf", "index.html", ".env", "%2e%2e/outside.txt", "look/", "sounds", "missing.png"]
         assert [name for name in hidden if get(site, name).status_code != 404] == []

@@ -264,7 +264,7 @@ def test_a_wrong_certificate_is_explained(node, tmp_path):
         (certificate, "-----BEGIN ENCRYPTED PRIVATE KEY-----", "has a password; remove it"),
         (certificate, other.read_text(), "belongs to another certificate"),
     ):
-        site.write_text(chain)
+        site.write_text(chain, "utf-8")
         key.write_text(content)
         with pytest.raises(zyre.InvalidConfig, match=rf"certificate .* cannot be used: .*{reason}"):
             serve(node, tls=site, tls_key=key)
@@ -328,6 +328,7 @@ def test_the_link_is_an_address_and_its_host_learns_that_it_is_not_encrypted(nod
 
 
 @pytest.mark.lan
+@pytest.mark.veth
 def test_a_site_has_a_link_for_each_ipv4_address_and_that_of_its_node_first():
     with zyre.Node(interface="vb", port=0) as node, serve(node) as site:
         assert [urlsplit(url).hostname for url in site.urls] == ["10.77.1.1", "10.77.0.1"]

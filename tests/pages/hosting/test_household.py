@@ -12,6 +12,7 @@ import zyre
 from tests.pages.content import film, needs_ffmpeg
 from tests.pages.host import below
 from tests.support.nodes import expect, until
+from tests.systems.left_out import ON_WINDOWS
 from tests.web.browser import CHROMIUM, Browser
 from tests.web.conftest import PARTY
 from tests.web.http_client import LOCAL
@@ -40,7 +41,7 @@ def test_one_authority_signs_for_all_sites_of_a_household(port, home, tmp_path):
             assert get(other.url.partition("#")[0] + "zyre.js", certificate).status_code == 200
         with pytest.raises(zyre.InvalidConfig, match="only for private addresses"):
             serve(node, household=True, hosts=["bank.example.org"])
-    assert {path.stat().st_mode & 0o077 for path in copy.iterdir()} == {0}
+    assert ON_WINDOWS or {path.stat().st_mode & 0o077 for path in copy.iterdir()} == {0}
 
 
 def test_a_stolen_authority_cannot_sign_for_the_internet(tmp_path, monkeypatch):

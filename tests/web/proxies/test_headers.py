@@ -92,7 +92,7 @@ def test_requests_neither_flood_the_terminal_nor_write_commands(node, caplog):
 
 def test_a_page_is_unchanged_without_a_proxy(node, pages):
     with serve(node, pages, port=0) as site:
-        assert get(site, "/", BROWSER).text == (pages / "index.html").read_text()
+        assert get(site, "/", BROWSER).content == (pages / "index.html").read_bytes()
 
 
 def test_a_mounted_application_has_a_public_address(node, pages, stack, terminal):

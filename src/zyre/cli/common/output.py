@@ -13,7 +13,7 @@ from typing import Any
 import zyre
 from zyre.cli.common.event_lines import STYLES, details
 from zyre.cli.common.line_wrapping import fit
-from zyre.cli.common.terminal import styled, warn, write_data
+from zyre.cli.common.terminal import line_eraser, styled, warn, write_data
 from zyre.support.event_json import event_record, json_line, timestamp
 from zyre.support.plain_text import counted
 
@@ -90,7 +90,7 @@ class PeopleOutput(Output):
     def line(self, text: object) -> None:
         """Print a line without wrapping it."""
         if self.console.is_terminal and hasattr(sys.stdout, "rich_proxied_file"):
-            self.console.file.write("\r\x1b[2K")  # delete the progress bar, which is drawn again below the line
+            self.console.file.write(line_eraser())  # delete the progress bar, which is drawn again below the line
         self.console.print(text, soft_wrap=True)
         self.console.file.flush()
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import io
 import logging
 import os
+import shutil
 import sys
 import threading
 from typing import IO, Any
@@ -16,7 +17,7 @@ from zyre.cli.common.windows_streams import reopen_redirected_streams
 from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
 
-__all__ = ["confirm", "guard_streams", "say", "styled", "warn", "write_data"]
+__all__ = ["confirm", "guard_streams", "line_eraser", "say", "styled", "warn", "write_data"]
 
 
 def say(text: str, file: IO[Any] | None = None) -> None:
@@ -32,6 +33,11 @@ def warn(text: str) -> None:
 def styled(text: str, **style: Any) -> str:
     """A text in a style of click. ``say`` removes the style in a pipe."""
     return text if "NO_COLOR" in os.environ else SafeText(click.style(safe(text), **style))
+
+
+def line_eraser() -> str:
+    """The characters that empty the current line. The classic console of Windows would print an escape sequence."""
+    return f"\r{' ' * (shutil.get_terminal_size().columns - 1)}\r" if sys.platform == "win32" else "\r\x1b[2K"
 
 
 def confirm(question: str) -> bool:

@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Final
 
 import click
@@ -22,6 +23,7 @@ from zyre.cli.common.waiting import deadline_after
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
 from zyre.support.closing import Closing
+from zyre.support.deadline import wait_in_pieces
 
 __all__ = ["ask", "receive", "while_it_runs"]
 
@@ -114,7 +116,7 @@ class _Reports(Closing):
 
     def wait(self, timeout: float | None = None) -> None:
         for thread in self._threads:
-            thread.join(timeout)
+            wait_in_pieces(partial(_has_ended, thread), timeout)
 
     def close(self) -> None:
         """Wait for the last lines. The node has been stopped before, which ends all transfers."""
@@ -144,6 +146,11 @@ def ask(offer: str) -> bool:
             warn("")
             warn("refused: there is no terminal for an answer; to accept all files, add --yes")
             return False
+
+
+def _has_ended(thread: threading.Thread, timeout: float | None) -> bool:
+    thread.join(timeout)
+    return not thread.is_alive()
 
 
 def _unbuffer_input() -> None:

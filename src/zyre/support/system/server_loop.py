@@ -12,16 +12,21 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final, TypeVar
+from weakref import WeakSet
 
 from zyre.support.system.socket_options import tune
 
-__all__ = ["run_server"]
+__all__ = ["run_server", "stop_accepting"]
 
 _Result = TypeVar("_Result")
 
 #: Errors of Windows for a client that is gone: ERROR_NETNAME_DELETED, ERROR_CONNECTION_ABORTED, WSAENOTCONN.
 _CLIENT_IS_GONE: Final = (64, 1236, 10057)
+
+_stopped: WeakSet[socket.socket] = WeakSet()
+"""Listeners whose clients are turned away on Windows, where a running ``accept`` cannot be paused."""
 
 
 def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:
@@ -30,7 +35,18 @@ def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:
         return runner.run(main)
 
 
+def stop_accepting(listener: socket.socket) -> None:
+    """Give the running loop no further connections from a listener that is about to be closed."""
+    try:
+        asyncio.get_running_loop().remove_reader(listener)
+    except NotImplementedError:
+        _stopped.add(listener)
+
+
 class _Accepted(socket.socket):
+    def __del__(self) -> None:
+        self.close()  # asyncio drops the socket of an ``accept`` that has failed, or was cancelled too late
+
     def shutdown(self, how: int) -> None:
         with suppress(OSError):  # it was reset
             super().shutdown(how)
@@ -58,8 +74,14 @@ if sys.platform == "win32" and os.name == "nt":  # pragma: no cover  (tests/syst
 
     class _Proactor(asyncio.IocpProactor):
         def accept(self, listener: socket.socket) -> asyncio.Future[Any]:
-            accept = super().accept
-            return asyncio.ensure_future(_next_client(lambda: accept(listener)))
+            return asyncio.ensure_future(self._accept_unless_stopped(listener))
+
+        async def _accept_unless_stopped(self, listener: socket.socket) -> tuple[socket.socket, Any]:
+            while True:
+                connection, address = await _next_client(partial(super().accept, listener))
+                if listener not in _stopped:
+                    return connection, address
+                connection.close()
 
         def _get_accept_socket(self, family: int) -> socket.socket:
             connection = _Accepted(family)

@@ -7,7 +7,6 @@ import logging
 import socket
 import threading
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from typing import Final
 
 import uvicorn
@@ -15,7 +14,7 @@ from starlette.types import ASGIApp
 
 from zyre.errors import NetworkError
 from zyre.support.log_shield import escape_record
-from zyre.support.system.server_loop import run_server
+from zyre.support.system.server_loop import run_server, stop_accepting
 from zyre.web.http.direct_socket import DirectSocket
 from zyre.web.http.idle_connections import BACKLOG, PageConnection, report_loop_error
 from zyre.web.http.interrupted_requests import CutAtEnd
@@ -98,9 +97,8 @@ class ServerThread(uvicorn.Server):
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Close all connections."""
         # asyncio leaves a connection open if its server is closed just after accepting it, and pages reconnect at once.
-        with suppress(NotImplementedError):  # Windows
-            for listener in sockets or ():
-                asyncio.get_running_loop().remove_reader(listener)
+        for listener in sockets or ():
+            stop_accepting(listener)
         for _ in range(_ACCEPTING):
             await asyncio.sleep(0)
         await self._farewell()

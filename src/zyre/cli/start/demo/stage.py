@@ -11,6 +11,7 @@ from typing import TypeVar
 from zyre.cli.start.demo.cast import Actor, Cast
 from zyre.cli.start.demo.chronicle import Chronicle, Report
 from zyre.cli.start.demo.screen import Screen
+from zyre.support.deadline import take_from
 
 __all__ = ["Expectation", "NotSeen", "Stage"]
 
@@ -91,7 +92,7 @@ class Stage:
     def _hear(self, deadline: float) -> bool:
         """Wait for the next event, and show it. Returns False if no event arrives before the deadline."""
         try:
-            report = self._cast.heard.get(timeout=max(0.0, deadline - time.monotonic()))
+            report = take_from(self._cast.heard, max(0.0, deadline - time.monotonic()))
         except queue.Empty:
             return False
         self._chronicle.add(report)

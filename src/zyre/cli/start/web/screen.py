@@ -16,6 +16,7 @@ from rich.cells import cell_len, set_cell_size
 
 import zyre
 from zyre.cli.common.output import JsonOutput, make_output
+from zyre.cli.common.terminal import line_eraser
 from zyre.guests.fields import is_internal
 from zyre.overview.lines import fit
 from zyre.support.plain_text import safe, safe_join
@@ -23,7 +24,6 @@ from zyre.web.site.qr import qr_text
 
 __all__ = ["Code", "Screen", "side_by_side"]
 
-_CLEAR: Final = "\r\x1b[2K"
 _GAP: Final = "  "
 
 
@@ -83,7 +83,7 @@ class Screen:
         with self._guard:
             if self._is_live and text != self._line:
                 self._line = text
-                sys.stdout.write(_CLEAR + text)
+                sys.stdout.write(line_eraser() + text)
                 sys.stdout.flush()
 
     def result(self, kind: str, sentence: str, **fields: Any) -> None:

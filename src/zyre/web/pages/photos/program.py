@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from starlette.responses import Response, StreamingResponse
 
 from zyre.files.landing import take_name
+from zyre.support.disk.busy_files import rename_file
 from zyre.support.plain_text import counted
 from zyre.web.files.media.archive import archive
 from zyre.web.files.media.place_removal.any_file import SIDECAR
@@ -136,7 +137,7 @@ class _Wall:
             if not guest.is_host and self._owners.get(name) != guest.uuid:
                 raise Refusal("You can remove only pictures that you have added.")
             (trash := self._folder / _TRASH / ticket).mkdir(parents=True)
-            moved = path.rename(trash / path.name)
+            rename_file(path, moved := trash / path.name)
             self._removed[ticket] = _Removed(moved, self._owners.pop(name, ""), time.monotonic() + _UNDO)
             return ticket
 
