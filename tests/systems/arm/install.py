@@ -44,7 +44,7 @@ def install(machine):
     clone(machine)
     follow(machine, steps)
     add_test_packages(machine)
-    compile_modules(machine, machine.outside("/srv"), PROJECT / "src")
+    compile_modules(machine, machine.outside("/srv"), PROJECT / "src", PROJECT / "tests")
     machine.stamp.write_text(wanted.hexdigest())
     print(f"{machine}: installed in {time.monotonic() - began:.0f} s", flush=True)
 

@@ -1,4 +1,4 @@
-"""Prints as JSON whether each of zyre's rarer calls to Linux has its effect. qemu-user has to translate each of them."""
+"""Prints as JSON whether each of zyre's rarer calls to Linux has its effect. qemu-user has to translate them."""
 
 import json
 import mmap

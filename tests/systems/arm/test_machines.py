@@ -87,6 +87,7 @@ def test_the_installed_libraries_read_photos(machine, tmp_path):
 @on_each_machine
 def test_wire_formats_and_large_values(machine, tmp_path):
     options = ["-m", "not slow", "-p", "no:cacheprovider", f"--basetemp={tmp_path}", f"--timeout={EMULATED}"]
+    options += ["--assert=plain"]  # pytest would rewrite all of Hypothesis in the emulator
     print(run(*machine.python, "-m", "pytest", *options, "tests/wire", "tests/systems/arm/test_32_bits.py"))
 
 
