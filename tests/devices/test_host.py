@@ -1,7 +1,9 @@
 """A host with devices that restart, move, fall silent or break the rules."""
 
+import json
 import random
 import socket
+import threading
 
 import pytest
 
@@ -20,6 +22,11 @@ def without_the_wait_for_peers(monkeypatch):
     monkeypatch.setattr("zyre.devices.host._MEETING", 0)
 
 
+@pytest.fixture(autouse=True)
+def with_time_for_handovers(monkeypatch):
+    monkeypatch.setattr("zyre.devices.session._HANDOVER_TIME", 2 * PATIENCE)
+
+
 @pytest.fixture
 def connect(running, laptop, port):
     def connect(host, **fields):
@@ -35,7 +42,7 @@ def connect(running, laptop, port):
 def wait_for_the_mailbox(laptop):
     """The host refuses this request itself, after all earlier messages."""
     with pytest.raises(zyre.ServiceError, match="too long"):
-        laptop.request("bulb", "any", bytes(2000), timeout=PATIENCE)
+        laptop.request("bulb", "any", bytes(61_000), timeout=PATIENCE)
 
 
 def test_bad_records_end_the_connection_before_their_rest_arrives(host, connect):
@@ -104,6 +111,116 @@ def test_messages_follow_a_sleeper_to_another_host(host, new_host, laptop, conne
     assert (head["name"], head["peer"], head["content"]) == ("laptop", laptop.uuid, [b"kept"])
 
 
+@pytest.fixture
+def attic(new_host):
+    return new_host("attic")
+
+
+@pytest.fixture
+def handovers(monkeypatch):
+    """Holds handovers back until this event is set."""
+    release, encode = threading.Event(), zyre.devices.gateway.encode_handover
+    monkeypatch.setattr(
+        "zyre.devices.gateway.encode_handover", lambda *given: release.wait(PATIENCE) and encode(*given)
+    )
+    yield release
+    release.set()
+
+
+@pytest.fixture
+def unconfirmed(host, attic, laptop, connect):
+    """The first of two deliveries that wait at the host, which has also dropped a message."""
+    device = connect(host)
+    device.confirmed("sync", n=5)
+    laptop.whisper("bulb", "first")
+    head = device.next(confirm=False)
+    laptop.whisper("bulb", "second", b"", b"\xff")
+    laptop.whisper("bulb", bytes(2000))
+    wait_for_the_mailbox(laptop)
+    attic._node.wait_for("bulb", timeout=PATIENCE)
+    return head
+
+
+def contents_and_losses(device, count):
+    heads = [device.next() for _ in range(count)]
+    return [b"|".join(head["content"]) for head in heads if head["content"]], sum(h.get("missed", 0) for h in heads)
+
+
+def test_a_move_keeps_order_numbers_and_losses(running, attic, laptop, port, unconfirmed, handovers):
+    device = running(RawDevice(attic))
+    device.send("hello", name="bulb", life="1", port=port)
+    until(lambda: laptop.peers["bulb"].via == attic._node.uuid)
+    laptop.whisper("bulb", bytes(1000))
+    wait_for_the_mailbox(laptop)
+    handovers.set()
+    welcome = device.read()
+    assert (welcome["got"], welcome["waiting"], device.next()) == (5, 4, unconfirmed)
+    assert contents_and_losses(device, 3) == ([b"second||\xff", bytes(1000)], 1)
+
+
+def test_a_move_after_a_crash_repeats_nothing(attic, connect, unconfirmed):
+    device = connect(attic, life="2")
+    assert (device.welcome["got"], contents_and_losses(device, 2)) == (0, ([b"second||\xff"], 2))
+
+
+def test_a_late_handover_delays_and_repeats_nothing(attic, connect, unconfirmed, handovers, monkeypatch):
+    monkeypatch.setattr("zyre.devices.session._HANDOVER_TIME", 0)
+    device = connect(attic)
+    handovers.set()
+    assert contents_and_losses(device, 2) == ([b"second||\xff"], 2)
+
+
+def test_malformed_handovers_are_dropped(host, laptop, connect, caplog):
+    device, head = connect(host), {"life": "1", "got": 0, "unconfirmed": 0, "missed": 0}
+    for messages in (None, [1], [{"sizes": [2]}], [{"peer": "", "name": "", "sizes": [1]}], [{"sizes": "x"}]):
+        laptop.whisper("bulb", b"ZYH\1" + json.dumps(head | {"messages": messages}).encode(), b"ab")
+    laptop.whisper("bulb", "real")
+    assert device.next()["content"] == [b"real"]
+    assert not [entry for entry in caplog.records if entry.levelname == "ERROR"]
+
+
+def test_long_messages_wait_up_to_a_size_and_follow_the_device(host, attic, laptop, connect):
+    connect(host, longest=60_000).confirmed("sleep", n=1, seconds=600)
+    messages = [bytes([number]) * 60_000 for number in range(40)]
+    for message in messages:
+        laptop.whisper("bulb", message)
+    wait_for_the_mailbox(laptop)
+    attic._node.wait_for("bulb", timeout=PATIENCE)
+    assert contents_and_losses(connect(attic, longest=60_000), 35) == (messages[6:], 6)
+
+
+def test_the_keys_of_earlier_connections_are_forgotten(host, laptop, connect):
+    device = connect(host)
+    laptop.whisper("bulb", "blocks the rest")
+    device.next(confirm=False)
+    assert [connect(host, states={"HOME": {"keys": [key]}}).welcome["waiting"] for key in "abc"] == [2, 2, 2]
+
+
+def test_an_overflow_in_the_host_is_reported(host, laptop, connect, monkeypatch):
+    device = connect(host)
+    monkeypatch.setattr("zyre.guests.feed.MOST_MESSAGES", 0)
+    laptop.whisper("bulb", "dropped")
+    assert device.next()["missed"] == 1
+
+
+def test_a_host_that_stops_names_the_messages_of_a_sleeper(host, laptop, connect, caplog):
+    connect(host).confirmed("sleep", n=1, seconds=600)
+    laptop.whisper("bulb", "kept")
+    wait_for_the_mailbox(laptop)
+    host.close()
+    until(lambda: "1 message still waiting" in caplog.text)
+
+
+def test_a_restarted_device_does_not_get_the_answer_to_an_earlier_request(host, laptop, connect):
+    release = threading.Event()
+    laptop.service("echo")(lambda request: release.wait(PATIENCE) and request.text)
+    for life in ("old", "new"):
+        device = connect(host, life=life)
+        device.confirmed("request", life.encode(), n=1, id=1, peer="laptop", service="echo", timeout=PATIENCE)
+    release.set()
+    assert device.next()["content"] == [b"new"]
+
+
 def test_a_request_does_not_run_after_its_timeout(host, laptop, connect):
     connect(host).confirmed("sleep", n=1, seconds=600)
     with pytest.raises(TimeoutError):
@@ -122,6 +239,7 @@ def test_a_write_counts_once_at_two_hosts(host, new_host, laptop, connect):
     until(lambda: home.get("light") == 1)
     home["light"] = 2
     until(lambda: attic._node.state("HOME").get("light") == 2)
+    host.close()  # without a handover, the device must repeat its record
     connect(attic, states=LIGHT).confirmed("write", b"1", n=1, group="HOME", key="light")
     assert attic._node.state("HOME")["light"] == 2
 

@@ -9,17 +9,19 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from zyre.core.messaging.outcome import Outcome
 from zyre.devices.admission import Admission, Rights
 from zyre.devices.connection import Connection
-from zyre.devices.handover import handover_frames, is_forged
+from zyre.devices.handover import decode_handover, encode_handover, is_handover
 from zyre.devices.hello import Hello, Slot
 from zyre.devices.problems import Problems
 from zyre.devices.session import Session
 from zyre.devices.states import HOST_HEADER, DeviceStates
-from zyre.errors import NodeStopped, UsageError, ZyreError
+from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.support.plain_text import counted
 
 __all__ = ["Gateway"]
 
@@ -43,23 +45,33 @@ class Gateway:
         self._connections: dict[PeerId, Connection] = {}
         self._groups: frozenset[str] = frozenset()
         self._in_transit = threading.Semaphore(_MOST_IN_TRANSIT)
+        self._dropped = node.guests.dropped
 
     async def serve(self, hello: Hello, connection: Connection) -> None:
         """Admit a device, and serve its connection. Raises ZyreError, IncompleteReadError, OSError."""
         rights = self._admission.rights(hello)
-        session = self._sessions.get(rights.uuid)
+        session, former_host = self._sessions.get(rights.uuid), self._other_host(rights.uuid)
         if session is None or not session.guest.is_here:
             session = self._sessions[rights.uuid] = self._enter(hello, rights)
         if (earlier := self._connections.get(rights.uuid)) is not None:
             earlier.end("another device has connected with this name or key")
         self._connections[rights.uuid] = connection
         try:
+            if former_host is not None:
+                self._follow_groups()
+                await session.wait_for_handover(former_host, time.monotonic())
             session.connect(hello, time.monotonic())
             self._follow_groups()
             await connection.exchange(session, self._follow_groups)
         finally:
             if self._connections.get(rights.uuid) is connection:
                 del self._connections[rights.uuid]
+
+    def _other_host(self, uuid: PeerId) -> PeerId | None:
+        """Return the other node that has a device, unless it has exited."""
+        peers = self._node.peers
+        device = peers.get(uuid)
+        return device.via if device and device.via and peers.get(device.via) else None
 
     def _enter(self, hello: Hello, rights: Rights) -> Session:
         groups = hello.groups if rights.groups is None else hello.groups & rights.groups
@@ -86,16 +98,22 @@ class Gateway:
         self._in_transit.release()
         if (session := self._sessions.get(uuid)) is None:
             return
-        if isinstance(event, Whisper | Shout) and is_forged(event, self._admission.keyring):
-            self._problems.report(session.hello.name, f"{event.name} is no host, and may not pass on messages")
-            return
-        session.on_event(event)
-        if isinstance(event, Collision) and not session.guest.is_here:
-            self._end(session, "another host serves a device with this name or key")
-            with suppress(NodeStopped):
-                for delivery in session.mailbox.messages(with_unconfirmed=session.is_asleep):
-                    frames = handover_frames(delivery, self._node.uuid, self._admission.keyring)
-                    self._node._host.sending.whisper_nowait(uuid, frames)
+        if isinstance(event, Whisper) and is_handover(event):
+            try:
+                session.inherit(decode_handover(event, self._admission.keyring))
+            except DecodeError as error:
+                self._problems.report(session.hello.name, f"{event.name} may not pass on messages: {error}")
+        elif isinstance(event, Collision) and not session.guest.is_here:
+            self._hand_over(session)
+        else:
+            session.on_event(event)
+
+    def _hand_over(self, session: Session) -> None:
+        frames = encode_handover(session.handover(), self._node.uuid, self._admission.keyring)
+        is_sent = False
+        with suppress(NodeStopped):
+            is_sent = self._node._host.sending.whisper_nowait(session.guest.uuid, frames) is Outcome.SENT
+        self._end(session, "another host serves a device with this name or key", is_handed_over=is_sent)
 
     def _on_change(self, slot: Slot) -> None:
         for session in self._sessions.values():
@@ -104,6 +122,7 @@ class Gateway:
     def look_after(self, now: float) -> None:
         """Remove silent and revoked devices, and end requests that have timed out."""
         self._states.stand_by(self._admission.serves)
+        self._report_overflow()
         for session in tuple(self._sessions.values()):
             session.calls.expire(now)
             if session.mailbox.answers:
@@ -117,7 +136,17 @@ class Gateway:
             if now >= session.ends_at or (connection is not None and self._admission.denies(connection.address)):
                 self._end(session)
 
-    def _end(self, session: Session, why: str = "") -> None:
+    def _report_overflow(self) -> None:
+        """Tell all devices about messages that ``node.guests`` has dropped, because it does not note the receivers."""
+        if dropped := self._node.guests.dropped - self._dropped:
+            self._dropped += dropped
+            for session in self._sessions.values():
+                session.mailbox.miss("the host was too slow; some may have been for other devices", dropped)
+                session.has_news.set()
+
+    def _end(self, session: Session, why: str = "", *, is_handed_over: bool = False) -> None:
+        if not is_handed_over and (lost := len(session.mailbox.backlog().messages)):
+            self._problems.report(session.hello.name, f"has left, with {counted(lost, 'message')} still waiting")
         self._sessions.pop(session.guest.uuid, None)
         if (connection := self._connections.pop(session.guest.uuid, None)) is not None:
             connection.end(why)

@@ -1,51 +1,87 @@
-"""Passes the messages that wait for a device from its former host to the new one, as whispers to the device."""
+"""Passes the session of a device from its former host to the new one, in one whisper to the device."""
 
 from __future__ import annotations
 
 import hmac
 import json
-from typing import Final
+from io import BytesIO
+from typing import Final, NamedTuple
 
 from zyre.devices.hello import texts_field
 from zyre.devices.keys import Keyring
-from zyre.devices.mailbox import Delivery
+from zyre.devices.mailbox import Backlog, Delivery, message_delivery
+from zyre.devices.records import frame_sizes
 from zyre.errors import DecodeError
-from zyre.events import Shout, Whisper
-from zyre.guests.fields import is_internal, text_field
+from zyre.events import Whisper
+from zyre.guests.fields import number_field, text_field
 from zyre.identity import PeerId
-from zyre.support.event_json import json_object
+from zyre.support.event_json import Record, json_object
 
-__all__ = ["delivery_of", "handover_frames", "is_forged"]
+__all__ = ["Handover", "decode_handover", "encode_handover", "is_handover"]
 
 _MARK: Final = b"ZYH\x01"
 
 
-def handover_frames(delivery: Delivery, host: PeerId, keyring: Keyring | None) -> tuple[bytes, ...]:
-    """Return the whisper that carries a waiting message."""
-    head = {**delivery.head, "proofs": [] if keyring is None else keyring.host_proofs(host)}
-    return (_MARK + json.dumps(head).encode(), *delivery.content)
+class Handover(NamedTuple):
+    """The part of a session that another host needs to go on without losses and duplicates."""
+
+    life: str
+    got: int
+    is_asleep: bool
+    backlog: Backlog
 
 
-def is_forged(event: Whisper | Shout, keyring: Keyring | None) -> bool:
-    """Whether a member of a secured cluster hands a message over without being a host. It could name any sender."""
-    if keyring is None or not event.content or event.content[0][: len(_MARK)] != _MARK:
-        return False
-    try:
-        shown = list(filter(str.isascii, texts_field(json_object(event.content[0][len(_MARK) :]), "proofs")))
-    except DecodeError:
-        return True
-    return not any(hmac.compare_digest(right, proof) for right in keyring.host_proofs(event.peer) for proof in shown)
+def encode_handover(handover: Handover, host: PeerId, keyring: Keyring | None) -> tuple[bytes, bytes]:
+    """Return the frames of the whisper."""
+    backlog = handover.backlog
+    head = {
+        "life": handover.life,
+        "got": handover.got,
+        "asleep": handover.is_asleep,
+        "messages": [{**message.head, "sizes": list(map(len, message.content))} for message in backlog.messages],
+        "unconfirmed": backlog.unconfirmed,
+        "missed": backlog.missed,
+        "proofs": [] if keyring is None else keyring.host_proofs(host),
+    }
+    body = b"".join(frame for message in backlog.messages for frame in message.content)
+    return _MARK + json.dumps(head).encode(), body
 
 
-def delivery_of(event: Whisper | Shout) -> Delivery | None:
-    """Return the delivery for a message, or None if it is one of zyre itself. Raises DecodeError."""
-    sender = {"peer": event.peer, "name": event.name, "group": event.group if isinstance(event, Shout) else ""}
-    content = event.content
-    if content and content[0][: len(_MARK)] == _MARK and event.via is None:  # only a node may speak for others
-        head = json_object(content[0][len(_MARK) :])
-        sender, content = {name: text_field(head, name, "") for name in sender}, content[1:]
-    if is_internal(content):
-        return None
-    if not sender["group"]:
-        del sender["group"]
-    return Delivery({"type": "shout" if "group" in sender else "whisper", **sender}, content)
+def is_handover(event: Whisper) -> bool:
+    """Whether a whisper is meant for the host. Only a node may speak for others."""
+    return event.via is None and bool(event.content) and event.content[0][: len(_MARK)] == _MARK
+
+
+def decode_handover(event: Whisper, keyring: Keyring | None) -> Handover:
+    """Raises DecodeError, also if a member of a secured cluster is no host. It could name any sender."""
+    head, body = json_object(bytes(event.content[0][len(_MARK) :])), b"".join(event.content[1:])
+    if keyring is not None and not _is_proven(head, keyring.host_proofs(event.peer)):
+        raise DecodeError("it is no host")
+    backlog = Backlog(_messages(head.get("messages"), body), _count(head, "unconfirmed"), _count(head, "missed"))
+    return Handover(text_field(head, "life"), _count(head, "got"), head.get("asleep") is True, backlog)
+
+
+def _is_proven(head: Record, proofs: list[str]) -> bool:
+    shown = filter(str.isascii, texts_field(head, "proofs"))
+    return any(hmac.compare_digest(right, proof) for proof in shown for right in proofs)
+
+
+def _count(head: Record, name: str) -> int:
+    return max(0, int(number_field(head, name)))
+
+
+def _messages(heads: object, body: bytes) -> list[Delivery]:
+    if not isinstance(heads, list) or not all(isinstance(head, dict) for head in heads):
+        raise DecodeError("'messages' is not a list of objects")
+    if sum(sum(frame_sizes(head, len(body))) for head in heads) != len(body):
+        raise DecodeError("the sizes do not match the frames")
+    frames = BytesIO(body)
+    return [
+        message_delivery(
+            text_field(head, "peer"),
+            text_field(head, "name"),
+            text_field(head, "group", ""),
+            tuple(map(frames.read, head.get("sizes", ()))),
+        )
+        for head in heads
+    ]

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import secrets
-from collections import OrderedDict, deque
+from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Final, NamedTuple
 
-from zyre.devices.hello import SHORTEST, Slot
+from zyre.devices.hello import Slot
 from zyre.devices.records import fit_record
 from zyre.errors import UsageError
 from zyre.support.event_json import Record
 from zyre.support.plain_text import counted
 
-__all__ = ["Delivery", "Mailbox", "first_number"]
+__all__ = ["Backlog", "Delivery", "Mailbox", "first_number", "message_delivery"]
 
 #: Deliveries of each kind that wait for a slow or sleeping device, which needs about 10 ms for each. The oldest are
 #: dropped. Each kind has a limit of its own, so a busy group displaces no whisper.
 _MOST_WAITING: Final = 1000
+#: Bytes of the records of each kind that wait. With the usual ``longest``, the number above is reached first.
+_MOST_BYTES: Final = 2 << 20
 #: Connections on which a delivery is repeated. Then it is dropped, because it may be the cause of their end.
 _MOST_CUTS: Final = 5
 #: Numbers stay below this one, so that a 32-bit MicroPython needs no heap for them.
@@ -36,17 +38,33 @@ class Delivery(NamedTuple):
     content: Sequence[bytes] = ()
 
 
+def message_delivery(peer: str, name: str, group: str, content: Sequence[bytes]) -> Delivery:
+    """Return the delivery of a shout, or of a whisper if ``group`` is empty."""
+    head = {"type": "whisper", "peer": peer, "name": name}
+    return Delivery(head | {"type": "shout", "group": group} if group else head, content)
+
+
+class Backlog(NamedTuple):
+    """The whispers and shouts in a mailbox, and the number of losses that the device has not heard of."""
+
+    messages: list[Delivery]
+    unconfirmed: int
+    """The number with which the first message was sent, or 0. The device recognises a repetition by it."""
+    missed: int
+
+
 class Mailbox:
     """Hands out one delivery at a time, and keeps it until the device has confirmed it. Answers do not wait, because
     the device may send a request while it handles a delivery. ``on_loss`` gets the reason of each dropped message."""
 
-    def __init__(self, on_loss: Callable[[str], None]) -> None:
-        self.longest = SHORTEST
+    def __init__(self, longest: int, on_loss: Callable[[str], None]) -> None:
+        self.longest = longest
         self.answers: deque[bytes] = deque(maxlen=_MOST_WAITING)
         self._on_loss = on_loss
         self._waiting: OrderedDict[Hashable, Delivery | Slot] = OrderedDict()
-        self._kinds: dict[str, deque[object]] = {}
-        """The keys of the waiting deliveries, by their type."""
+        self._kinds: dict[str, deque[tuple[object, int]]] = {}
+        """The keys and sizes of the waiting deliveries, by their type."""
+        self._bytes: Counter[str] = Counter()
         self._sent: Delivery | None = None
         self._must_send = False
         self._cuts = 0
@@ -61,15 +79,30 @@ class Mailbox:
         """Number of answers that wait to be sent."""
         return len(self.answers)
 
-    def put(self, delivery: Delivery) -> None:
-        """Add a delivery. Raises UsageError if the device cannot take it."""
-        fit_record({**delivery.head, "n": _NUMBERS}, delivery.content, self.longest)
-        keys = self._kinds.setdefault(delivery.head["type"], deque())
-        keys.append(object())
-        self._waiting[keys[-1]] = delivery
-        if len(keys) > _MOST_WAITING:
-            del self._waiting[keys.popleft()]
-            self.miss(f"more than {_MOST_WAITING:,} were waiting")
+    def put(self, delivery: Delivery, *, first: bool = False) -> None:
+        """Add a delivery, as the last or the ``first``. Raises UsageError if the device cannot take it."""
+        size = len(fit_record({**delivery.head, "n": _NUMBERS}, delivery.content, self.longest))
+        key, kind = object(), delivery.head["type"]
+        keys = self._kinds.setdefault(kind, deque())
+        keys.insert(0 if first else len(keys), (key, size))
+        self._bytes[kind] += size
+        self._waiting[key] = delivery
+        self._waiting.move_to_end(key, last=not first)
+        while len(keys) > _MOST_WAITING or self._bytes[kind] > _MOST_BYTES:
+            del self._waiting[self._release_oldest(kind)]
+            self.miss(f"more than {_MOST_WAITING:,} messages or {_MOST_BYTES:,} bytes were waiting")
+
+    def _release_oldest(self, kind: str) -> object:
+        key, size = self._kinds[kind].popleft()
+        self._bytes[kind] -= size
+        return key
+
+    def put_message(self, delivery: Delivery, *, first: bool = False) -> None:
+        """Add a whisper or shout, or count it as lost if the device cannot take it."""
+        try:
+            self.put(delivery, first=first)
+        except UsageError as error:
+            self.miss(f"from {delivery.head['name']}, {error}")
 
     def put_call(self, record: Record, content: Sequence[bytes] | None = None) -> None:
         """Add a request or an answer. Raises UsageError if the device cannot take it."""
@@ -96,8 +129,10 @@ class Mailbox:
         if self._sent is not None and "key" in self._sent.head:
             self._sent = None
         elif self._sent is not None and (has_crashed or self._cuts > _MOST_CUTS):
+            self.miss("the device failed before its confirmation", self._sent.head.get("missed", 1))
             self._sent = None
-            self.miss("the device failed before its confirmation")
+        for former in [key for key in self._waiting if isinstance(key, Slot)]:
+            del self._waiting[former]
         for slot in slots:
             self.put_slot(slot)
             self._waiting.move_to_end(slot, last=False)
@@ -128,10 +163,27 @@ class Mailbox:
             return Delivery({"type": "gap", "missed": missed, "why": why})
         _, item = self._waiting.popitem(last=False)
         if isinstance(item, Delivery):
-            self._kinds[item.head["type"]].popleft()
+            self._release_oldest(item.head["type"])
         return item
 
-    def messages(self, with_unconfirmed: bool) -> list[Delivery]:
-        """Return the whispers and shouts that wait."""
-        items = [self._sent if with_unconfirmed else None, *self._waiting.values()]
-        return [item for item in items if isinstance(item, Delivery) and item.head["type"] in ("whisper", "shout")]
+    def backlog(self) -> Backlog:
+        """Return the content for another host."""
+        items = [self._sent, *self._waiting.values()]
+        messages = [item for item in items if isinstance(item, Delivery) and item.head["type"] in ("whisper", "shout")]
+        unconfirmed = self._number if messages and messages[0] is self._sent else 0
+        return Backlog(messages, unconfirmed, self._missed + (self._sent.head.get("missed", 0) if self._sent else 0))
+
+    def inherit(self, backlog: Backlog, is_late: bool) -> None:
+        """Put the content of a former host first. If that ``is_late``, the device may have got other deliveries, and
+        would not recognise a repetition."""
+        messages, unconfirmed, missed = backlog
+        if messages and unconfirmed:
+            sent, *messages = messages
+            if is_late:
+                missed += 1
+            else:
+                self._sent, self._number = sent, unconfirmed
+        for message in reversed(messages):
+            self.put_message(message, first=True)
+        if missed:
+            self.miss("at the former host", missed)

@@ -13,7 +13,7 @@ from typing import Final
 from zyre.errors import DecodeError, UsageError
 from zyre.support.event_json import Record, json_object
 
-__all__ = ["encode_record", "fit_record", "read_record"]
+__all__ = ["encode_record", "fit_record", "frame_sizes", "read_record"]
 
 _LENGTH_BYTES: Final = 2
 #: Frames of one message. Each takes memory on the device, also if it is empty.
@@ -53,11 +53,17 @@ async def read_record(reader: asyncio.StreamReader, longest: int) -> tuple[Recor
     length = int.from_bytes(await reader.readexactly(_LENGTH_BYTES))
     _check_size(length, longest)
     head = json_object(await reader.readexactly(length), "the head of a record")
-    sizes = head.pop("sizes", [])
-    if not isinstance(sizes, list) or not all(type(size) is int and 0 <= size <= longest for size in sizes):
-        raise DecodeError(f"'sizes' is not a list of numbers from 0 to {longest}")
+    sizes = frame_sizes(head, longest)
     _check_size(length + sum(sizes), longest)
     return head, tuple([await reader.readexactly(size) for size in sizes])
+
+
+def frame_sizes(head: Record, longest: int) -> list[int]:
+    """Return the sizes of the frames that follow a head. Raises DecodeError."""
+    sizes = head.get("sizes", [])
+    if not isinstance(sizes, list) or not all(type(size) is int and 0 <= size <= longest for size in sizes):
+        raise DecodeError(f"'sizes' is not a list of numbers from 0 to {longest}")
+    return sizes
 
 
 def _check_size(size: int, longest: int) -> None:

@@ -5,19 +5,19 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from zyre.devices.admission import Rights
-from zyre.devices.handover import delivery_of
+from zyre.devices.handover import Handover
 from zyre.devices.hello import MOST_GROUPS, Hello, Slot
-from zyre.devices.mailbox import Delivery, Mailbox, first_number
+from zyre.devices.mailbox import Delivery, Mailbox, first_number, message_delivery
 from zyre.devices.states import DeviceStates
 from zyre.devices.values import decode_value, value_delivery
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Event, Exit, Gap, Shout, Whisper
 from zyre.guests import Guest
-from zyre.guests.fields import number_field, plain_content, text_field
+from zyre.guests.fields import is_internal, number_field, plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
 from zyre.identity import PeerId
 from zyre.state.guest_writes import GuestBatch
@@ -31,6 +31,8 @@ _PATIENCE: Final = 30.0
 _OVERSLEEP: Final = 1.1
 #: Longest sleep in seconds during which a device stays a peer. One with an empty battery must leave at some time.
 _LONGEST_SLEEP: Final = 7 * 86_400.0
+#: Seconds for which a welcome waits for the former host. It may be dead, and the device must go on within two.
+_HANDOVER_TIME: Final = 0.5
 #: Unanswered requests in each direction, as for a node.
 _MOST_REQUESTS: Final = 64
 #: The latest senders, which a device may answer although they are in none of its groups.
@@ -45,25 +47,50 @@ class Session:
         self, guest: Guest, hello: Hello, rights: Rights, states: DeviceStates, warn: Callable[[str], None]
     ) -> None:
         self.guest, self.hello, self._rights, self._states, self._warn = guest, hello, rights, states, warn
-        self.mailbox = Mailbox(lambda reason: warn(f"a message is lost: {reason}"))
+        self.mailbox = Mailbox(hello.longest, lambda reason: warn(f"a message is lost: {reason}"))
         self.calls = PeerCalls(guest.whisper, self.mailbox, _MOST_REQUESTS, first_number())
         self.has_news = asyncio.Event()
         self.got = 0
         """Number of the last record of the device that was processed."""
         self.ends_at = 0.0
         self.is_asleep = False
+        self._life = hello.life
+        self._former_host: PeerId | None = None
+        self._may_begin = asyncio.Event()
         self._slots: dict[Slot, int] = {}
         self._written: dict[Slot, bytes] = {}
         """The keys that the device has written, each with its last JSON."""
         self._senders: deque[str] = deque(maxlen=_MOST_SENDERS)
 
+    async def wait_for_handover(self, former_host: PeerId, now: float) -> None:
+        """Wait until the former host has sent its session, has exited, or has taken too long."""
+        self._former_host, self.ends_at = former_host, now + _PATIENCE
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_HANDOVER_TIME):
+                await self._may_begin.wait()
+
+    def handover(self) -> Handover:
+        """Return the state that the next host needs."""
+        return Handover(self._life, self.got, self.is_asleep, self.mailbox.backlog())
+
+    def inherit(self, handover: Handover) -> None:
+        """Go on with the session of a former host. After the welcome, only its messages are of use."""
+        is_late = self._may_begin.is_set()
+        if not is_late:
+            self._life, self.got, self.is_asleep = handover.life, handover.got, handover.is_asleep
+        self.mailbox.inherit(handover.backlog, is_late)
+        self._may_begin.set()
+        self.has_news.set()
+
     def connect(self, hello: Hello, now: float) -> None:
-        """Begin a connection. The hello replaces the groups, headers and keys of the earlier one."""
-        has_restarted, self.hello = hello.life != self.hello.life, hello
+        """Begin a connection. The hello replaces the groups and keys of the earlier one, and adds to its headers."""
+        has_restarted, self._life, self.hello = hello.life != self._life, hello.life, hello
+        self._may_begin.set()
+        self._written = {slot: text for slot, text in self._written.items() if slot in hello.slots}
         if has_restarted:
             self.got = 0
             self._written.clear()
-        self.calls.forget()
+        self.calls.forget(hello.life)
         self.mailbox.reconnect(hello.longest, reversed(hello.slots), has_restarted and not self.is_asleep)
         self.is_asleep, self.ends_at, self._slots = False, now + _PATIENCE, {}
         for group in self.guest.groups - hello.groups:
@@ -114,7 +141,8 @@ class Session:
                 await self._write(head, content, number)
             else:
                 self._process(kind, head, content, now)
-        self.got = number
+        if self.guest.is_here:  # otherwise the record may have had no effect, and the next host must take it
+            self.got = number
 
     def _process(self, kind: str, head: Record, content: tuple[bytes, ...], now: float) -> None:
         match kind:
@@ -191,14 +219,13 @@ class Session:
         """Process an event of the guest."""
         if isinstance(event, Exit):
             self.calls.on_exit(event.peer)
+            if event.peer == self._former_host:
+                self._may_begin.set()
         elif isinstance(event, Gap):
             self.mailbox.miss("on the way to the host", event.missed)
-        elif isinstance(event, Whisper | Shout) and not self.calls.take(event):
-            try:
-                if (delivery := delivery_of(event)) is not None:
-                    self.mailbox.put(delivery)
-            except (UsageError, DecodeError) as error:
-                self.mailbox.miss(f"from {event.name}, {error}")
+        elif isinstance(event, Whisper | Shout) and not self.calls.take(event) and not is_internal(event.content):
+            group = event.group if isinstance(event, Shout) else ""
+            self.mailbox.put_message(message_delivery(event.peer, event.name, group, event.content))
         self.has_news.set()
 
     def next_delivery(self) -> bytes:

@@ -4,6 +4,7 @@ requests and replies of ``zyre.calls``."""
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
@@ -70,6 +71,11 @@ def is_request(event: Whisper | Shout) -> bool:
         return False
 
 
+def _mask_of(life: str) -> int:
+    """A restarted guest uses its ids again, while a peer may still work on one. The mask is equal at all gateways."""
+    return int.from_bytes(blake2b(life.encode("utf-8", "replace"), digest_size=8).digest())
+
+
 class PeerCalls:
     """The unanswered requests of one guest: those that it has sent to peers, and those that peers have sent to it.
     There are at most ``most`` of each. Requests to the guest get the numbers above ``number``."""
@@ -81,6 +87,8 @@ class PeerCalls:
         self._asked: dict[int, _Asked] = {}
         self._asking: dict[int, _Asking] = {}
         self._number = number
+        self._mask = 0
+        """Peers see the ids of the guest's requests XORed with this."""
 
     def _is_full(self, unanswered: int) -> bool:
         """Whether further requests are refused, because too many are unanswered, or because too many requests and
@@ -100,14 +108,15 @@ class PeerCalls:
         service = check_service(text_field(record, "service"))
         if service.startswith(_OWN_SERVICES):
             raise UsageError("a guest may not call the services of zyre itself")
-        ask = encode_ask(Ask(id, seconds, service))
+        ask = encode_ask(Ask(id ^ self._mask, seconds, service))
         if not self._whisper(peer, ask, *content):
             raise UsageError("the peer is not here, or reads too slowly")
         self._asked[id] = _Asked(peer, now + seconds)
 
-    def forget(self) -> None:
-        """Forget all requests of the guest, because it has started again and does not wait for the answers any more."""
+    def forget(self, life: str) -> None:
+        """Forget all requests of the guest, which does not wait for the answers any more. ``life`` names its run."""
         self._asked.clear()
+        self._mask = _mask_of(life)
 
     def fail(self, id: object, why: str) -> None:
         """Tell the guest that a request has failed, and why."""
@@ -154,18 +163,19 @@ class PeerCalls:
         return True
 
     def _on_reply(self, event: Whisper | Shout, message: Answer | Fault) -> None:
-        asked = self._asked.get(message.id)
+        id = message.id ^ self._mask
+        asked = self._asked.get(id)
         if asked is None or asked.peer != event.peer:
             return
-        del self._asked[message.id]
+        del self._asked[id]
         if isinstance(message, Answer):
             try:
-                self._outbox.put_call({"type": "answer", "id": message.id}, event.content[1:])
+                self._outbox.put_call({"type": "answer", "id": id}, event.content[1:])
             except UsageError as error:
-                self.fail(message.id, str(error))
+                self.fail(id, str(error))
         else:
             text = f": {message.text}" if message.text else ""
-            self.fail(message.id, f"{event.name} {_REASONS[message.reason]}{text}")
+            self.fail(id, f"{event.name} {_REASONS[message.reason]}{text}")
 
     def _on_ask(self, event: Whisper | Shout, ask: Ask) -> None:
         if self._is_full(len(self._asking)):

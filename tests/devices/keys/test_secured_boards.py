@@ -11,7 +11,9 @@ from tests.devices.keys.proxy import APPLICATION_DATA, Proxy, receive
 from tests.devices.raw import record
 from tests.support.nodes import drain, expect, until
 from tests.support.patience import PATIENCE
+from zyre.devices.handover import Handover, encode_handover
 from zyre.devices.keys import certificate, open_keyring
+from zyre.devices.mailbox import Backlog, message_delivery
 from zyre.files import wire as files_wire
 from zyre.share import wire as share_wire
 
@@ -223,7 +225,9 @@ def test_only_hosts_hand_messages_over_in_the_name_of_others(house, running, boa
     board(f"bulb.sync({PATIENCE}); bulb.close(3600); print('asleep')", key=key, host=first).expect("asleep")
     for node in (lodger, attic):
         node.wait_for("bulb", timeout=PATIENCE)
-    lodger.whisper("bulb", b'ZYH\1{"name": "desk", "peer": "", "proofs": ["00"]}', b"unlock")
+    forged = Backlog([message_delivery("", "desk", "", [b"unlock"])], 0, 0)
+    head, body = encode_handover(Handover("1", 0, False, forged), lodger.uuid, None)
+    lodger.whisper("bulb", head.replace(b'"proofs": []', b'"proofs": ["00"]'), body)
     lodger.whisper("bulb", "hello")
     with pytest.raises(zyre.ServiceError, match="too long"):  # the host answers this after the whispers
         lodger.request("bulb", "any", bytes(2000), timeout=PATIENCE)

@@ -23,6 +23,11 @@ def ready(**options):
     return rig
 
 
+@pytest.fixture(autouse=True)
+def with_the_ids_of_the_page(monkeypatch):
+    monkeypatch.setattr("zyre.guests.peer_calls._mask_of", lambda life: 0)
+
+
 @pytest.fixture
 def rig():
     return ready()

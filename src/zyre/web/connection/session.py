@@ -107,7 +107,7 @@ class Session:
         if page != self._page:
             self._page, self._received = page, 0
             self.guest.page = page
-            self._calls.forget()
+            self._calls.forget(page)
         if is_fresh:
             self._restart()
         self._quiet_since = now
