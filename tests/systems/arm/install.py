@@ -22,7 +22,7 @@ AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 APT = "sudo apt install "
 #: A part of the packages that each Raspberry Pi OS has.
 BASE = ("base-files", "dash", "coreutils", "libc-bin", "sed", "grep", "libstdc++6")
-TEST_TOOLS = ("pytest", "pytest-timeout", "hypothesis")
+TEST_TOOLS = ("pytest", "pytest-timeout", "hypothesis", "trio")
 #: Settings of the host's pip that say where packages come from.
 PIP_SOURCES = ("index-url", "extra-index-url", "trusted-host", "proxy", "cert")
 
@@ -110,7 +110,7 @@ def pip_environment(machine):
 
 
 def add_test_packages(machine):
-    """Install pytest, Hypothesis and NumPy outside of the user's environment."""
+    """Install the tools of the tests and NumPy outside of the user's environment."""
     folder = machine.outside(TEST_PACKAGES)
     if (folder / "numpy").is_symlink():
         return
