@@ -9,6 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.support import windows
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.remote_diagnosis.examination import Examination, Shot
@@ -43,6 +44,11 @@ def test_an_examination_ends_that_begins_while_the_last_one_is_cleared_away(monk
     assert is_clearing.wait(PATIENCE)
     assert examine(station).wait(PATIENCE)
     begun.set()
+
+
+def test_an_examination_without_sockets_ends_on_windows(monkeypatch):
+    monkeypatch.setattr("selectors.DefaultSelector", windows.Selector)
+    assert examine(new_station()).wait(PATIENCE)
 
 
 def test_an_examination_is_possible_after_one_without_free_descriptors(monkeypatch):
@@ -86,7 +92,9 @@ def test_a_large_datagram_fills_a_packet_of_the_interface():
         receiver.bind(("10.77.0.1", 0))
         assert _send(Shot("large", b"ZYD", None, "10.77.0.1"), receiver.getsockname()[1]) == ""
         assert len(receiver.recv(70_000)) == 1500 - 28, "less the headers of IP and UDP"
-    assert _send(Shot("unicast", b"ZYD", None, "10.78.0.1"), 5670) == "Network is unreachable"
+    with socket.socket(type=socket.SOCK_DGRAM) as sender, pytest.raises(OSError) as unreachable:
+        sender.sendto(b"", ("10.78.0.1", 5670))
+    assert _send(Shot("unicast", b"ZYD", None, "10.78.0.1"), 5670) == unreachable.value.strerror
 
 
 @pytest.mark.parametrize(("step", "rounds", "end"), [(0.5, [2, 4, 6, 7.5], 10), (2.0, [2, 4, 6, 8], 12)])

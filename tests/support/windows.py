@@ -18,7 +18,7 @@ from typing import ClassVar
 import ifaddr
 import zmq
 
-__all__ = ["MISSING", "behave_like_windows", "stat_like_windows"]
+__all__ = ["MISSING", "Selector", "behave_like_windows", "stat_like_windows"]
 
 #: What the documentation of Python marks as unavailable on Windows.
 MISSING = {
@@ -48,7 +48,7 @@ def behave_like_windows():
     os.dup, os.fstat = _without_sockets(os.dup), _without_sockets(os.fstat)
     stat_like_windows()
     socket.socket = _Socket
-    selectors.DefaultSelector = _Selector
+    selectors.DefaultSelector = Selector
     _rename_adapters()
     _renumber_errors()
     sys.platform = "win32"
@@ -131,10 +131,12 @@ class _Socket(socket.socket):
         super().close()
 
 
-class _Selector(selectors.SelectSelector):
-    """select(), which fails for closed sockets."""
+class Selector(selectors.SelectSelector):
+    """select(), which fails for closed sockets, and without any."""
 
     def _select(self, readers, writers, _, timeout=None):
+        if not readers and not writers:
+            raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
         refused = {descriptor: at for descriptor, at in _Socket.refused.items() if descriptor in set(writers)}
         if refused:
             left = max(0.0, min(refused.values()) - time.monotonic())

@@ -45,6 +45,7 @@ from zyre.remote_diagnosis.messages import (
 )
 from zyre.remote_diagnosis.report import EndReport, HostAddress, Reply
 from zyre.services.sending import EXTENSION
+from zyre.support.system.selecting import ready_keys
 from zyre.wire.discovery.knock import QUESTION
 
 if TYPE_CHECKING:
@@ -170,7 +171,7 @@ class Inquiry:
             if now >= next_at:
                 next_at = now + _PAUSE
                 self._ask(has_time=now > began + _TCP_AFTER)
-            self._selector.select(0.05)
+            ready_keys(self._selector, 0.05)
             before = self.theirs
             self._collect()
             if before is None and self.theirs is not None:

@@ -34,6 +34,7 @@ from zyre.remote_diagnosis.capture import Capture, OwnerSearch, own_hardware, re
 from zyre.remote_diagnosis.examination import ROUNDS, Examination, Shot
 from zyre.remote_diagnosis.messages import Probe, decode_small
 from zyre.remote_diagnosis.report import LARGE, MULTICAST, EndReport, Reply
+from zyre.support.system.selecting import ready_keys
 from zyre.wire.discovery.beacon import decode_beacon
 from zyre.wire.discovery.beacon_request import is_request
 from zyre.wire.discovery.envelope import open_envelope
@@ -173,7 +174,7 @@ class Station:
             sockets = self._open_sockets()
             try:
                 while self._goes_on():
-                    for key, _ in self._selector.select(0.05):
+                    for key in ready_keys(self._selector, 0.05):
                         key.data()
                     now = time.monotonic()
                     for run in tuple(self._runs):
