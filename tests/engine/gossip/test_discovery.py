@@ -237,3 +237,18 @@ def test_a_node_publishes_its_endpoint_again_for_each_new_address_of_a_hub(port,
             node._host.gossip._on_connect("hub", address)
     node._host.gossip._on_connect("hub", "10.77.0.3")
     assert publish.call_count == 2
+
+
+@pytest.mark.only_on_linux("has no TCP_USER_TIMEOUT")
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_libzmq_gets_no_option_that_the_system_refuses(monkeypatch, is_refused):
+    """Wine refuses the limit for resends, and libzmq then dropped each connection of the gossip."""
+    if is_refused:
+        monkeypatch.setattr("socket.TCP_USER_TIMEOUT", 4711)
+    limits = []
+    monkeypatch.setattr(
+        "zyre.engine.gossip.sockets.bind_alone", lambda made, place: (limits.append(made.tcp_maxrt), made.bind(place))
+    )
+    with zyre.Gossip("hub") as hub:
+        hub.bind("tcp://127.0.0.1:*")
+    assert [limit == 0 for limit in limits] == [is_refused]

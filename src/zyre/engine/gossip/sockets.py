@@ -30,6 +30,7 @@ from zyre.engine.network.interfaces import list_interfaces
 from zyre.engine.security.zap_handler import shared_zap_handler
 from zyre.errors import AddressInUse, NetworkError
 from zyre.support import rebind
+from zyre.support.system.socket_options import can_limit_resends
 
 __all__ = ["GossipSockets"]
 
@@ -173,7 +174,8 @@ class GossipSockets:
         made.sndhwm = 4 * self._config.tuples  # enough for all key-value pairs, which a new client gets at once
         made.maxmsgsize = self._config.value + _OVERHEAD
         made.handshake_ivl = round(self._config.patience * 1000)
-        made.tcp_maxrt = _UNACKNOWLEDGED_MS
+        if can_limit_resends():
+            made.tcp_maxrt = _UNACKNOWLEDGED_MS
         return made
 
     # -- effects -----------------------------------------------------------------------------------------------------

@@ -7,9 +7,14 @@ macOS refuses all of them on a connection that has just been reset.
 from __future__ import annotations
 
 import socket
+import sys
 from contextlib import suppress
+from typing import Final
 
-__all__ = ["probe_when_idle", "share_port", "tune"]
+__all__ = ["can_limit_resends", "probe_when_idle", "share_port", "tune"]
+
+#: The number of this option on Windows. Python has no name for it.
+_TCP_MAXRT: Final = 5
 
 
 def tune(tuned: socket.socket, **options: int) -> None:
@@ -29,3 +34,16 @@ def probe_when_idle(tcp: socket.socket, idle: int, interval: int, probes: int) -
 def share_port(udp: socket.socket) -> None:
     """Let other sockets of this computer receive at the same UDP port. libzyre and BSD need both options."""
     tune(udp, SO_REUSEADDR=1, SO_REUSEPORT=1)
+
+
+def can_limit_resends() -> bool:
+    """Whether the system accepts the option behind ``ZMQ_TCP_MAXRT``. If not, libzmq would drop each connection."""
+    option = _TCP_MAXRT if sys.platform == "win32" else getattr(socket, "TCP_USER_TIMEOUT", None)
+    if option is None:
+        return False
+    try:
+        with socket.socket() as probe:
+            probe.setsockopt(socket.IPPROTO_TCP, option, 1)
+    except OSError:
+        return False
+    return True
