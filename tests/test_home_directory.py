@@ -29,7 +29,7 @@ def test_settings_recordings_and_folders_accept_the_home_directory_too(tmp_path,
     assert Reader("~/recording").path == tmp_path / "recording"
     with zyre.filemq.publish("~", "tcp://127.0.0.1:*") as publisher:
         assert publisher.folder == tmp_path
-    assert UserPath(exists=True).convert("~/settings", None, None) == str(tmp_path / "settings")
+    assert Path(UserPath(exists=True).convert("~/settings", None, None)) == tmp_path / "settings"
     assert not Path("~").exists()
 
 

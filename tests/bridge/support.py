@@ -9,6 +9,7 @@ import pytest
 import zyre
 from tests.peers.harness import unused_port
 from tests.support.nodes import drain, until
+from tests.systems.left_out import not_under_wine
 
 
 def new_node(stack, name, *others, **settings):
@@ -69,6 +70,7 @@ class Server:
     program: str
 
     def __init__(self):
+        not_under_wine(f"cannot control {self.program}, which is installed for Linux")
         self.path = shutil.which(self.program, path=os.environ.get("PATH", "") + ":/usr/sbin")
         if self.path is None:
             pytest.skip(f"needs {self.program}")

@@ -38,7 +38,10 @@ def test_one_damaged_certificate_refuses_no_other_bridge(content, tmp_path, capl
 
 def test_a_directory_that_cannot_be_written_is_explained(tmp_path):
     (tmp_path / "file").touch()
-    with pytest.raises(StoreError, match=r"cannot keep its keys in .*: Not a directory; name another directory"):
+    with pytest.raises(
+        StoreError,
+        match=r"cannot keep its keys in .*: (Not a directory|.*(exist|find|found).*); name another directory",
+    ):
         BridgeKeys(tmp_path / "file" / "keys")
 
 

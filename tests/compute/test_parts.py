@@ -37,6 +37,7 @@ from zyre.errors import InvalidConfig, InvalidName
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.disk.filelock import lock
+from zyre.support.system.command_lines import quote
 
 VERSIONS = Versions("3.11", "2026.11")
 
@@ -99,7 +100,7 @@ def test_a_place_is_a_cluster_and_a_port() -> None:
 def test_other_minor_versions_are_refused_with_the_remedy() -> None:
     assert VERSIONS.reason_against(VERSIONS) == ""
     assert "run zyre with Python 3.12" in VERSIONS.reason_against(Versions("3.12", "2026.11"))
-    assert "pip install 'distributed==2026.9.*'" in VERSIONS.reason_against(Versions("3.11", "2026.9"))
+    assert f"pip install {quote('distributed==2026.9.*')}" in VERSIONS.reason_against(Versions("3.11", "2026.9"))
     here = Versions.here()
     assert Versions.parse(str(here)) == here
     assert here.python == f"{sys.version_info.major}.{sys.version_info.minor}"
@@ -311,7 +312,7 @@ def test_a_size_without_a_unit_is_refused(size: str) -> None:
 
 def test_without_the_extra_the_error_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[compute\]'"):
+    with pytest.raises(InvalidConfig, match=r"pip install .*\[compute\]['\"]"):
         client()
 
 

@@ -11,7 +11,7 @@ from zyre.conformance import encoder
 from zyre.identity import PeerId
 from zyre.wire import zre
 
-VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "zre.json").read_text())
+VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "zre.json").read_text("utf-8"))
 GOLDEN = [bytes.fromhex(vector["frames"][0]) for vector in VECTORS["messages"]]
 
 

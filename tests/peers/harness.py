@@ -34,6 +34,7 @@ from ..support.network import in_private_network
 from . import libzyre, zyrejs_setup
 
 ROOT = Path(__file__).resolve().parents[2]
+_ELSEWHERE = "has no network namespaces, in which the reference peers run"
 
 
 def _python(module):
@@ -64,7 +65,7 @@ def missing(kind):
 
 def require(*kinds):
     """Skip the calling test unless peers of all these kinds can run here."""
-    only_on_linux("has no network namespaces, in which the reference peers run")
+    only_on_linux(_ELSEWHERE)
     for kind in kinds:
         if reason := missing(kind):
             pytest.skip(reason)
@@ -148,6 +149,7 @@ class ReferencePeer:
         if unknown := options.keys() - OPTIONS.keys():
             raise TypeError(f"a reference peer has no options {unknown}")
         only_on_linux("has no network namespaces, in which the reference peers run")
+        only_on_linux(_ELSEWHERE)
         if not in_private_network():
             raise RuntimeError("a reference peer would broadcast on a real network; call enter_private_network() first")
         if options.get("port") is None and not any(map(options.get, ("endpoint", "gossip_bind", "gossip_connect"))):

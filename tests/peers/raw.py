@@ -95,8 +95,9 @@ class RawPeer:
         self._outbox = None
         self._target = (address.rpartition(".")[0] + ".255", port)
         self._udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        for option in (socket.SO_REUSEADDR, socket.SO_REUSEPORT, socket.SO_BROADCAST):
-            self._udp.setsockopt(socket.SOL_SOCKET, option, 1)
+        for option in ("SO_REUSEADDR", "SO_REUSEPORT", "SO_BROADCAST"):
+            if hasattr(socket, option):
+                self._udp.setsockopt(socket.SOL_SOCKET, getattr(socket, option), 1)
         self._udp.bind(("", port))
 
     def __enter__(self):

@@ -31,7 +31,7 @@ __all__ = ["matplotlib"]  # a fixture
 
 def test_an_error_without_matplotlib_names_the_extra(monkeypatch):
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    with pytest.raises(PicturesMissing, match=r"pip install .*\[pictures\]'"):
+    with pytest.raises(PicturesMissing, match=r"pip install .*\[pictures\]['\"]"):
         require_pictures()
 
 
@@ -43,7 +43,7 @@ def test_equal_simulations_give_equal_plots(tmp_path):
     drawn = [save_pictures(scenario, run_scenario(scenario, chart=True), tmp_path / name) for name in "ab"]
     assert [path.name for path in drawn[0]] == ["convergence.svg", "traffic.svg", "sequence.svg"]
     for one, other in zip(*drawn, strict=True):
-        assert one.read_text().startswith("<?xml")
+        assert one.read_text("utf-8").startswith("<?xml")
         assert one.read_bytes() == other.read_bytes()
 
 

@@ -259,7 +259,7 @@ def test_only_the_seed_changes_a_run():
 
 
 def test_the_documentation_has_every_key_and_a_working_example():
-    page = (ROOT / "docs" / "simulator.md").read_text()
+    page = (ROOT / "docs" / "simulator.md").read_text("utf-8")
     for name in (*VERBS, *QUESTIONS, *Expectations.__slots__, *Weather.__slots__):
         assert name in page, f"docs/simulator.md does not say what {name} is"
     example = page.partition("## A scenario in three lines\n\n")[2].partition("\n\n")[0]

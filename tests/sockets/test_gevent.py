@@ -19,6 +19,9 @@ def in_hub(job):
         with gevent.Timeout(PATIENCE):
             return job(gevent)
     finally:
+        # The sockets outlive the hub here. With libuv, as on Windows, `destroy` would wait for their watchers.
+        for watcher in getattr(gevent.get_hub().loop, "_io_watchers", {}).values():
+            watcher.stop()
         gevent.get_hub().destroy(destroy_loop=True)
 
 

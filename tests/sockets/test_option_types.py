@@ -85,7 +85,8 @@ def test_the_table_agrees_with_libzmq(option):
 def test_options_missing_in_this_build_are_explained(option):
     with Socket(kind_of_socket(option)) as socket:
         for number in option.numbers:
-            assert not _works(lambda n=number: socket.raw.get(n))
+            # libzmq stores the options of Linux on every system, without an effect
+            assert option.needs == "linux" or not _works(lambda n=number: socket.raw.get(n))
         if option.writable:
             with pytest.raises(InvalidOption, match=f"needs a libzmq with {option.needs}"):
                 socket.set_option(option.name, value_for(option))

@@ -47,7 +47,7 @@ EXTENSIONS = {
 }
 ME = PeerId("0123456789ABCDEF" * 2)
 #: One message of each kind, as the first version has sent it: its bytes, and what they mean.
-KNOWN = json.loads((Path(__file__).parent.parent / "vectors" / "messages.json").read_text())
+KNOWN = json.loads((Path(__file__).parent.parent / "vectors" / "messages.json").read_text("utf-8"))
 #: Each kind of message, with its codec.
 KINDS = {
     f"{name}.{kind.__name__}": (kind, codec)

@@ -21,7 +21,7 @@ from zyre.wire.fields import Cursor
 
 #: Sent by zgossip of CZMQ 4.2.1 as client and as hub; tests/interop/test_zgossip.py compares them with the current
 #: version.
-CAPTURED = json.loads((Path(__file__).resolve().parents[1] / "vectors" / "zgossip.json").read_text())
+CAPTURED = json.loads((Path(__file__).resolve().parents[1] / "vectors" / "zgossip.json").read_text("utf-8"))
 
 IDS = {name: command for command, name in COMMAND_NAMES.items()}
 

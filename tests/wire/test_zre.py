@@ -14,7 +14,7 @@ from zyre.errors import DecodeError
 from zyre.wire import zre
 from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 
-VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "zre.json").read_text())
+VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "zre.json").read_text("utf-8"))
 IDS = {name: message_id for message_id, name in zre.MESSAGE_NAMES.items()}
 HEADER = zre.pack_header(zre.HELLO, 1)
 

@@ -23,7 +23,7 @@ def command(monkeypatch, tmp_path):
 
     def command(extra="web", **origin):
         monkeypatch.setattr(installation, "_origin", lambda: origin)
-        return how_to_install(extra).splitlines()[-1].strip()
+        return how_to_install(extra).splitlines()[-1].strip().replace('"', "'")  # the quotes of Windows
 
     return command
 

@@ -59,7 +59,7 @@ def test_the_largest_message_and_its_copy_fit_into_the_address_space():
     assert 2 * zyre.Limits().unfinished_bytes < sys.maxsize
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux: shared memory")
+@pytest.mark.only_on_linux("has no memfd_create, so nodes share no memory")
 def test_a_segment_beyond_the_address_space_is_a_lack_of_memory(monkeypatch):
     from zyre.engine.memory.segments import create_segment, map_segment
 
@@ -90,7 +90,7 @@ def test_a_timeout_may_end_after_2038(timeout):
         waiting.join(PATIENCE)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux: a sparse file of 5 GiB")
+@pytest.mark.only_on_linux("may write all 5 GiB of a sparse file")
 def test_a_piece_beyond_4_gib_is_written_and_read(tmp_path):
     offset = (5 << 30) // PIECE * PIECE
     film = PartialFile(tmp_path / "film", Entry("film", offset + 3, 0))
