@@ -22,7 +22,7 @@ from zyre.share.ignored_files import Rules
 from zyre.share.local_names import Places
 from zyre.share.mounted_disks import Elsewhere, MountTable, disk_at
 from zyre.share.replica import Task
-from zyre.share.versions import Present, Version, folders_of
+from zyre.share.versions import Present, Version, folders_of, has_attributes
 from zyre.share.wire import PIECE, digest_of, piece_digest
 from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file, replace_file
 from zyre.support.disk.syncing import sync
@@ -289,7 +289,7 @@ class Disk:
     def move(self, path: str, file: Present, version: Version) -> Path:
         """Like ``copy``, for a file that will be deleted. If possible, a hard link to the file is created instead of a
         copy."""
-        if (file.mtime_ns, file.executable) != (version.mtime_ns, version.executable) or self.is_busy(path):
+        if not has_attributes(file, version) or self.is_busy(path):
             return self.copy(path, file, version)
         source = self.path(path)
         self._check(os.lstat(source), file)
@@ -333,20 +333,20 @@ class Disk:
             mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111
         if self.has_modes and mode != about.st_mode:
             os.chmod(target if content is None else content, stat.S_IMODE(mode))
-        if content is not None and self._put(task, content, target):
+        if content is not None and self._put(task.path, content, target, is_new=task.replaces is None):
             about = _stat_of_written(target, about)
         mark = self._new_mark(target, about)
         return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark)
 
-    def _put(self, task: Task, content: Path, target: str) -> bool:
+    def _put(self, path: str, content: Path | str, target: str, *, is_new: bool) -> bool:
         """Like ``_replace``. The name is stored first, or a scan could take ``name (2)`` for a new file."""
         self._make_way(place := self._place(target))
-        self.places.remember(task.path, place)
+        self.places.remember(path, place)
         try:
             return self._replace(content, target)
         except OSError:
-            if task.replaces is None:
-                self.places.forget(task.path)
+            if is_new:
+                self.places.forget(path)
             raise
 
     def _new_mark(self, target: str, before: os.stat_result) -> int:
@@ -359,19 +359,21 @@ class Disk:
 
     def rename(self, path: str, file: Present, new: str) -> Present:
         """Rename a file, and return its new state. Raises Changed if the file has changed since the last scan, or if
-        another file has the new name. Always raises OSError on a disk that ignores case, where the old and the new name
-        could be equal."""
-        if self.places.folds:
-            raise OSError(errno.ENOTSUP, "names may be equal here")
+        another file has the new name. Raises OSError if this disk takes the old name for the new one, or for one of
+        its folders."""
+        if self.places.folds and folded(f"{new}/").startswith(folded(f"{path}/")):
+            raise OSError(errno.ENOTSUP, "the names are equal here")
+        self.check(path, file)
         source, target = self.path(path), self.path(new)
         about = os.lstat(source)
         self._check(about, file)
         self._require(target, None)
-        if self._replace(source, target):
+        self._written.update((path, new))
+        if self._put(new, source, target, is_new=True):
             about = _stat_of_written(target, about)
         self.removed.add(Path(source))
         self.places.forget(path)
-        self.places.remember(new, self._place(target))
+        self._give_name(self.places.displaced_by(path))
         return file._replace(mark=self._new_mark(target, about))
 
     def _give_name(self, path: str | None) -> None:

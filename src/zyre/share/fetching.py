@@ -290,7 +290,7 @@ class Fetcher:
         return {digest: frame for digest, frame in contents.items() if digest in wanted}
 
     def _save(self, contents: dict[str, bytes], times: dict[str, int]) -> None:
-        is_few = len(contents) < _FEW or not hasattr(os, "sync")
+        is_few = len(contents) < _FEW
         for digest, data in contents.items():
             write_small(f"{self._folder}{os.sep}{digest}.part", data, times[digest], is_single=is_few)
         if not is_few:

@@ -21,6 +21,7 @@ import errno
 import json
 import os
 import secrets
+import sys
 import time
 from collections.abc import Iterable
 from io import FileIO
@@ -108,7 +109,7 @@ class Index:
         if why:
             self._report(why)
             self.is_copy |= data.endswith(b"\n")  # a torn last line is usual after a crash
-        elif closed == seal:
+        elif closed == seal and sys.platform != "win32":  # there, a copy or a backup can have all times of its original
             self.writer = seal["writer"]
         return entries
 

@@ -416,6 +416,8 @@ class Keeper:
                 removal = Task(path, None, file)
                 self.replica.done(removal, None)
                 self.replica.done(task, renamed)
+                if self.disk.moved:
+                    self.save()
                 self._tell(task, ())
                 self._tell(removal, ())
                 return True

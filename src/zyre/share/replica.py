@@ -26,6 +26,7 @@ from zyre.share.versions import (
     conflict_name,
     covers,
     folders_of,
+    has_attributes,
     merge,
     without,
 )
@@ -158,11 +159,10 @@ class Replica:
         """Return the files on this disk that will be deleted, and are equal to ``version`` except for their names."""
         if self._keeps_deleted:
             return []
-        wanted = (version.digest, version.mtime_ns, version.executable)
         return [
             path
             for path in self.where(version.digest)
-            if (file := self.present[path]) and (file.digest, file.mtime_ns, file.executable) == wanted
+            if has_attributes(self.present[path], version)
             if path in self.records and not self.records[path].versions
         ]
 

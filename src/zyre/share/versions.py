@@ -34,6 +34,7 @@ __all__ = [
     "conflict_name",
     "covers",
     "folders_of",
+    "has_attributes",
     "merge",
     "original_of",
     "without",
@@ -147,6 +148,11 @@ def conflict_name(path: str, version: Version, *, marked: bool = False) -> str:
     while len(_encode(stem)) > room:
         stem = stem[:-1]
     return f"{folder}{slash}{stem}{end}"
+
+
+def has_attributes(file: Present, version: Version) -> bool:
+    """Whether a file has the time and the executable bit of a version. Windows rounds times down to 100 ns."""
+    return file.mtime_ns in (version.mtime_ns, version.mtime_ns // 100 * 100) and file.executable == version.executable
 
 
 def folders_of(path: str) -> Iterator[str]:
