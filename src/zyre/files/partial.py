@@ -82,7 +82,8 @@ class PartialFile:
         self._synced: list[tuple[int, int]] = []
         self._unnoted = 0
         try:
-            self._file.truncate(entry.size)
+            if os.name != "nt":  # Windows would write the whole size in zeros, before the room for it is checked
+                self._file.truncate(entry.size)
         except OSError:  # on most USB drives, a file has less than 4 GiB
             self._file.close()
             self.part.unlink()
@@ -185,7 +186,7 @@ class PartialFile:
         """Bytes that the file already occupies on the disk. After a crash, these can be more than the pieces in the
         journal."""
         about = os.fstat(self._file.fileno())
-        # Windows counts no blocks, and reserves the whole size at once.
+        # Windows counts no blocks, and its files have no holes.
         size = about.st_blocks * 512 if hasattr(about, "st_blocks") else about.st_size
         return max(self.stored, min(self.entry.size, size))
 
@@ -197,16 +198,17 @@ class PartialFile:
         if hasattr(os, "pread"):
             with suppress(OSError, ValueError):  # the file is complete, and was closed
                 return self._read(number)
+        length = self.pieces.length(number)
         for path in (self.part, self.path):  # the file may have got its final name at this moment
             with suppress(FileNotFoundError):
-                return read_piece(path, number, self.pieces.length(number))
+                return read_piece(path, number, length).ljust(length, b"\0")
         raise LookupError("the file is no longer here")
 
     def _read(self, number: int) -> bytes:
         length = self.pieces.length(number)
         if hasattr(os, "pread"):
             return os.pread(self._file.fileno(), length, number * PIECE)
-        return read_piece(self.part, number, length)  # Windows
+        return read_piece(self.part, number, length).ljust(length, b"\0")  # on Windows, the file may end before
 
     def _sync(self) -> None:
         with self._guard:
@@ -256,6 +258,8 @@ class PartialFile:
         Disturbed if another program has changed the file: its pieces must be compared again."""
         with self._syncing:
             if not self._file.closed:
+                if os.name == "nt":
+                    self._file.truncate(self.entry.size)
                 sync(self._file.fileno())
                 self._seal.check()
             if os.name == "nt":  # an open file cannot be renamed there

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
+import sys
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -15,6 +16,7 @@ from zyre.files.names import numbered
 from zyre.files.packs import Packs
 from zyre.files.pieces import PIECE
 from zyre.files.wire import Entry
+from zyre.support.disk.busy_files import FileBusy, is_busy
 from zyre.support.folders.changes import Changed, read_part, state_of
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.names import composed
@@ -77,12 +79,12 @@ class Source:
                         paths.append(path)
                     else:
                         left_out[name] = "a symbolic link that leads out of the folder"
-                elif os.access(path, os.R_OK | os.X_OK if is_folder else os.R_OK):
+                elif not (obstacle := _obstacle(path, is_folder)):
                     is_executable = about.st_mode & stat.S_IXUSR != 0
                     entries.append(Entry(name, -1 if is_folder else size, mtime_ns, is_executable, "", stamp))
                     paths.append(path)
                 elif os.path.lexists(path):  # otherwise, it was deleted a moment ago
-                    unreadable[name] = "you lack the permission"
+                    unreadable[name] = obstacle
         entries = _with_composed_names(entries)
         if unreadable and not entries:
             name, why = next(iter(unreadable.items()))
@@ -213,6 +215,16 @@ class FixedSource(Source):
         for root in self._current_roots():
             with suppress(InvalidConfig):
                 list(self._walk(root, "", {}, {}))
+
+
+def _obstacle(path: str, is_folder: bool) -> str:
+    """Return the reason why a file or folder cannot be read, or an empty string."""
+    if sys.platform == "win32" and not is_folder:  # ``os.access`` knows neither access lists nor open files there
+        try:
+            os.close(os.open(path, os.O_RDONLY))
+        except OSError as error:
+            return reason_of(FileBusy.at(path) if is_busy(path) else error)
+    return "" if os.access(path, os.R_OK | os.X_OK if is_folder else os.R_OK) else "you lack the permission"
 
 
 def _identity(path: str, about: os.stat_result | None = None) -> tuple[int, ...]:

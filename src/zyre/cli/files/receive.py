@@ -55,6 +55,9 @@ def receive(
     """
     if as_json and not yes:
         raise click.UsageError("--json cannot ask questions: add --yes")
+    # Load the service before the node starts. On a slow computer, a waiting sender would give up meanwhile.
+    import zyre.share.node_files  # noqa: F401
+
     output = make_output(as_json)
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)

@@ -110,7 +110,8 @@ class SqliteFile(SealedTables):
 
     def _open(self, *, may_be_empty: bool = False) -> None:
         size = self._path.stat().st_size
-        if size <= 1 and not may_be_empty:  # SQLite would take it for a new file, and delete the log
+        # SQLite would take it for a new file, and delete the log. On Windows, a folder has this size, too.
+        if size <= 1 and not may_be_empty and not self._path.is_dir():
             raise Damaged("it is empty")
         self.connection.close()
         self.connect(self._path, self._timeout)
