@@ -16,7 +16,7 @@ import zyre
 
 #: The interfaces of the released commits. That of eb1b977c contains that of b47053c.
 RELEASED = {
-    commit: json.loads((Path(__file__).parent / f"interface-{commit}.json").read_text())
+    commit: json.loads((Path(__file__).parent / f"interface-{commit}.json").read_text("utf-8"))
     for commit in ("eb1b977c", "0dfd30be")
 }
 THEN = RELEASED["eb1b977c"]

@@ -15,7 +15,7 @@ import zyre
 pytestmark = pytest.mark.slow
 
 SAMPLES = Path(__file__).parent / "samples" / "0dfd30be"
-EXPECTED = json.loads((SAMPLES / "expected.json").read_text())
+EXPECTED = json.loads((SAMPLES / "expected.json").read_text("utf-8"))
 
 
 def copy_sample(name, home):

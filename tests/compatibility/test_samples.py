@@ -29,7 +29,7 @@ def stored(tmp_path):
 
 
 def expected(folder):
-    return json.loads((folder / "expected.json").read_text())
+    return json.loads((folder / "expected.json").read_text("utf-8"))
 
 
 def run(*arguments):
@@ -52,16 +52,16 @@ def talk(one, other):
 
 def test_an_identity_file_gives_the_same_node_a_later_life(stored):
     path = stored / "identity" / "node.identity"
-    (before,) = re.findall(r'incarnation = "(\d+)"', path.read_text())
+    (before,) = re.findall(r'incarnation = "(\d+)"', path.read_text("utf-8"))
     with zyre.Node("service", identity=path, port=0, interface="lo") as node:
         assert node.uuid == expected(path.parent)["uuid"]
-    (after,) = re.findall(r'incarnation = "(\d+)"', path.read_text())
+    (after,) = re.findall(r'incarnation = "(\d+)"', path.read_text("utf-8"))
     assert int(after) > int(before)
 
 
 def test_remembered_peers_are_found_where_they_were(stored, monkeypatch):
     path = stored / "identity" / "peers.json"
-    text = path.read_text()
+    text = path.read_text("utf-8")
     text, entries = re.subn(r"\d+\]", f"{time.time():.0f}]", text)  # entries are dropped after a week
     path.write_text(text)
     places = [(uuid, int(port)) for uuid, port in re.findall(r'"(\w{32})", "tcp://127.0.0.1:(\d+)"', text)]
@@ -103,7 +103,7 @@ def test_durable_messages_arrive_that_were_not_sent_or_not_taken(stored):
 def test_a_journal_is_replayed_with_the_same_events(commit, name):
     folder = SAMPLES.with_name(commit) / "journals"
     replayed = [json.loads(line) for line in run("replay", "--json", folder / f"{name}.journal").splitlines()]
-    recorded = [json.loads(line) for line in (folder / f"{name}.expected.jsonl").read_text().splitlines()]
+    recorded = [json.loads(line) for line in (folder / f"{name}.expected.jsonl").read_text("utf-8").splitlines()]
     del recorded[-1]["time"]  # of the replay
     assert [{key: now.get(key) for key in then} for then, now in zip(recorded, replayed, strict=True)] == recorded, (
         "there may be more to an event than there was, and not less"
@@ -134,7 +134,7 @@ def test_certificates_say_what_they_said_and_let_each_other_in(stored):
 def test_every_secret_in_a_file_counts(stored, monkeypatch):
     common = {"port": unused_port(), "interface": "lo"}
     monkeypatch.setenv("ZYRE_SECRET_FILE", str(stored / "keys" / "secrets"))
-    first, second = (stored / "keys" / "secrets").read_text().split()
+    first, second = (stored / "keys" / "secrets").read_text("utf-8").split()
     with zyre.Node("old", **common) as old, zyre.Node("new", secret=[second, first], **common) as new:
         talk(old, new)
 
@@ -189,4 +189,4 @@ def test_gossip_settings_do_what_they_say(name, stored):
             until(lambda gossip=gossip: gossip.tuples == tuples, f"the tuples at {gossip!r}")
         hub.save(folder / "again.conf")
     if name == "saved.conf":
-        assert (folder / "again.conf").read_text() == (folder / name).read_text()
+        assert (folder / "again.conf").read_text("utf-8") == (folder / name).read_text("utf-8")

@@ -23,7 +23,7 @@ from zyre.recording.reading import Reader
 pytestmark = pytest.mark.lan
 
 SAMPLES = Path(__file__).parent / "samples" / "eb1b977c"
-EXPECTED = json.loads((SAMPLES / "expected.json").read_text())
+EXPECTED = json.loads((SAMPLES / "expected.json").read_text("utf-8"))
 
 
 @pytest.fixture
@@ -117,7 +117,7 @@ def test_half_a_film_is_continued(stored, tmp_path, port):
     os.utime(source, ns=(expected["time"], expected["time"]))
     (journal,) = inbox.glob(".*.json")
     with open(journal.with_suffix(".part"), "wb") as part:
-        for begin, end in json.loads(journal.read_text())["written"]:
+        for begin, end in json.loads(journal.read_text("utf-8"))["written"]:
             part.seek(begin * PIECE)
             part.write(content[begin * PIECE : end * PIECE])
         part.truncate(len(content))
@@ -144,10 +144,10 @@ def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
         desk.files.share(folder / "desk", "photos"),
         hall.files.share(folder / "hall", "photos"),
     ):
-        until(lambda: (folder / "hall" / "plan.txt").read_text() == "second version\n", "the changed file")
+        until(lambda: (folder / "hall" / "plan.txt").read_text("utf-8") == "second version\n", "the changed file")
         until(lambda: not (folder / "hall" / "old.txt").exists(), "the deletion")
     for name in ("desk", "hall"):
-        found = {path.name: path.read_text() for path in (folder / name).glob("*.txt")}
+        found = {path.name: path.read_text("utf-8") for path in (folder / name).glob("*.txt")}
         assert found == EXPECTED["share"], name
 
 

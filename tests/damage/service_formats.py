@@ -1,6 +1,7 @@
 """The files to which nodes and their services append records."""
 
 import hashlib
+import os
 import random
 from contextlib import contextmanager
 from functools import partial
@@ -114,6 +115,7 @@ def read_disks(folder):
 def write_half_a_film(folder):
     film = random.Random(1).randbytes(3 * PIECE)
     (folder / "film").write_bytes(film)
+    os.utime(folder / "film", (10**9, 10**9))  # a copy keeps this time on each system
     part = PartialFile(folder / "inbox" / "film", FileEntry("film", len(film), (folder / "film").stat().st_mtime_ns))
     for number in range(2):
         part.write(number, film[number * PIECE : (number + 1) * PIECE])

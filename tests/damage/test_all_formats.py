@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.damage.frame import KINDS, faults_of
+from tests.support.disk import needs_modes
 
 HERE = Path(__file__).parent
 MODULES = sorted(path.stem for path in HERE.glob("*_formats.py") if not path.stem.startswith("test_"))
@@ -17,7 +18,7 @@ TYPED_BY_PEOPLE = {"scenario"}
 
 
 def test_each_format_of_the_manual_is_damaged_here():
-    page = (HERE.parents[1] / "docs" / "compatibility.md").read_text()
+    page = (HERE.parents[1] / "docs" / "compatibility.md").read_text("utf-8")
     section = page.partition("## Stored formats")[2].partition("\n## ")[0]
     _, *rows = (line.split("|")[1].strip() for line in section.splitlines() if line.startswith("| "))
     assert set(rows) == {stored.row for stored in FORMATS} | TYPED_BY_PEOPLE
@@ -33,6 +34,7 @@ def test_damage_is_reported_and_changes_nothing(stored, count, tmp_path, caplog)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stored", [stored for stored in FORMATS if stored.is_secret], ids=str)
+@needs_modes
 def test_secrets_are_private_in_any_folder(stored, tmp_path):
     pytest.importorskip(stored.needs)
     tmp_path.chmod(0o777)

@@ -19,6 +19,7 @@ from tests.damage.key_formats import (
     write_secret,
 )
 from tests.damage.service_formats import read_recording, write_recording
+from tests.support.disk import needs_modes
 from tests.support.nodes import PATIENCE, expect, maker, until
 from zyre.engine.security.authority import Authority
 from zyre.support.disk.checked_text import read_checked, write_checked
@@ -37,6 +38,7 @@ def edit(path, old, new):
 
 
 @pytest.mark.parametrize("umask", [0, 0o277])
+@needs_modes
 def test_a_left_over_temporary_file_never_gets_the_secret(tmp_path, umask):
     (tmp_path / "links.new").write_text("left over")
     before = os.umask(umask)
@@ -49,6 +51,7 @@ def test_a_left_over_temporary_file_never_gets_the_secret(tmp_path, umask):
     assert [path.stat().st_mode & 0o777 for path in tmp_path.iterdir()] == [0o600]
 
 
+@needs_modes
 def test_a_secret_that_an_earlier_version_left_readable_becomes_private(tmp_path):
     path = tmp_path / "links.secret"
     write_checked(path, "links 1", "key")

@@ -14,6 +14,7 @@ import zmq
 
 import zyre.filemq
 from tests.filemq.whole_files import put
+from tests.support.disk import needs_links
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 
@@ -179,6 +180,7 @@ def test_files_of_the_c_server_arrive(open_socket, tmp_path):
         until(lambda: server.recv_multipart()[1] == OHAI)
 
 
+@needs_links
 def test_names_that_leave_the_folder_are_refused(open_socket, tmp_path):
     copy = tmp_path / "copy"
     (copy / "taken").mkdir(parents=True)

@@ -12,6 +12,7 @@ import pytest
 import zyre
 import zyre.filemq
 from tests.filemq.whole_files import put
+from tests.support.disk import needs_raw_names
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.filemq.folder import Scan
@@ -139,7 +140,7 @@ def test_an_unmounted_drive_is_not_a_deletion(tmp_path, monkeypatch, place):
         assert (copy / "photos" / "a").read_text() == "a"
 
 
-@pytest.mark.not_on_macos("allows only UTF-8 in file names")
+@needs_raw_names
 def test_a_name_that_cannot_be_published_is_logged_once(source, caplog):
     (source / os.fsdecode(b"caf\xe9.txt")).touch()
     with zyre.filemq.publish(source, ANY, interval=0.01) as publisher:
@@ -211,7 +212,7 @@ def test_a_listing_names_unreadable_folders_and_files_but_not_deleted_ones(sourc
     (source / "locked").touch()
     entries, lstat, failing = os.listdir(source), os.lstat, Mock(side_effect=error)
     monkeypatch.setattr(os, "lstat", lambda path: (failing if path.endswith("locked") else lstat)(path))
-    monkeypatch.setattr(os, "listdir", Mock(side_effect=[entries, error]))
+    monkeypatch.setattr(os, "listdir", Mock(side_effect=[entries, error, error, error]))
     scan = Scan(source, "/")
     assert scan.step()
     monkeypatch.undo()
@@ -219,7 +220,7 @@ def test_a_listing_names_unreadable_folders_and_files_but_not_deleted_ones(sourc
     names = ["locked", "photos"] if isinstance(error, PermissionError) else []
     assert sorted(name for name, why in scan.walk.left_out.items() if why == error.strerror) == names
     assert {name for name in scan.unseen if "/." not in name and name.isascii()} == {
-        f"/{name}" for name in ("link", *names)
+        f"/{name}" for name in (*({"link"} & set(entries)), *names)
     }
 
 

@@ -103,4 +103,6 @@ def before_reading(monkeypatch, name, action):
 
 def content(folder):
     """The files in a folder and below, by their paths in it. Folders have the content None."""
-    return {str(path.relative_to(folder)): path.read_bytes() if path.is_file() else None for path in folder.rglob("*")}
+    return {
+        path.relative_to(folder).as_posix(): path.read_bytes() if path.is_file() else None for path in folder.rglob("*")
+    }

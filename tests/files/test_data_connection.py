@@ -94,7 +94,7 @@ def linked(site, monkeypatch):
     until(lambda: not a.files._data_server._count)
 
 
-@pytest.mark.skipif(not data_connection.IS_LINUX, reason="offline nodes have only Unix domain sockets")
+@pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 def test_a_connection_is_opened_in_the_background_and_then_carries_all_requests(linked, clock, monkeypatch):
     _, b, ask = linked
     deadlines = []
@@ -124,7 +124,7 @@ def test_a_refused_connection_is_tried_again_after_30_seconds(linked, clock, mon
     assert b.requests == ["have", "open", "have", "have", "open"]
 
 
-@pytest.mark.skipif(not data_connection.IS_LINUX, reason="offline nodes have only Unix domain sockets")
+@pytest.mark.only_on_linux("has no abstract Unix domain sockets")
 @pytest.mark.parametrize("fault", [ForgedRecord("wrong tag"), TimeoutError()], ids=["altered", "withheld"])
 def test_altered_or_withheld_data_are_followed_by_30_seconds_without_a_connection(linked, clock, monkeypatch, fault):
     _, b, ask = linked

@@ -6,6 +6,7 @@ import os
 import pytest
 
 from tests.files.conftest import content, deliver, send, write
+from tests.support.disk import needs_change_time, needs_links
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import InvalidConfig
@@ -34,6 +35,7 @@ def test_a_new_version_with_the_same_size_and_time_arrives_once(a, inbox, tmp_pa
     assert sent[3] == 0, "the first version is here, so only checksums are sent"
 
 
+@needs_change_time
 def test_a_file_that_changes_without_a_new_time_is_noticed(tmp_path):
     """VeraCrypt restores the time of its containers. The receiver got a mixture of two versions."""
     file = tmp_path / "container"
@@ -65,6 +67,7 @@ def test_a_transfer_waits_for_a_drive_that_was_taken_out(a, b, note, tmp_path, m
 
 
 @pytest.mark.parametrize("below", ["", "party"])
+@needs_links
 def test_no_folder_is_created_behind_a_link_to_a_missing_drive(pair, tmp_path, below):
     (tmp_path / "link").symlink_to(tmp_path / "usb")
     with pytest.raises(InvalidConfig, match=r"link is a link to .*usb, which is not there"):
@@ -123,7 +126,7 @@ def test_a_file_gets_a_similar_name_if_the_disk_refuses_its_own(tmp_path, monkey
 
         return refuse
 
-    for call in ("link", "replace"):
+    for call in ("link", "rename", "replace"):
         monkeypatch.setattr(os, call, refusing(getattr(os, call)))
     (tmp_path / "part").write_bytes(b"1")
     entry = Entry(name, 1, 1)
@@ -141,6 +144,7 @@ def test_one_file_that_the_disk_refuses_does_not_keep_others_from_arriving(a, in
         link(source, target)
 
     monkeypatch.setattr(os, "link", refuse)
+    monkeypatch.setattr(os, "rename", refuse)
     monkeypatch.setattr(os, "replace", refuse)
     transfer = send(a, "b", trip)
     assert transfer.results == {"b": "failed"}
@@ -158,7 +162,7 @@ def test_files_of_one_name_from_several_folders_get_numbers(tmp_path):
     assert [source.read(0, number, 0, 1000) for number in range(3)] == [b"1", b"2", b"3"]
 
 
-@pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
+@pytest.mark.not_on_windows("cannot set the time of an open file")
 @pytest.mark.parametrize("target", ["b", "LAB"])
 def test_a_byte_that_changes_before_a_file_is_complete_is_fetched_again(a, inbox, tmp_path, monkeypatch, target):
     """The result was ``done``, but the file was damaged."""

@@ -14,6 +14,7 @@ from tests.share.hall import SteppedHall
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
 from tests.support.windows import stat_like_windows
+from tests.systems.left_out import ON_WINDOWS
 from zyre.filemq import publisher
 from zyre.files.source import FixedSource
 from zyre.localsend import Device
@@ -66,17 +67,20 @@ def by_page(folder, copy, monkeypatch):
     "way", [by_send, pytest.param(by_localsend, marks=pytest.mark.lan), by_share, by_filemq, by_page]
 )
 def test_a_file_arrives_or_is_named_also_on_windows(way, tmp_path, monkeypatch, caplog):
-    stat_like_windows(monkeypatch.setattr)
+    if not ON_WINDOWS:
+        stat_like_windows(monkeypatch.setattr)
     files = {"draft": b"renamed", ".hidden": b"hidden", "inner/#odd#": b"#odd#"}
     folder, links = write(tmp_path / "source", **files), [f"link{number}" for number in range(8)]
     (folder / "draft").rename(folder / "renamed.jpg")
-    os.mkfifo(folder / "fifo")
-    for name in links:
-        (folder / name).symlink_to("renamed.jpg")
+    wanted = ["hidden", "#odd#"]
+    if not ON_WINDOWS:
+        os.mkfifo(folder / "fifo")
+        for name in links:
+            (folder / name).symlink_to("renamed.jpg")
+        wanted += ["fifo", "pipe", *links, "symbolic link"]
     said = f"{way(folder, tmp_path / 'copy', monkeypatch)} {caplog.messages}"
     arrived = {path.read_bytes() for path in (tmp_path / "copy").rglob("*") if path.is_file()}
     assert b"renamed" in arrived
-    wanted = ("hidden", "#odd#", "fifo", "pipe", *links, "symbolic link")
     assert [word for word in wanted if word.encode() not in arrived and word not in said] == []
 
 

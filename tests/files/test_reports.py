@@ -9,8 +9,10 @@ import pytest
 
 import zyre
 from tests.files.conftest import MIB, arrives, before_reading, content, deliver, send, write
+from tests.support.disk import needs_links, needs_pipes
 from tests.support.nodes import meeting, until
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import ON_WINDOWS
 from zyre.files import incoming
 from zyre.files.partial import PartialFile
 from zyre.files.source import Source
@@ -28,7 +30,7 @@ def test_a_full_disk_pauses_both_ends_until_there_is_room(a, b, tmp_path, monkey
     receiving = inbox.next(PATIENCE)
     until(lambda: transfer.progress.state == receiving.progress.state == "paused")
     reason = f"the disk of b lacks {2 * MIB:,} bytes; {MIB:,} must stay free"
-    assert transfer.progress.why == receiving.progress.why == reason
+    until(lambda: transfer.progress.why == receiving.progress.why == reason)
     free[0] = 10 * MIB
     arrives(transfer)
 
@@ -39,7 +41,7 @@ def test_a_file_that_does_not_fit_leaves_room_for_the_one_before(a, b, tmp_path,
 
     def disk_usage(path):
         try:
-            used = sum(file.stat().st_blocks * 512 for file in folder.iterdir())
+            used = sum(one.st_size if ON_WINDOWS else one.st_blocks * 512 for one in map(os.stat, folder.iterdir()))
         except FileNotFoundError:  # a file has just got its final name
             return disk_usage(path)
         looks.append(path)
@@ -105,7 +107,8 @@ def test_thousands_of_small_files_arrive_with_a_few_requests(a, inbox, tmp_path)
     assert content(tmp_path / "in" / "photos") == content(photos)
 
 
-HOSTILE = ["../up", "/etc/x", "a/../../b", "out/x", "a//b", ".", "..", "a/.", "x\0y", "sub/../../x", "", "link"]
+HOSTILE = ["../up", "/etc/x", "a/../../b", "a//b", ".", "..", "a/.", "x\0y", "sub/../../x", ""]
+HOSTILE += [pytest.param(name, marks=needs_links) for name in ("out/x", "link")]
 
 
 @pytest.mark.parametrize("name", HOSTILE)
@@ -127,6 +130,7 @@ def test_hostile_names_write_nothing_outside_the_inbox(name, a, b, note, tmp_pat
     assert sorted(tmp_path.rglob("*")) == before
 
 
+@needs_links
 def test_links_are_sent_on_request_and_stay_in_their_folder(a, b, tmp_path):
     folder = write(tmp_path / "folder", file=b"text", last=b"text")
     (folder / "sub").mkdir()
@@ -143,14 +147,19 @@ def test_links_are_sent_on_request_and_stay_in_their_folder(a, b, tmp_path):
     assert os.readlink(tmp_path / "True" / "folder" / "sub" / "good") == "../file"
 
 
+@needs_pipes
+def test_a_pipe_is_refused_at_once(a, tmp_path):
+    os.mkfifo(tmp_path / "pipe")  # as in ``zyre send <(tar c photos) hall``, which succeeded without a file
+    with pytest.raises(zyre.InvalidConfig, match="neither a file nor a folder"):
+        a.files.send("b", tmp_path / "pipe")
+
+
 def test_wrong_calls_are_refused_at_once(a, note, tmp_path):
     async def accept(offer):  # its result counted as a yes, so that no offer was ever refused
         return False
 
-    os.mkfifo(tmp_path / "pipe")  # as in ``zyre send <(tar c photos) hall``, which succeeded without a file
     for call, message in (
         (lambda: a.files.send("b", ""), "a path is empty"),
-        (lambda: a.files.send("b", tmp_path / "pipe"), "neither a file nor a folder"),
         (lambda: a.files.receive(note), "because it is a file"),
         (lambda: a.files.receive(tmp_path, accept), "plain function"),
         (lambda: a.files.receive(tmp_path, "members"), "secret or a certificate"),

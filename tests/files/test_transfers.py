@@ -328,7 +328,7 @@ def test_a_damaged_disk_does_not_keep_the_other_files_from_arriving(a, inbox, tm
     before_reading(monkeypatch, f"photos/{name}", Mock(side_effect=OSError(errno.EIO, "damaged", str(photos / name))))
     transfer = send(a, target, photos)
     assert transfer.results == {"b": "failed"}
-    assert str(photos / name) in transfer.reasons["b"]
+    assert repr(str(photos / name)) in transfer.reasons["b"]
     (photos / name).unlink()
     visible = {path: data for path, data in content(tmp_path / "in" / "photos").items() if path[0] != "."}
     assert visible == content(photos)
@@ -407,7 +407,6 @@ def test_a_disk_that_is_full_at_the_end_does_not_lose_the_file(a, inbox, tmp_pat
     assert content(tmp_path / "in") == {"film": (tmp_path / "film").read_bytes()}
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no locks that let others read")
 @pytest.mark.parametrize("ends", [False, True])
 def test_a_file_that_another_program_receives_into_the_folder_arrives_once(a, b, tmp_path, monkeypatch, ends):
     """The second program reported an error. Now it waits, and continues the file if the first one ends early."""

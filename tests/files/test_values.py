@@ -4,7 +4,6 @@ import asyncio
 import errno
 import json
 import os
-import sys
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +15,7 @@ from hypothesis import strategies as st
 
 from tests.files.conftest import content
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import ON_WINDOWS
 from zyre.errors import DecodeError
 from zyre.files import landing, partial
 from zyre.files.landing import Landing, hidden_name, is_here
@@ -60,10 +60,10 @@ def test_names_that_windows_does_not_allow_are_escaped(tmp_path):
     assert (
         place(tmp_path, 'a:b/CON.txt/c?"/end.', windows=True) == tmp_path / "a%3Ab" / "%43ON.txt" / "c%3F%22" / "end%2E"
     )
-    assert place(tmp_path, "a:b", windows=False) == tmp_path / "a:b"
+    assert place(tmp_path, "a:b", windows=False).name == "a:b"
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems count characters, not bytes")
+@pytest.mark.only_on_linux("counts the length of names in characters")
 def test_names_that_are_too_long_are_shortened(tmp_path):
     """On a Mac, a name may have 255 Russian letters, which are 510 bytes. One such file ended the whole transfer."""
     names = ["я" * 200 + end for end in ("1.fb2", "2.fb2")]
@@ -96,7 +96,7 @@ def test_a_refused_name_is_escaped_and_shortened_only_as_far_as_needed(tmp_path,
     (short,) = similar_names("x" * 128 + ".with 16 letters")
     assert (len(short), short[-16:]) == (143, ".with 16 letters")
     monkeypatch.setattr(os, "makedirs", Mock(side_effect=[OSError(errno.EINVAL, "no colon"), None]))
-    (places := Places(tmp_path)).make_folder("12:30")
+    (places := Places(tmp_path, windows=False)).make_folder("12:30")
     assert places.find("12:30/photo") == str(tmp_path / "12%3A30" / "photo")
 
 
@@ -145,7 +145,7 @@ def test_small_files_get_their_names_after_a_second(tmp_path, clock, monkeypatch
     small = Landing(tmp_path, {})
     small.add([(str(tmp_path / "run"), Entry("run", 3, 10**18, executable=True), b"new")])
     small.add([(str(tmp_path / "read"), Entry("read", 3, 10**18), b"new")])
-    for names in ({}, {"run": 0o100, "read": 0}):
+    for names in ({}, {"run": 0 if ON_WINDOWS else 0o100, "read": 0}):
         clock.now += 1
         small.flush_if_due()
         assert {path.name: path.stat().st_mode & 0o100 for path in tmp_path.glob("r*")} == names
@@ -207,7 +207,7 @@ def test_a_partial_file_continues_where_it_was_synced(tmp_path, monkeypatch):
     assert path.read_bytes() == b"".join(pieces)
     assert again.read(3) == b"de"
     assert is_here(str(path), path.stat(), entry)
-    assert path.stat().st_mode & 0o100
+    assert path.stat().st_mode & 0o100 or ON_WINDOWS
     assert list(path.parent.iterdir()) == [path]
 
 
@@ -225,7 +225,6 @@ def test_a_killed_program_loses_nothing_that_it_has_written(tmp_path, monkeypatc
     again.close()
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no locks that let others read")
 def test_two_programs_do_not_receive_one_file_into_one_folder(tmp_path):
     """The second deleted what the first had written, and the first reported the file as complete."""
     first = film(tmp_path, 2 * PIECE)
@@ -262,6 +261,7 @@ def test_another_program_replaces_a_file_just_before_it_gets_its_name(tmp_path, 
     assert [path.name for path in tmp_path.iterdir()] == ["notes"]
 
 
+@pytest.mark.not_on_windows("deletes no open file")
 def test_another_program_completes_a_large_file_first(tmp_path):
     """It can delete the hidden file that the second program has just begun. That program failed."""
     entry = Entry("film.mkv", 2, 10**18, executable=True)
@@ -360,7 +360,7 @@ def test_zeros_stay_a_hole_also_after_an_interruption(tmp_path):
         file.write(number, bytes(PIECE) if number else b"x" * PIECE)
     about = file.complete().stat()
     assert about.st_size == 8 * PIECE
-    assert about.st_blocks * 512 < 4 * PIECE
+    assert ON_WINDOWS or about.st_blocks * 512 < 4 * PIECE
 
 
 @pytest.mark.parametrize(
@@ -425,7 +425,7 @@ def test_requests_grow_again_after_a_busy_moment():
     assert window.part >= PIECE // 8
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has priorities of threads")
+@pytest.mark.only_on_linux("has no nice values for threads")
 def test_threads_give_way_while_the_program_exchanges_messages():
     now, count = 100.0, 0
     priority = ThreadPriority(lambda: count)

@@ -9,6 +9,7 @@ import pytest
 
 from tests.files.conftest import MIB, content, write
 from tests.files.offline import OfflineNode
+from tests.systems.left_out import UNDER_WINE
 from zyre.errors import NoSuchService, PeerGone, RequestTimeout, ServiceError
 from zyre.files.checksums import checksum, digest
 from zyre.files.incoming import Incoming
@@ -210,7 +211,7 @@ def test_a_file_may_fill_the_disk_up_to_the_reserve(a, b, trip, monkeypatch, tar
     assert (receive(b).progress.state, b.requests.count("paused")) == ("done", lacks)
 
 
-@pytest.mark.parametrize(("count", "end"), [(3, "/3'"), (5, "/3'; and 2 more files")])
+@pytest.mark.parametrize(("count", "end"), [(3, "3'"), (5, "3'; and 2 more files")])
 def test_three_reasons_are_named(a, b, tmp_path, monkeypatch, count, end):
     monkeypatch.setattr(Source, "read", lambda self, look, number, *_: (tmp_path / str(number)).read_bytes())
     offer(a, "b", write(tmp_path / "trip", **dict.fromkeys("vwxyz"[:count], b"1")))
@@ -240,12 +241,13 @@ def test_a_repeated_transfer_sends_only_the_missing_files(a, b, trip, tmp_path, 
     (trip / "link").symlink_to("notes")
     copy = write(tmp_path / "b" / "trip")
     (copy / "link").symlink_to("other")
+    links = {} if UNDER_WINE else {"link": None, "link (2)": b"notes"}  # Wine makes none
     size = b.inbox.most_bytes = len(FILM) + 5
     for sent in (size, 0, 5):
         transfer = offer(a, target, trip, links=True)
         incoming = receive(b)
         assert (incoming.progress.state, incoming._have, incoming.received, transfer.sent) == ("done", size, sent, sent)
-        assert content(copy) == content(trip) | {"link": None, "link (2)": b"notes"}
+        assert content(copy) == content(trip) | links
         if not sent:
             (copy / "notes").unlink()
 

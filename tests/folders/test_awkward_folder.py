@@ -18,8 +18,10 @@ from tests.files.test_left_out import by_share, publishing
 from tests.house.checks import modules
 from tests.pages.host import Guest, Host
 from tests.pages.inbox.places import Inbox
+from tests.support.disk import needs_raw_names
 from tests.support.nodes import meeting, until, unused_port
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import ON_WINDOWS
 from tests.web.conftest import home  # noqa: F401, a fixture
 from tests.web.http_client import LOCAL
 from zyre.engine.security.certificate_files import CertificateStore, new_certificate, save_certificate
@@ -37,15 +39,21 @@ FILES = {
     "old": "old\udcff/old", "zzz": "zzz",
 }  # fmt: skip
 LINKS = {"dangling": "nowhere", "circle": ".", "outside": "../secret"}
+#: Windows forbids some of the names, and has no pipes. Few of its users may create links.
+SPECIAL = () if ON_WINDOWS else (*LINKS, "itself", "fifo")
+if ON_WINDOWS:
+    FILES = {word: name.replace("?", "").replace("<", "") for word, name in FILES.items() if name.isprintable()}
+    del FILES["slash"]
 
 
 def fill(folder, ending):
     write(folder, **{name + ending: word.encode() for word, name in FILES.items()}, **{".zyre-1.part": b"secret"})
     (folder.parent / "secret").write_text("secret")
-    os.mkfifo(folder / f"fifo{ending}")
     os.utime(folder / f"aaa{ending}", (-1e9, -1e9))
-    for name, target in {**LINKS, "itself": f"itself{ending}"}.items():
-        (folder / (name + ending)).symlink_to(target)
+    if SPECIAL:
+        os.mkfifo(folder / f"fifo{ending}")
+        for name, target in {**LINKS, "itself": f"itself{ending}"}.items():
+            (folder / (name + ending)).symlink_to(target)
     return folder
 
 
@@ -168,7 +176,7 @@ OTHERS = {
 
 def test_no_service_is_forgotten():
     calls = ("Walk(", "files.source import", "page.share(")
-    readers = {name for name, path in modules().items() if any(map(path.read_text().__contains__, calls))}
+    readers = {name for name, path in modules().items() if any(map(path.read_text("utf-8").__contains__, calls))}
     assert readers.difference([one.id for one in WAYS], *OTHERS.values()) == set()
 
 
@@ -179,21 +187,23 @@ def test_each_file_arrives_or_is_named(function, ending, depth, tmp_path, monkey
     (place := tmp_path / "place").mkdir()
     folder = fill(place / "source", ending)
     try:  # Python can neither create nor delete so many levels
-        subprocess.run(["mkdir", "-p", folder / ("d/" * depth)], check=True)
+        if depth:
+            subprocess.run(["mkdir", "-p", folder / ("d/" * depth)], check=True)
         for level in {min(800, depth), depth}:
             (folder / ("d/" * level) / f"deep{ending}").write_text("deep")
         arrived, said = function(folder, place / "copy", monkeypatch)
     finally:
-        subprocess.run(["rm", "-rf", place], check=True)
+        if depth:
+            subprocess.run(["rm", "-rf", place], check=True)
     assert {b"aaa", b"composed", b"apart", b"signs", b"long", b"zzz"} <= set(arrived)
     assert b"secret" not in arrived
     said = " ".join([said, *caplog.messages]).replace(str(tmp_path), "")
     assert "Traceback" not in said
-    missing = [word for word in (*FILES, *LINKS, "itself", "fifo") if word.encode() not in arrived]
+    missing = [word for word in (*FILES, *SPECIAL) if word.encode() not in arrived]
     assert [word for word in missing if not re.search(rf"(?<![a-z])(?<!like a ){word}", said)] == []
 
 
-@pytest.mark.not_on_macos("allows only UTF-8 in file names")
+@needs_raw_names
 def test_certificates_are_found_among_awkward_files(tmp_path, caplog):
     folder, certificate = fill(tmp_path / "keys", ".cert"), new_certificate()
     save_certificate(certificate, tmp_path / "mia.cert")
@@ -203,7 +213,7 @@ def test_certificates_are_found_among_awkward_files(tmp_path, caplog):
     assert {"mia", "fifo", "._apple", "dangling"} & {path.stem for path in files_in(folder, ".cert")} == {"mia"}
 
 
-@pytest.mark.not_on_macos("allows only UTF-8 in file names")
+@needs_raw_names
 def test_subtitles_are_found_in_either_unicode_form_among_awkward_files(tmp_path):
     write(tmp_path, **{"e\u0301.en.srt": b"", "\xe9.fran\udce7ais.srt": b"", "\xe9.folder.srt/a": b""})
     os.mkfifo(tmp_path / "\xe9.fifo.srt")

@@ -6,6 +6,7 @@ import pytest
 
 from tests.files.conftest import write
 from tests.share.hall import SteppedHall, content
+from tests.support.disk import needs_links
 from zyre.filemq.inbox import Inbox
 from zyre.support.folders.litter import remove_emptied
 
@@ -40,6 +41,7 @@ def test_anything_else_keeps_the_folder_as_it_is(tmp_path, name):
     assert content(trip) == files
 
 
+@needs_links
 def test_litter_stays_in_the_root_and_behind_a_link(tmp_path):
     root = write(tmp_path / "root", **{".DS_Store": b""})
     (tmp_path / "link").symlink_to(root)

@@ -18,14 +18,14 @@ def test_equal_names_get_different_files_and_only_the_suffix_of_a_file_is_left_o
     names = {"a.pgm": "a", "A.txt": "A-0a1b2c3d4e-1", "a": "a-0a1b2c3d4e-2", "../b/c": ".._b_c"}
     names |= {"scene.v2.blend": "scene.v2", "0.25": "0.25", "0.5": "0.5", "Mr. Smith": "Mr. Smith"}
     for number, (text, name) in enumerate(names.items()):
-        assert files.path(job(text, number)) == f"{tmp_path}/{name}.png"
+        assert files.path(job(text, number)) == str(tmp_path / f"{name}.png")
 
 
 def test_a_long_job_such_as_an_address_has_a_file(tmp_path):
     path = ResultFiles(f"{tmp_path}/page {{}}.html").path(job("https://example.org/" + "\N{SNOWMAN}" * 78, 7))
     ResultFiles(f"{tmp_path}/{{}}").save(path, SimpleNamespace(content=(b"page",)))
     (file,) = tmp_path.iterdir()
-    assert (file.name[:25], file.name[-18:]) == ("page https:__example.org_", "-0a1b2c3d4e-7.html")
+    assert (file.name.replace("%3A", ":")[:25], file.name[-18:]) == ("page https:__example.org_", "-0a1b2c3d4e-7.html")
 
 
 def test_a_file_that_cannot_be_written_leaves_nothing_and_names_the_remedy(tmp_path):
@@ -42,7 +42,7 @@ def test_a_file_that_cannot_be_written_leaves_nothing_and_names_the_remedy(tmp_p
     ("pattern", "words"),
     [
         ("pictures", "in the name of the file"),
-        ("pictures/same.jpg", r"as in pictures/\{\}.jpg"),
+        ("pictures/same.jpg", r"as in pictures.\{\}.jpg"),
         ("none/{}", "no directory"),
     ],
 )

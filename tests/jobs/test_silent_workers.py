@@ -22,7 +22,7 @@ with zyre.Node(sys.argv[1], port=int(sys.argv[2]), interface="lo") as node:
 
 
 @pytest.mark.full
-@pytest.mark.skipif(not hasattr(signal, "SIGSTOP"), reason="the system cannot suspend a process")
+@pytest.mark.not_on_windows("has no SIGSTOP")
 def test_a_function_that_keeps_the_global_lock_is_not_done_twice():
     """After a while the worker counted as gone, and the next one began the same job."""
     timing = zyre.Timing.within(1)  # a silent node is gone after 3 s

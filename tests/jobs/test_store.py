@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import sqlite3
 import subprocess
@@ -168,7 +167,7 @@ def test_a_failed_job_can_be_tried_again(jobs):
     assert (jobs.ticket(ticket.id), jobs.ticket(f"{ticket.id}0")) == (ticket, None)
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="the system has no fork")
+@pytest.mark.not_on_windows("has no fork")
 def test_a_forked_process_leaves_the_jobs_to_its_parent(tmp_path):
     """If the child closes the database, SQLite deletes its log, and the parent's later jobs are only there."""
     program = f"""

@@ -3,7 +3,6 @@
 import http.client
 import io
 import json
-import os
 import re
 import select
 import shutil
@@ -17,7 +16,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.support.disk import files_up_to, needs_file_limit
+from tests.support.disk import files_up_to, needs_file_limit, needs_links
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import DecodeError
@@ -88,7 +87,7 @@ def test_a_damaged_upload_leaves_nothing_and_can_be_repeated(device, tmp_path):
     assert [path.name for path in (tmp_path / "in").iterdir()] == ["a.txt"]
 
 
-@pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
+@pytest.mark.not_on_windows("cannot set the time of an open file")
 def test_a_byte_that_changes_before_a_file_is_complete_is_noticed(device, tmp_path, monkeypatch):
     """The sender was told that the file had arrived, but it was damaged."""
     writing, written = incoming.Seal.writing, []
@@ -125,6 +124,7 @@ def test_a_file_whose_end_does_not_fit_on_the_disk_is_not_complete(device, tmp_p
     assert list((tmp_path / "in").iterdir()) == []
 
 
+@needs_links
 def test_names_stay_in_the_folder(device, tmp_path):
     (tmp_path / "in" / "out").symlink_to(tmp_path)
     for name in ("../a", "/etc/a", "x/../../a", "x//a", "out/a", "..", "a/", "a\0"):

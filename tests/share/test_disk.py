@@ -7,7 +7,8 @@ import stat
 import pytest
 
 from tests.share.hall import fill
-from tests.support.disk import files_up_to, needs_file_limit
+from tests.support.disk import files_up_to, needs_change_time, needs_file_limit, needs_links, needs_modes
+from tests.systems.left_out import ON_WINDOWS
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.share.disk import Disk
 from zyre.share.ignored_files import IGNORE_FILE, Rules
@@ -39,7 +40,7 @@ def test_a_file_arrives_with_time_and_executable_bit(tmp_path, disk):
     about = (tmp_path / "a" / "b").stat()
     assert file == Present("0" * 64, 3, 10**18, True, disk.look(about).mark)
     assert about.st_mtime_ns == 10**18
-    assert about.st_mode & 0o100
+    assert about.st_mode & 0o100 or ON_WINDOWS
     file = disk.perform(Task("a/b", Version("0" * 64, 3, 1, False, "a", "w", 2), file), None)
     assert disk.scan({})["a/b"][:3] == (3, 10**18, False), "only the bit has changed"
     assert disk.perform(Task("a/b", None, file), None) is None
@@ -47,6 +48,7 @@ def test_a_file_arrives_with_time_and_executable_bit(tmp_path, disk):
     assert not (tmp_path / "a").exists(), "the empty folder goes, too"
 
 
+@needs_modes
 def test_a_private_file_stays_private_when_its_content_changes(tmp_path, disk):
     """Its new content could be read by all users of the computer."""
     (tmp_path / "keys").write_bytes(b"old")
@@ -62,10 +64,11 @@ def test_a_drive_without_permissions_changes_no_executable_bit(tmp_path, monkeyp
     disk = make_disk(tmp_path)
     file = put(disk, "script")
     assert disk.scan({"script": file})["script"] == file[1:]
-    assert disk.scan({})["script"][2:] == (False, 0), "a new file is not executable, and inodes do not last"
+    assert disk.scan({})["script"].executable is False, "a new file is not executable"
+    assert disk.scan({})["script"].mark == 0 or ON_WINDOWS, "inodes do not last"
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no time that programs cannot set")
+@needs_change_time
 def test_a_change_that_keeps_size_and_time_is_noticed(tmp_path, disk):
     """npm, Nix and VeraCrypt set the time back. The change was never sent, or the file was replaced by an older one."""
     file = put(disk, "secrets.hc", b"old")
@@ -101,6 +104,7 @@ def test_a_file_that_somebody_has_just_changed_stays(tmp_path, disk):
     assert (tmp_path / "a").read_bytes() == b"mine, too"
 
 
+@needs_links
 def test_nothing_is_read_or_written_through_a_symbolic_link(tmp_path):
     fill(tmp_path / "outside", {"secret": b"1"})
     root = tmp_path / "root"
@@ -166,7 +170,7 @@ def test_ignore_patterns_work_in_the_encodings_of_editors(tmp_path, disk, encodi
 def test_patterns_without_their_package_are_an_error_that_helps(tmp_path, monkeypatch):
     monkeypatch.setitem(__import__("sys").modules, "pathspec", None)
     (tmp_path / IGNORE_FILE).write_text("*.tmp")
-    with pytest.raises(InvalidConfig, match=r"pip install .*\[share\]'"):
+    with pytest.raises(InvalidConfig, match=r"pip install .*\[share\]"):
         Rules(tmp_path).refresh()
 
 
@@ -188,6 +192,7 @@ def test_a_drive_that_goes_during_a_scan_deletes_nothing(tmp_path, monkeypatch):
 
 @pytest.mark.skipif(os.name == "nt" or os.geteuid() == 0, reason="root can read everything")
 @pytest.mark.parametrize("mode", [0, 0o400])
+@needs_modes
 def test_files_in_an_unreadable_folder_count_as_unchanged(mode, tmp_path, disk):
     put(disk, "a/b")
     known = {"a/b": disk.digest("a/b", disk.scan({})["a/b"])}

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from zyre.errors import NoSuchService, RequestTimeout
+from zyre.files import landing
 from zyre.share import fetching
 from zyre.share.fetching_pieces import Pieces
 from zyre.share.versions import Version
@@ -45,7 +46,8 @@ def test_small_files_are_requested_together_and_the_next_peer_only_for_the_rest(
     assert [list(call.args[1].digests) for call in fetcher._members.request.mock_calls] == [digests[:-1], digests[:2]]
     assert fetcher.left == (3, FILM.size + 2 * size)
     assert fetcher.take() == (digests[1:-1], {digests[0]})
-    assert (fetching.sync_disk.call_count, os.fsync.call_count) == (1, 1), "for the long reply, and for the single file"
+    syncs = 1 if landing._syncfs() else count - 1  # Linux syncs the disk for the long reply, and then the single file
+    assert (fetching.sync_disk.call_count, os.fsync.call_count) == (1, syncs)
 
 
 @pytest.mark.parametrize(("damaged", "first"), [(None, 100), (5001, 5)])

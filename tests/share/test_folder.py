@@ -13,6 +13,7 @@ import pytest
 import zyre
 from tests.peers.harness import unused_port
 from tests.share.hall import MIB, Hall, SteppedHall, content, fill
+from tests.support.disk import needs_links
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.files.wire import ENDED, Message
@@ -283,6 +284,7 @@ def test_of_a_large_file_only_the_changed_pieces_travel(hall):
     assert hall.folders[1].status.received == PIECE
 
 
+@needs_links
 def test_a_file_that_the_disk_refuses_is_reported_and_does_not_travel_again(hall, tmp_path):
     a, b = hall.share("a"), hall.share("b")
     (b / "link").symlink_to(fill(tmp_path / "outside"))

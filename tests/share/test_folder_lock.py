@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.disk import needs_links
 from zyre.errors import InvalidConfig
 from zyre.share.folder_lock import Claim
 
@@ -38,6 +39,7 @@ def test_a_daemon_without_standard_input_locks_and_releases_a_folder(locks):
     assert os.listdir(locks) == []
 
 
+@needs_links
 def test_a_folder_is_locked_under_all_its_paths(locks, tmp_path, monkeypatch):
     """A folder that was mounted in a second place was shared twice. Here, a link that is not resolved replaces it."""
     monkeypatch.setattr(Path, "resolve", lambda path: path)
@@ -70,7 +72,7 @@ def test_only_one_program_has_the_lock_while_others_delete_it(locks, tmp_path):
     assert os.listdir(locks) == []
 
 
-@pytest.mark.skipif(os.name == "nt", reason="there, each user has a folder for temporary files")
+@pytest.mark.not_on_windows("gives each user a folder for temporary files")
 def test_another_user_can_lock_a_folder_after_a_crash_and_not_before(locks, tmp_path):
     """Two users could share one folder at the same time, and each replaced the index of the other."""
     mask = os.umask(0o077)
@@ -83,7 +85,7 @@ def test_another_user_can_lock_a_folder_after_a_crash_and_not_before(locks, tmp_
     claim.release()
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@pytest.mark.not_on_windows("has no fork")
 def test_a_forked_process_leaves_the_lock_to_its_parent(locks, tmp_path):
     claim = Claim(tmp_path)
     child = os.fork()

@@ -4,6 +4,7 @@ import unicodedata
 
 import pytest
 
+from tests.support.disk import needs_links
 from zyre.errors import InvalidConfig
 from zyre.share.ignored_files import IGNORE_FILE, Rules
 from zyre.support.folders.names import is_system_file
@@ -94,6 +95,7 @@ def test_an_ignore_file_with_a_hidden_extension_counts(tmp_path):
     assert rules.ignores("private/diary.txt")
 
 
+@needs_links
 def test_without_its_ignore_file_a_folder_is_not_shared(tmp_path):
     (tmp_path / IGNORE_FILE).symlink_to("nowhere")
     with pytest.raises(InvalidConfig, match="is it a link to a file that is missing"):

@@ -6,6 +6,7 @@ import pytest
 
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import ON_WINDOWS
 from zyre.share import index as index_module
 from zyre.share.index import Entry, Index
 from zyre.share.versions import Present, Record, Version
@@ -30,7 +31,7 @@ def test_the_last_state_of_each_file_returns(index):
     index.close()
     again = Index(index.path)
     assert again.load() == [entry("a", 8), entry("größe \udcff"), Entry("b", Record({"w": 9}, ()), None, None, 5)]
-    assert again.writer == index.writer
+    assert (again.writer != index.writer) == ON_WINDOWS, "Windows cannot prove that it is no backup"
 
 
 def test_after_a_crash_the_writer_is_new_and_a_torn_line_is_dropped(index):
@@ -59,7 +60,7 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
     backup = [file.read_bytes() for file in files]
     again = Index(index.path)
     again.load()
-    assert again.writer == index.writer, "it has not changed"
+    assert again.writer == index.writer or ON_WINDOWS, "it has not changed"
     again.rewrite([entry("c")])
     again.close()
     for file, data in zip(files, backup, strict=True):
@@ -75,7 +76,7 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
     restored = Index(index.path)
     assert len(restored.load()) == 3
     assert restored.writer not in (index.writer, again.writer)
-    assert restored.is_copy != way.startswith("after")
+    assert restored.is_copy != way.startswith("after") or ON_WINDOWS
 
 
 def test_the_lines_of_earlier_releases_are_understood(index):

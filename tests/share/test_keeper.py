@@ -185,7 +185,7 @@ def test_a_file_arrives_when_its_folder_has_become_writable(tmp_path, monkeypatc
     assert waiting
 
 
-@pytest.mark.skipif(not hasattr(errno, "ENOKEY"), reason="only Linux encrypts single folders in this way")
+@pytest.mark.only_on_linux("has no fscrypt")
 def test_an_encrypted_folder_without_its_key_deletes_nothing(tmp_path, monkeypatch):
     """Then its files have encrypted names, and cannot be read."""
     fill(tmp_path, {name: name.encode() for name in ("letter", "private/a/diary", "private/b")})
@@ -227,4 +227,4 @@ def test_the_reason_of_a_pause_names_what_is_missing(tmp_path):
     assert "is empty: is its drive connected?" in keeper.held
     tmp_path.rmdir()
     keeper.scan()
-    assert "No such file" in keeper.held
+    assert "cannot be read (" in keeper.held

@@ -9,6 +9,7 @@ import pytest
 
 from tests.share.test_disk import make_disk, put
 from tests.share.test_keeper import open_keeper
+from tests.support.disk import needs_links, needs_pipes
 from zyre.share import mounted_disks
 from zyre.share.disk import Disk
 
@@ -43,6 +44,7 @@ def known(disk):
 
 
 @pytest.mark.parametrize("target", ["moved", "nowhere"])
+@needs_links
 def test_a_folder_that_was_replaced_by_a_link_is_not_deleted(disk, tmp_path, target):
     """Its owner had moved it to a bigger disk. All other computers deleted their copies."""
     before = known(disk)
@@ -62,7 +64,7 @@ def test_a_folder_that_was_replaced_by_a_link_is_not_deleted(disk, tmp_path, tar
     assert disk.scan(before).keys() == {"music/2", "letter"}
 
 
-@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs mkfifo")
+@needs_pipes
 def test_a_file_that_was_replaced_by_a_link_or_a_device_is_not_deleted(disk):
     before = known(disk)
     (disk.root / "letter").unlink()
@@ -112,7 +114,7 @@ def test_files_arrive_on_a_mounted_disk(disk, monkeypatch):
     monkeypatch.setattr(os, "replace", replace_here)
     file = put(disk, "music/3")
     assert (disk.root / "music" / "3").read_bytes() == b"new"
-    assert disk.scan({})["music/3"] == file[1:], "it is not read again"
+    assert disk.scan({"music/3": file})["music/3"] == file[1:], "it is not read again"
     assert sorted(os.listdir(disk.root / "music")) == ["1", "2", "3"]
     assert not list(disk.control.glob("*.part"))
 
@@ -181,6 +183,7 @@ def test_files_that_another_disk_lacks_are_not_deleted(disk, mounts):
     assert not disk.elsewhere.unseen, "a person has deleted the file from this disk"
 
 
+@needs_links
 def test_files_that_are_lost_behind_a_link_are_fetched(disk, tmp_path):
     """Somebody renamed a file there, and then moved the folder back. The file counted as out of sight for good."""
     before = known(disk)

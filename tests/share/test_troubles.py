@@ -3,7 +3,6 @@
 import errno
 import os
 import shutil
-import sys
 import threading
 import time
 from contextlib import contextmanager
@@ -13,6 +12,7 @@ import pytest
 import watchfiles
 
 from tests.share.hall import MIB, content, fill
+from tests.support.disk import needs_links, needs_raw_names
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from zyre.errors import RequestTimeout
@@ -172,7 +172,7 @@ def test_a_drive_that_was_connected_again_is_watched_again(hall, tmp_path, monke
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems refuse such names")
+@needs_raw_names
 def test_a_name_in_an_old_encoding_delays_no_other_file(hall, monkeypatch):
     """The system's reports ended, so all files arrived half a minute later."""
     monkeypatch.setattr(folder_module, "_SCAN_WATCHED", 100 * PATIENCE)
@@ -204,6 +204,7 @@ def test_a_change_before_the_folder_is_watched_is_found_soon(hall, monkeypatch):
     until(lambda: hall.folders[0].status.files == 1)
 
 
+@pytest.mark.not_on_windows("cannot play the system that allows these names")
 def test_names_that_one_system_forbids_return_unchanged(hall, monkeypatch):
     a = hall.share("a")
     monkeypatch.setattr(folder_module, "forbids_characters", lambda folder: True)
@@ -217,7 +218,8 @@ def test_names_that_one_system_forbids_return_unchanged(hall, monkeypatch):
     assert len(content(a)) == len(content(b)) == 3
 
 
-@pytest.mark.parametrize("ignores_case", [False, True])
+@pytest.mark.parametrize("ignores_case", [pytest.param(False, marks=pytest.mark.only_on_linux("ignores case")), True])
+@pytest.mark.not_under_wine("ignores a rename that changes only the case")
 def test_a_name_changes_only_its_case(hall, monkeypatch, ignores_case):
     a = hall.share("a", {"Plan.txt": b"1"})
     monkeypatch.setattr(folder_module, "_folds", lambda path: ignores_case)
@@ -252,7 +254,7 @@ def test_a_file_that_is_moved_at_the_moment_of_its_arrival_does_not_return(hall,
     hall.until(lambda: content(a) == content(b) == {"done": b"1"})
 
 
-@pytest.mark.not_on_macos("allows only UTF-8 in file names")
+@needs_raw_names
 def test_a_name_that_is_no_text_may_be_in_a_conflict(hall, tmp_path):
     name = os.fsdecode(b"caf\xe9.txt")
     for number, node in enumerate("ab"):
@@ -285,6 +287,7 @@ def test_a_drive_that_is_connected_after_the_start_deletes_nothing(hall, tmp_pat
     hall.until(lambda: content(a).keys() == {"old", "new"})
 
 
+@needs_links
 def test_a_link_with_the_name_of_a_file_is_reported_and_nothing_is_fetched(hall):
     """The file was fetched again and again, without a pause."""
     a, b = hall.share("a"), hall.share("b")
@@ -363,7 +366,7 @@ def test_small_files_arrive_over_a_slow_link(hall, monkeypatch):
     hall.until(lambda: len(content(b)) == 20 and equal(a, b))
 
 
-@pytest.mark.skipif(os.utime not in os.supports_fd, reason="the system cannot set the time of an open file")
+@pytest.mark.not_on_windows("cannot set the time of an open file")
 def test_a_byte_that_changes_before_a_film_is_complete_is_fetched_again(hall, tmp_path, monkeypatch):
     """The damaged film was shared under the hash of the right one."""
     write = fetching.write_at

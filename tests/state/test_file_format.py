@@ -14,6 +14,7 @@ from zyre.services import content_file, record_file
 from zyre.state.file_format import encode_change, read_damaged
 from zyre.state.replica import Replica
 from zyre.state.values import Change
+from zyre.support.disk.file_threads import wait_for_file_threads
 
 
 @pytest.fixture
@@ -158,6 +159,7 @@ def test_damage_costs_a_part_of_a_large_state(path, caplog):
         show = node.state("SHOW")
         show["own"] = 1
         assert len(node.state("SHOW", store=path)) == 1001  # writes the whole content to a new file
+    wait_for_file_threads(PATIENCE)
     damaged = bytearray(path.read_bytes())
     damaged[len(damaged) // 3] ^= 1
     path.write_bytes(damaged)

@@ -12,6 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.support.disk import needs_modes
 from tests.support.patience import PATIENCE
 from zyre.core.effects import Discard, Keep, Mark
 from zyre.engine.storage import durable_messages as store_module
@@ -41,6 +42,7 @@ def store(tmp_path):
     return SqliteStore(tmp_path / "store.db", OWN)
 
 
+@needs_modes
 def test_only_its_owner_can_read_the_file(store):
     store.open()
     close(store)

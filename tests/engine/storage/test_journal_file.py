@@ -11,6 +11,7 @@ import pytest
 
 import zyre
 from tests.core.rig import LOCALITY, OWN
+from tests.support.disk import needs_links, needs_modes
 from tests.support.nodes import expect, meeting, until
 from zyre import large_content
 from zyre.config import ClusterConfig, NodeConfig
@@ -98,6 +99,7 @@ def test_a_program_without_metadata_of_packages(tmp_path, monkeypatch):
     assert Replay(tmp_path / "j").about["zyre"] == "(unknown version)"
 
 
+@needs_modes
 def test_only_its_owner_may_read_it(tmp_path):
     Desk(tmp_path / "j").recorder.close()
     assert stat.S_IMODE(os.stat(tmp_path / "j").st_mode) == 0o600
@@ -115,6 +117,7 @@ def test_an_unwritable_path_raises_an_error_at_once(tmp_path):
         zyre.Node("a", journal=tmp_path / ("too long" * 50))
 
 
+@needs_links
 def test_only_journals_are_replaced(tmp_path):
     (tmp_path / "thesis.txt").write_text("three years of work")
     (tmp_path / "link").symlink_to(tmp_path / "nowhere")
@@ -279,6 +282,7 @@ def test_no_file_begins_between_messages_that_have_arrived_together(tmp_path):
     assert sorted(os.listdir(tmp_path)) == ["j", "j.1"]
 
 
+@pytest.mark.not_on_windows("renames no open file")
 def test_the_last_of_several_nodes_keeps_the_file(tmp_path, caplog):
     """Regression test: each of them replaced the files of the others."""
     first, last = (Desk(tmp_path / "j", limit=1 << 16) for _ in range(2))
@@ -301,6 +305,7 @@ def test_a_forked_child_does_not_write_the_journal(tmp_path):
     assert os.path.getsize(tmp_path / "j") == size
 
 
+@pytest.mark.only_on_linux("has no /proc")
 def test_a_forgotten_recorder_gives_its_descriptor_back(tmp_path):
     before = len(os.listdir("/proc/self/fd"))
     for number in range(20):
@@ -324,6 +329,7 @@ def test_contents_can_be_left_out(port, tmp_path):
     ]
 
 
+@pytest.mark.only_on_linux("has no /dev/full")
 def test_statistics_count_a_journal_that_ended(port, tmp_path):
     with meeting("other", port=port) as other, recorded(port, tmp_path / "j") as node:
         with open("/dev/full", "wb") as full:
@@ -369,7 +375,7 @@ def test_a_daemon_without_standard_input_gets_a_whole_journal(tmp_path):
         recorder.around_deliver(len)([])
         recorder.note_answer(1)
         recorder.close()
-        with pytest.raises(OSError, match="Bad file"):
+        with pytest.raises(OSError, match=r"Bad file|WinError 6"):
             os.fstat(0)
     assert kinds_in(tmp_path / "j") == ["PROFILE", "JOIN", "EVENTS", "ANSWER", "END"]
 
@@ -400,5 +406,5 @@ def test_records_are_collected_for_a_hundredth_of_a_second(tmp_path):
 def test_a_dropped_recorder_closes_its_file(tmp_path):
     with without_standard_input():
         Recorder(tmp_path / "j", PROFILE, NodeMachine(PROFILE))
-        with pytest.raises(OSError, match="Bad file"):
+        with pytest.raises(OSError, match=r"Bad file|WinError 6"):
             os.fstat(0)

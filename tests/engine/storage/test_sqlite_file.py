@@ -165,7 +165,7 @@ def test_messages_are_stored_after_damage_while_the_node_runs(tmp_path, caplog):
     with stores.opened_messages(tmp_path) as (store, _):
         store.on_report = reports.append
         assert store.flush(PATIENCE)
-        flip(path, path.read_bytes().index(b"invoice 01") // 4096 * 4096, 0xFF)
+        flip(path, path.read_bytes().index(b"invoice 01" * 400) // 4096 * 4096, 0xFF)  # an overflow page
         store.write(Keep(1, OTHER, 8, 61, "", (b"new",), 86400.0))
         store.write(Discard(2, OTHER, 3))
         assert store.flush(PATIENCE)

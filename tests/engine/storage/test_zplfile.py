@@ -4,6 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.support.disk import needs_modes
 from zyre.engine.storage import filewatch
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import InvalidConfig
@@ -27,6 +28,7 @@ def test_a_saved_file_can_be_loaded(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["file.zpl"], "nothing else is left"
 
 
+@needs_modes
 def test_a_private_file_is_for_its_owner_only(tmp_path):
     save_zpl(some(), tmp_path / "open")
     save_zpl(some(), tmp_path / "secret", private=True)
@@ -56,6 +58,7 @@ def test_the_file_and_the_line_are_named(tmp_path):
         load_zpl(tmp_path / "none.zpl")
 
 
+@pytest.mark.not_on_windows("has no /dev/zero")
 def test_a_file_that_never_ends_is_refused():
     with pytest.raises(OSError, match="Longer"):
         load_zpl("/dev/zero")
@@ -85,7 +88,8 @@ def test_a_file_is_on_the_disk_before_it_replaces_the_former_one(tmp_path, monke
     monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
     monkeypatch.setattr(os, "replace", watched)
     save_zpl(some(), tmp_path / "file")
-    assert synced == [(tmp_path / "file").stat().st_ino, tmp_path.stat().st_ino]
+    folder = [] if os.name == "nt" else [tmp_path.stat().st_ino]  # Windows cannot open a folder
+    assert synced == [(tmp_path / "file").stat().st_ino, *folder]
 
 
 def test_a_save_that_fails_leaves_what_was_there(tmp_path):
