@@ -17,6 +17,7 @@ from zyre.engine.direct.states import FREE, INTACT, REFUSED, WATCHED
 def connection():
     """An open encrypted connection on which all is well."""
     made = Mock(EncryptedConnection, link=1, is_open=True, life=WATCHED, must_tell=False, written=3, confirmed=0)
+    made.has_unsent = False
     made.fileno, made.is_stalled = lambda: 7, lambda is_reading: False
     made.writer, made.reader = Mock(state=FREE, unsent=[]), Mock(state=INTACT, confirmed=0)
     return made

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from zyre.engine.direct.byte_writer import ByteWriter
 from zyre.engine.direct.message_reader import LARGE, PLAIN, MessageReader
 from zyre.engine.direct.states import ACCEPTING, CLOSED, FULL, UNWATCHED, WATCHED, Life, Window
+from zyre.engine.direct.streams import IS_LINUX, is_unix, unsent_in_kernel
 from zyre.wire import chunk, zre
 from zyre.wire.direct_stream import ACKNOWLEDGEMENT, ASK, HEADER, TWO_SIZES, encode
 
@@ -23,6 +24,9 @@ __all__ = ["PUSH_TIMEOUT", "Connection"]
 
 #: Seconds for which ``push`` waits while the peer reads nothing. After that, the engine's thread writes the rest.
 PUSH_TIMEOUT: Final = 0.01
+#: Unconfirmed bytes that a stopping node does not wait for. They fit into a usual TCP window, and heartbeats to a lost
+#: peer must not delay the end.
+_FEW_BYTES: Final = 65536
 _HEADER_SIZE: Final = HEADER.size
 _WHOLE: Final = zre.pack_beginning(chunk.WHOLE)
 _pack: Final = HEADER.pack
@@ -38,7 +42,7 @@ class Connection:
     __slots__ = (
         "_ask_at", "_bytes", "_kept", "_most_bytes", "_most_messages", "_on_unsent", "ask_after", "channel",
         "confirmed", "has_asked", "is_awaited", "life", "link", "reader", "received", "socket", "window", "writer",
-        "_whole_bytes", "stalled_at",
+        "_whole_bytes", "stalled_at", "_asked_up_to",
     )  # fmt: skip
 
     def __init__(
@@ -63,6 +67,8 @@ class Connection:
         """Number of sent messages that were confirmed and removed from memory."""
         self.has_asked = False
         """Whether a sent message has asked for an acknowledgement. The sending thread resets this."""
+        self._asked_up_to = 0
+        """Number of sent messages, up to the latest one that has asked for an acknowledgement."""
         self.is_awaited = False
         """Whether a thread waits until ``is_crowded`` is false."""
         self.stalled_at = -1
@@ -119,6 +125,18 @@ class Connection:
     def has_unconfirmed(self) -> bool:
         return bool(self._kept)
 
+    @property
+    def has_unsent(self) -> bool:
+        """Whether closing now could lose messages. Any byte that reaches a closed TCP socket, such as an
+        acknowledgement, makes the kernel drop the bytes that it has not sent yet."""
+        if self.writer.unsent:
+            return True
+        if self._bytes <= _FEW_BYTES or is_unix(self.socket):
+            return False
+        if (unsent := unsent_in_kernel(self.socket)) is not None:
+            return unsent > 0
+        return self.life is WATCHED and self.reader.confirmed < self._asked_up_to
+
     def send(self, frames: Sequence[bytes]) -> bool:
         """Send a message. Returns False if the unconfirmed messages have reached the limit of their number or of their
         bytes."""
@@ -149,8 +167,10 @@ class Connection:
         if frames[0].startswith(_WHOLE):
             self._whole_bytes += size
         ask = 0
-        if self.ask_after <= 0 or self._bytes >= self._ask_at:
+        # Without Linux's count of unsent bytes, ``has_unsent`` needs an acknowledgement of each large message.
+        if self.ask_after <= 0 or self._bytes >= self._ask_at or (not IS_LINUX and size > _FEW_BYTES):
             ask, self.has_asked = ASK, True
+            self._asked_up_to = self.confirmed + len(kept)
             self.ask_after = min(self._most_messages // 4, self._most_messages - len(kept))
             self._ask_at = min(self._bytes + self._most_bytes // 4, self._most_bytes)
         if size >= LARGE and self.channel is not None and (references := self.channel.encode(frames, ask)):

@@ -220,8 +220,8 @@ class DirectLinks:
                     self._on_unsent(connection)
 
     def has_unsent(self) -> bool:
-        """Whether some connection still has bytes to write."""
-        return any(connection.is_open and connection.writer.unsent for connection in self.connections.values())
+        """Whether some connection still has bytes to send."""
+        return any(connection.is_open and connection.has_unsent for connection in self.connections.values())
 
     # -- methods of core.io_layer.DirectLinks, with the lock held ----------------------------------------------------
 

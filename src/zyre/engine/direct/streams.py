@@ -27,7 +27,7 @@ from zyre.support.system.socket_options import probe_when_idle, tune
 
 __all__ = [
     "IS_LINUX", "NOW", "WHOLE", "Buffer", "Reader", "Stream", "Writer", "is_own_user", "is_unix", "keep_alive",
-    "listen_tcp", "listen_unix", "stream_of", "wait_for", "ways_to",
+    "listen_tcp", "listen_unix", "stream_of", "unsent_in_kernel", "wait_for", "ways_to",
 ]  # fmt: skip
 
 Buffer: TypeAlias = "bytes | memoryview"
@@ -53,6 +53,8 @@ _OVERFLOW_USER: Final = Path("/proc/sys/kernel/overflowuid")
 _USUAL_OVERFLOW_USER: Final = 65534
 #: Without ``sendmsg``, pieces below this size in bytes are joined, because a copy is cheaper than a system call.
 _JOINED: Final = 16384
+#: The ``ioctl`` request of Linux for the bytes that TCP has accepted, but not sent yet (linux/sockios.h).
+_SIOCOUTQNSD: Final = 0x894B
 
 
 class Writer(Protocol):
@@ -156,6 +158,16 @@ def keep_alive(connected: socket.socket) -> None:
     probe_when_idle(connected, **_KEEPALIVE)
     if IS_LINUX:
         set_retry_delay(connected)
+
+
+def unsent_in_kernel(tcp: socket.socket) -> int | None:
+    """The number of written bytes that have not left this computer. None if the system cannot tell."""
+    if IS_LINUX:
+        import fcntl
+
+        with suppress(OSError):
+            return int.from_bytes(fcntl.ioctl(tcp, _SIOCOUTQNSD, bytes(4)), sys.byteorder)
+    return None
 
 
 def is_unix(connected: socket.socket) -> bool:

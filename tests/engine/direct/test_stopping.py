@@ -1,0 +1,32 @@
+"""A stopping node closed a TCP connection with megabytes in the kernel, and the next acknowledgement reset it."""
+
+import pytest
+
+import zyre
+from tests.engine.direct.helpers import connected
+from tests.support.nodes import expect, in_threads, meeting
+from tests.support.patience import PATIENCE
+from zyre.engine.direct import connection, links
+
+pytestmark = [pytest.mark.lan, pytest.mark.slow]
+
+
+@pytest.mark.parametrize("kernel_tells", [True, False])
+def test_the_last_large_messages_arrive_by_tcp(kernel_tells, monkeypatch):
+    monkeypatch.setattr(links, "IS_LINUX", False)  # offers no Unix domain socket
+    if not kernel_tells:
+        monkeypatch.setattr(connection, "unsent_in_kernel", lambda tcp: None)
+        monkeypatch.setattr(connection, "IS_LINUX", False)
+    for _ in range(10):  # about one attempt in three lost messages
+        with meeting("alice", "bob") as (alice, bob):
+            send_and_stop(alice, bob)
+
+
+def send_and_stop(alice, bob):
+    connected(alice, bob)
+    for number in range(20):
+        alice.whisper(bob, bytes([number]) * 700_000)
+    _, arrived = in_threads(
+        lambda: alice.stop(PATIENCE), lambda: [expect(bob, zyre.Whisper).content[0][0] for _ in range(20)]
+    )
+    assert arrived == list(range(20))
