@@ -18,7 +18,7 @@ from tests.support.features import needs_ipc
 from tests.support.nodes import drain, expect, in_threads, maker, meeting, repeat, until
 from tests.support.patience import PATIENCE
 from zyre import Enter, Exit, Join, Leader, Leave, NodeConfig, Shout, Updated, Whisper
-from zyre.engine.network.interfaces import list_interfaces
+from zyre.engine.network.interfaces import list_interfaces, selected
 
 pytestmark = pytest.mark.lan
 
@@ -391,7 +391,7 @@ class TestMeeting:
         def on(interface):
             timing = zyre.Timing(beacon=0.05)
             # only IPv4: va and vb are the two ends of one link
-            address = next(face.address for face in list_interfaces() if interface in (face.name, face.address))
+            address = next(face.address for face in selected(interface, list_interfaces()) if not face.is_ipv6)
             return zyre.Node(interface, port=port, interface=address, config=NodeConfig(timing=timing))
 
         with on(one) as first, on(other) as second, on(one) as near_first, on(other) as near_second:
