@@ -27,6 +27,7 @@ if False:  # for editors: MicroPython skips annotations, and lacks this module
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
 _PORT = const(5667)
 #: Free bytes of heap that messages of 512 bytes need, with their copies and the gaps between objects.
+#: The heap also has this many bytes for each request that is under way.
 _ROOMY = const(13_000)
 #: Characters of an exception that its caller gets.
 _LONGEST_ERROR = const(160)
@@ -133,6 +134,13 @@ class _Session:
         self.answers = {}  # by the number of the request; None until the answer arrives
         self.number = self.seen = self.waiting = 0
         self.socket = self.host = None
+        if pin:
+            import tls
+
+            # The context needs 3 kB in one piece, which a small heap has only at the start.
+            self.tls = context = tls.SSLContext(tls.PROTOCOL_TLS_CLIENT)
+            context.verify_mode, context.verify_callback = tls.CERT_OPTIONAL, self.verify
+            context.set_ciphers(["TLS-ECDHE-ECDSA-WITH-AES-128-GCM-SHA256"])
         self.restart()
 
     def restart(self) -> None:
@@ -186,6 +194,7 @@ class _Session:
                 if not isinstance(error, OSError):
                     self.close()  # the host counts as failed, so the device pauses, and tells the reason
                 why = f"{host}: {error}"
+                self.hosts = self.hosts[1:] + self.hosts[:1]  # a silent host must not cost a second timeout
             if self.host:
                 avoided, pause = [], 0
             elif host and len(avoided) < _MOST_AVOIDED:
@@ -201,7 +210,7 @@ class _Session:
     def find(self, avoided: list) -> Generator:
         """Return the next of the given hosts, or else the first one that answers a broadcast; or None."""
         if self.hosts:
-            return self.hosts[len(avoided)] if len(avoided) < len(self.hosts) else None
+            return self.hosts[0] if len(avoided) < len(self.hosts) else None
         question = {"pin": self.pin}
         for name in ("name", "groups", "cluster", "port"):
             question[name] = self.hello[name]
@@ -213,13 +222,13 @@ class _Session:
             except OSError:  # the Wi-Fi is not up yet, or the board has no loopback
                 pass
         for _ in _steps(_SEARCH_MS):
+            yield  # before the poll, so that an answer counts however late the program calls again
             if self.poll.poll(0):
                 port, source = self.socket.recvfrom(5)
                 # Boards give a tuple, and the unix port a struct sockaddr_in.
                 ip = source[0] if isinstance(source, tuple) else ".".join(map(str, source[4:8]))
                 if port.isdigit() and (host := ip + ":" + port.decode()) not in avoided:
                     return host
-            yield
 
     def connect(self, host: str) -> Generator:
         self.open(socket.SOCK_STREAM)
@@ -236,13 +245,9 @@ class _Session:
         self.poll.modify(self.socket, select.POLLIN)
         if not self.pin:
             return
-        import tls
-
-        context = tls.SSLContext(tls.PROTOCOL_TLS_CLIENT)
-        context.verify_mode, context.verify_callback = tls.CERT_OPTIONAL, self.verify
-        context.set_ciphers(["TLS-ECDHE-ECDSA-WITH-AES-128-GCM-SHA256"])
+        _tidy_heap()
         self.is_proven, patience = False, _steps(_HANDSHAKE_MS)
-        self.stream = context.wrap_socket(self.socket, server_hostname=self.pin, do_handshake_on_connect=False)
+        self.stream = self.tls.wrap_socket(self.socket, server_hostname=self.pin, do_handshake_on_connect=False)
         while not self.is_proven:  # only then may the host get the ticket
             self.stream.read(1)
             yield _go_on(patience)
@@ -338,8 +343,10 @@ class State:
         self._function = None
 
     def on_change(self, function: Callable) -> Callable:
-        """Call ``function(key, value)`` for the first values, and for each change. A deleted key has None."""
+        """Call ``function(key, value)`` for the present values, and for each change. A deleted key has None."""
         self._function = function
+        for key in self:
+            self._device._call(function, (key, self.get(key)))
         return function
 
     def get(self, key: str, default: object = None) -> object:
@@ -421,7 +428,8 @@ class Device:
         }
         self._session = _Session(hello, _listed(host or ()), pin)
         self._services, self._states = {}, {}
-        self._function = self._asyncio = self._reported = None
+        self._function = self._reported = None
+        self._tasks = 0  # tasks that wait in serve or request_async, and so drive the session
         self._delivered = 0  # the number of the last delivery
         self._running = 0  # functions of the program that have not returned yet
 
@@ -437,6 +445,8 @@ class Device:
 
     def service(self, name: str) -> Callable:
         """Return a decorator for ``function(request)``, which returns a frame, a tuple of frames, or nothing."""
+        if callable(name):
+            raise TypeError("use service(NAME)")
 
         def register(function: Callable) -> Callable:
             self._services[name] = function
@@ -523,7 +533,7 @@ class Device:
         for item in session.queue:
             size += sum(map(len, item[2])) + _OVERHEAD
         if not topic and size > _QUEUE:
-            self._flush(self.host)
+            self._flush(not self._reported)  # tasks do not wait for a host that is known to be missing
             if session.queue:
                 self._report(_UNSENT)
                 return False
@@ -534,23 +544,29 @@ class Device:
     def _flush(self, must_wait: bool) -> None:
         """Wait for the host's confirmation, because a blocking program may not call again for a long time."""
         session = self._session
-        if must_wait or not self._asyncio:
-            for _ in _steps(_HANDSHAKE_MS):
-                self._advance()
-                if not session.queue or session.error:
-                    return
-                session.poll.poll(_STEP_MS)
+        for _ in _steps(_HANDSHAKE_MS):
+            self._advance()
+            if "why" in (session.delivery or ()):  # a program that only sends must hear of refusals, too
+                self._step(0)
+            if not session.queue or session.error or (self._tasks and not must_wait):
+                return
+            session.poll.poll(_STEP_MS)
 
     def _request(self, peer: str, service: str, frames: tuple, timeout: float) -> Generator:
-        session = self._session
-        number = session.number + 1
-        head = {"type": "request", "id": number, "peer": peer, "service": service, "timeout": timeout}
-        session.post(head, frames, number)
-        session.answers[number] = None
+        session, number = self._session, 0
         try:
             for _ in _steps(timeout * 1000):
+                if not number and session.poll.poll(0):
+                    self._advance()  # a request is sent only once, so first see whether the host has hung up
+                    continue
+                # Requests take turns, so that all answers fit. An earlier request may depend on that of a function.
+                if not number and session.host and len(session.answers) < _HEAP // _ROOMY + self._running:
+                    number = session.number + 1
+                    head = {"type": "request", "id": number, "peer": peer, "service": service, "timeout": timeout}
+                    session.post(head, frames, number)
+                    session.answers[number] = head = None
                 yield
-                if head := session.answers.get(number, {"error": "host lost"}):
+                if number and (head := session.answers.get(number, {"error": "host lost"})):
                     if "error" in head:
                         raise Error(head["error"])
                     return Message(head)
@@ -566,11 +582,13 @@ class Device:
                 self._step(_STEP_MS)
         except StopIteration as end:
             return end.value
+        finally:
+            steps.close()
 
     async def _await(self, steps: Generator) -> object:
         import asyncio
 
-        self._asyncio = asyncio
+        self._tasks += 1
         try:
             while True:
                 next(steps)
@@ -579,6 +597,7 @@ class Device:
         except StopIteration as end:
             return end.value
         finally:
+            self._tasks -= 1
             steps.close()
 
     def _advance(self) -> None:
@@ -597,7 +616,7 @@ class Device:
     def _report(self, why: str) -> None:
         if why != self._reported:
             self._reported = why
-            self.on_problem(why)
+            self._call(self.on_problem, (why,))
 
     def _step(self, milliseconds: int) -> None:
         """Deliver the next message, or wait for one. The functions of the last one must have ended, which bounds the
@@ -612,7 +631,10 @@ class Device:
         if head["n"] != self._delivered:
             self._delivered = head["n"]
             _tidy_heap()
-            self._call(self._deliver, (head,))
+            try:
+                self._deliver(head)
+            except Exception as error:  # nonsense of a false host, or the program has filled the heap
+                sys.print_exception(error)
             self._advance()
 
     def _deliver(self, head: dict) -> None:
@@ -633,7 +655,9 @@ class Device:
     def _call(self, function: Callable | None, args: tuple, request: int = 0) -> None:
         call = self._answer(function, args, request)
         if any(call):
-            self._asyncio.create_task(call)
+            import asyncio
+
+            asyncio.create_task(call)
 
     def _answer(self, function: Callable | None, args: tuple, request: int) -> Generator:
         """Run a function of the program, and answer the request, if there is one. Yields True to become a task."""
@@ -642,7 +666,7 @@ class Device:
         try:
             result = function and function(*args)
             if hasattr(result, "throw"):
-                if not self._asyncio:
+                if not self._tasks:
                     raise TypeError("async needs serve()")
                 yield True
                 result = yield from result

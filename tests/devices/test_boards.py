@@ -1,5 +1,7 @@
 """The calls of micropython/zyre.py, with the real MicroPython in 32 KiB."""
 
+import socket
+
 import pytest
 
 import zyre
@@ -157,3 +159,93 @@ def test_a_device_takes_only_a_host_of_its_cluster_and_groups(running, node, new
     bulb = board("bulb.sync(600); print('at', bulb.host)")
     until(lambda: "cluster='next door'" in caplog.text and "see its --group" in caplog.text)
     bulb.expect(f"at 127.0.0.1:{new_host().tcp_port}")
+
+
+def test_a_failed_host_of_the_list_is_tried_last(running, new_host, board):
+    first, second = new_host("first"), new_host("second")
+    port = first.tcp_port
+    bulb = board(
+        "for _ in range(2): bulb.sync(600); print('at', bulb.host); sys.stdin.readline()",
+        host=[f"127.0.0.1:{host.tcp_port}" for host in (first, second)],
+    )
+    bulb.expect(f"at 127.0.0.1:{port}")
+    first.close()
+    silent = running(socket.create_server(("127.0.0.1", port)))
+    silent.setblocking(False)
+    bulb.go_on()
+    bulb.expect(f"at 127.0.0.1:{second.tcp_port}")
+    with pytest.raises(BlockingIOError):
+        running(silent.accept()[0])
+
+
+def test_a_request_succeeds_if_the_host_has_hung_up_during_a_pause(host, new_host, laptop, board):
+    laptop.service("hour")(lambda request: "noon")
+    bulb = board("for _ in range(2): print(bulb.request('laptop', 'hour', timeout=600).text); sys.stdin.readline()")
+    bulb.expect("noon")
+    host.close()
+    new_host("attic")
+    bulb.go_on()
+    bulb.expect("noon")
+
+
+def test_a_program_that_calls_less_often_than_a_search_lasts_finds_a_host(host, laptop, board):
+    board("import time\nfor _ in range(1000): bulb.run(0); time.sleep(0.6)")
+    expect(laptop, zyre.Enter, name="bulb")
+
+
+def test_a_program_that_only_sends_hears_of_refusals(host, board):
+    board("for _ in range(1000): bulb.whisper('nobody', 'hello')").expect("no peer called 'nobody'")
+
+
+def test_a_send_waits_again_after_serve_has_ended(host, laptop, board):
+    board("asyncio.run(bulb.serve(0)); bulb.shout('HOME', 'bye')", host=f"127.0.0.1:{host.tcp_port}")
+    assert expect(laptop, zyre.Shout).text == "bye"
+
+
+def test_a_burst_of_a_task_waits_for_the_first_connection(host, laptop, board):
+    board("""
+        async def burst():
+            for number in range(30):
+                bulb.shout("HOME", number)
+        asyncio.run(asyncio.gather(bulb.serve(), burst()))
+    """, host=f"127.0.0.1:{host.tcp_port}")  # fmt: skip
+    assert [expect(laptop, zyre.Shout).json() for _ in range(30)] == list(range(30))
+
+
+@pytest.mark.parametrize(
+    ("program", "output"),
+    [
+        ("home = bulb.state('HOME', 'light'); home['light'] = 7; home.on_change(print)", "light 7"),
+        ("bulb.on_problem = lambda why: 1 / 0; bulb.shout('HOME', 1); print('goes on')", "goes on"),
+        ("@bulb.service\ndef toggle(request): pass", "use service(NAME)"),
+    ],
+    ids=["late on_change", "failing on_problem", "service without a name"],
+)
+def test_functions_that_are_late_or_wrong(board, program, output):
+    board(program, host="127.0.0.1:1").expect(output)
+
+
+def test_sockets_of_boards_name_the_sender_by_a_tuple_and_work_in_pieces(host, laptop, board):
+    board("""
+        import io, socket as unix
+        class Socket(io.IOBase):
+            def __init__(self, *kind):
+                self.inner = unix.socket(*kind)
+            def __getattr__(self, name):
+                return getattr(self.inner, name)
+            def ioctl(self, request, argument):  # poll asks for the descriptor
+                return self.fileno()
+            def recvfrom(self, size):
+                return self.recv(size), ("127.0.0.1", 5667)
+            def read(self, size):
+                return self.inner.read(min(size, 5))
+            def write(self, data):
+                return self.inner.write(data[:7])
+        class Module:
+            def __getattr__(self, name):
+                return Socket if name == "socket" else getattr(unix, name)
+        zyre.socket = Module()
+        bulb.service("echo")(lambda request: request.text)
+        bulb.run()
+    """, heap="40K")  # fmt: skip
+    assert ask(laptop, "echo", "ü" * 99).text == "ü" * 99

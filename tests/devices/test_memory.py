@@ -55,3 +55,18 @@ def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, r
             assert ask(laptop, "echo", frame).content == (frame,), bulb.lines[-10:]
     bulb.expect("lost: from laptop", PATIENCE)
     assert not [line for line in bulb.lines if "memory" in line.lower()]
+
+
+@pytest.mark.parametrize(("heap", "tasks"), [("32K", 2), ("48K", 14)])
+def test_the_requests_of_several_tasks_fit(host, laptop, board, heap, tasks):
+    laptop.service("echo")(lambda request: request.content)
+    bulb = board(f"""
+        frame = bytes(bulb.longest)
+        async def ask():
+            for _ in range(5):
+                await bulb.request_async("laptop", "echo", frame, timeout=600)
+        asyncio.create_task(bulb.serve())
+        asyncio.run(asyncio.gather(*[ask() for _ in range({tasks})]))
+        print("done")
+    """, heap)  # fmt: skip
+    bulb.expect("done")
