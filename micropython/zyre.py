@@ -494,7 +494,7 @@ class Device:
         return self._await(self._request(peer, service, frames, timeout))
 
     def run(self, seconds: float = sys.maxsize) -> None:
-        """Call the program's functions for this time, by default for ever."""
+        """Call the program's functions for this time, by default without end."""
         self._block(_steps(seconds * 1000))
 
     def serve(self, seconds: float = sys.maxsize) -> Awaitable:
@@ -515,7 +515,7 @@ class Device:
         """``sync``, and go into deep sleep. The device stays a peer, and its host keeps its messages."""
         self.sync(timeout)
         self.close(seconds)
-        getattr(machine, "deepsleep", time.sleep_ms)(max(1, int(seconds * 1000)))  # 0 would be for ever
+        getattr(machine, "deepsleep", time.sleep_ms)(max(1, int(seconds * 1000)))  # 0 would never end
 
     def close(self, seconds: float = 0) -> None:
         """Disconnect until the next call. The device leaves the cluster, unless it returns within ``seconds``."""
@@ -657,7 +657,7 @@ class Device:
         if any(call):
             import asyncio
 
-            asyncio.create_task(call)
+            asyncio.create_task(call)  # noqa: RUF006 (the loop of MicroPython keeps its tasks)
 
     def _answer(self, function: Callable | None, args: tuple, request: int) -> Generator:
         """Run a function of the program, and answer the request, if there is one. Yields True to become a task."""

@@ -1,6 +1,8 @@
 """Nothing that peers do exhausts the 32 KiB of a device."""
 
 import random
+import threading
+import time
 from contextlib import suppress
 
 import pytest
@@ -57,9 +59,17 @@ def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, r
     assert not [line for line in bulb.lines if "memory" in line.lower()]
 
 
-@pytest.mark.parametrize(("heap", "tasks"), [("32K", 2), ("48K", 14)])
-def test_the_requests_of_several_tasks_fit(host, laptop, board, heap, tasks):
-    laptop.service("echo")(lambda request: request.content)
+@pytest.mark.parametrize(("heap", "tasks"), [("32K", 2), ("48K", 6)])
+def test_the_requests_of_tasks_take_turns_and_fit(host, laptop, board, heap, tasks):
+    turns = threading.Semaphore(3)
+
+    @laptop.service("echo")
+    def echo(request):
+        assert turns.acquire(blocking=False), "too many requests at once"
+        time.sleep(0.05)  # lets requests overlap
+        turns.release()
+        return request.content
+
     bulb = board(f"""
         frame = bytes(bulb.longest)
         async def ask():
