@@ -189,8 +189,10 @@ def test_a_request_succeeds_if_the_host_has_hung_up_during_a_pause(host, new_hos
 
 
 def test_a_program_that_calls_less_often_than_a_search_lasts_finds_a_host(host, laptop, board):
-    board("import time\nfor _ in range(1000): bulb.run(0); time.sleep(0.6)")
-    expect(laptop, zyre.Enter, name="bulb")
+    laptop.guests.add("bulb")  # the host delays its answer to a device that seems to be elsewhere
+    laptop.whisper("hall", "the guest has arrived", mode="reliable").wait(PATIENCE)
+    bulb = board("import time\nfor _ in range(1000): bulb.run(0); print(bulb.host); time.sleep(0.6)")
+    bulb.expect(f":{host.tcp_port}")
 
 
 def test_a_program_that_only_sends_hears_of_refusals(host, board):
