@@ -113,6 +113,12 @@ def _skip(items, marks, reason):
             item.add_marker(pytest.mark.skip(reason=reason))
 
 
+def pytest_make_parametrize_id(val, argname):
+    """Name a long value by its length. pytest puts the name of a test into an environment variable, and on Windows
+    that has 32,767 characters at most."""
+    return f"{argname} of {len(val)}" if isinstance(val, str | bytes) and len(val) > 1000 else None
+
+
 def pytest_collection_finish():
     """Thousands of test objects live until the end of the run: exclude them from garbage collection."""
     gc.freeze()

@@ -129,6 +129,7 @@ def test_without_cryptography_only_plain_unix_sockets_are_used(cluster, monkeypa
 
 
 @pytest.mark.parametrize("mode", ["open", *MODES])
+@pytest.mark.only_on_linux("has no packet sockets")
 def test_a_recorder_in_the_network_finds_no_content(cluster, far, soon, monkeypatch, tmp_path, mode):
     """Messages and a file travel before, during and after changes of the way. The open cluster tests the recorder."""
     words = [b"short and confidential", b"long and confidential", b"a confidential file"]

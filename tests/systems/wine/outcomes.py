@@ -10,13 +10,14 @@ from tests.systems.left_out import skip_reason
 
 VARIABLE = "ZYRE_TEST_OUTCOMES"
 #: Removed from the environment, so that child processes, such as workers of xdist, do not report a second time.
-_FILE = os.environ.pop(VARIABLE, None)
+_PATH = os.environ.pop(VARIABLE, None)
+#: Stays open, because some tests let `open` fail.
+_FILE = _PATH and open(_PATH, "w", encoding="ascii", buffering=1)  # noqa: SIM115
 
 
 def _note(kind, text):
     if _FILE:
-        with open(_FILE, "a", encoding="ascii") as stream:
-            print(json.dumps([kind, text]), file=stream)
+        _FILE.write(json.dumps([kind, text]) + "\n")
 
 
 def pytest_runtest_logreport(report):
@@ -30,6 +31,8 @@ def pytest_collectreport(report):
 
 def pytest_sessionfinish():
     _note("end", "")
+    if _FILE:
+        _FILE.close()
 
 
 def read_outcomes(path, status, run):
