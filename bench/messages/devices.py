@@ -1,4 +1,4 @@
-"""Seconds until a device works at a second host: ``python -m bench.devices``, as root on Linux.
+"""Seconds until a device works at a second host: ``python -m bench.messages.devices``, as root on Linux.
 
 Needs MicroPython: ``python -m tests.devices.boards``.
 """
