@@ -42,7 +42,7 @@ class Connection:
     __slots__ = (
         "_ask_at", "_bytes", "_kept", "_most_bytes", "_most_messages", "_on_unsent", "ask_after", "channel",
         "confirmed", "has_asked", "is_awaited", "life", "link", "reader", "received", "socket", "window", "writer",
-        "_whole_bytes", "stalled_at", "_asked_up_to",
+        "_whole_bytes", "stalled_at", "_asked_up_to", "_ask_every",
     )  # fmt: skip
 
     def __init__(
@@ -82,7 +82,9 @@ class Connection:
         self._most_messages, self._most_bytes = limits
         self.ask_after = self._most_messages // 4
         """Number of messages until one asks for an acknowledgement. The message that reaches the limit always asks."""
-        self._ask_at = self._most_bytes // 4
+        # Without Linux's count of unsent bytes, ``has_unsent`` needs acknowledgements of all but a few bytes.
+        self._ask_every = self._most_bytes // 4 if IS_LINUX else min(self._most_bytes // 4, _FEW_BYTES)
+        self._ask_at = self._ask_every
         """The message with which ``_bytes`` reaches this value asks for an acknowledgement."""
 
     def __del__(self) -> None:
@@ -167,12 +169,11 @@ class Connection:
         if frames[0].startswith(_WHOLE):
             self._whole_bytes += size
         ask = 0
-        # Without Linux's count of unsent bytes, ``has_unsent`` needs an acknowledgement of each large message.
-        if self.ask_after <= 0 or self._bytes >= self._ask_at or (not IS_LINUX and size > _FEW_BYTES):
+        if self.ask_after <= 0 or self._bytes >= self._ask_at:
             ask, self.has_asked = ASK, True
             self._asked_up_to = self.confirmed + len(kept)
             self.ask_after = min(self._most_messages // 4, self._most_messages - len(kept))
-            self._ask_at = min(self._bytes + self._most_bytes // 4, self._most_bytes)
+            self._ask_at = min(self._bytes + self._ask_every, self._most_bytes)
         if size >= LARGE and self.channel is not None and (references := self.channel.encode(frames, ask)):
             octets = references
         elif len(frames) == 2:
