@@ -202,6 +202,19 @@ def test_a_private_page_keeps_its_group_in_a_network_that_renames_the_computer(m
     assert len(groups) == 1
 
 
+def test_a_private_page_opens_the_state_that_was_stored_under_the_host_name(monkeypatch, tmp_path):
+    def private_state(node):
+        page = Page("inbox", tmp_path, SimpleNamespace(node=node, data=tmp_path, ties=None))
+        page.keep_private()
+        return page.state
+
+    with meeting("ann") as node, monkeypatch.context() as earlier_version:
+        earlier_version.setattr("zyre.web.site.page.lasting_host_id", socket.gethostname)
+        private_state(node)["stars"] = 5
+    with meeting("ann") as node:
+        assert private_state(node)["stars"] == 5
+
+
 def test_only_one_function_syncs_files():
     found = {
         name for name, path in modules().items() if "os.fsync" in path.read_text() or "os.sync" in path.read_text()

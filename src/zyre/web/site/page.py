@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import socket
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
@@ -155,7 +156,12 @@ class Page:
         """Keep this page on this computer: no other one takes it over, and the links of others do not open it. The page
         gets a group of its own, so call this before the first use of ``state``."""
         self.is_private = True
-        self.group += " " + blake2b(f"{lasting_host_id()} {self.data!r}".encode(), digest_size=3).hexdigest()
+        by_name, lasting = (
+            f"{self.group} " + blake2b(f"{computer} {self.data!r}".encode(), digest_size=3).hexdigest()
+            for computer in (socket.gethostname(), lasting_host_id())
+        )
+        # They differ on a Mac, where earlier versions have stored the state under the host name.
+        self.group = by_name if state_file(self.surroundings.data, by_name).exists() else lasting
         self.ties.close(self.group, is_private=True)
 
     def keep_personal(self) -> None:
