@@ -110,7 +110,7 @@ full: $(VENV)/.compiled test-peers program-check
 # more processes than cores would not help.
 arm: $(VENV)/.test
 	$(BIN)/python -m tests.systems.arm.install
-	$(PYTEST) -n auto $(ON_ARM)
+	ZYRE_TEST_SLOWNESS=12 $(PYTEST) -n auto $(ON_ARM)
 
 # Needs Wine and micromamba, and says how to get them. Python for Windows and its packages go into .cache.
 windows: $(VENV)/.test
