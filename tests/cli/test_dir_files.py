@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.support.disk import needs_links
 from tests.support.patience import PATIENCE
 from zyre.cli.watch_and_test.dir_files import NodeFiles
 from zyre.cli.watch_and_test.dir_server import NodeServer
@@ -47,7 +48,7 @@ def test_only_files_of_a_crashed_run_are_removed(tmp_path):
     assert names(tmp_path) == others | {f"{BEN}.json"}
 
 
-@pytest.mark.not_under_wine("makes no symbolic links")
+@needs_links
 def test_symbolic_links_are_replaced_not_followed(tmp_path):
     precious = tmp_path / "precious"
     precious.write_text("keep me")

@@ -47,6 +47,7 @@ def test_the_list_names_only_existing_files():
     assert [name for name in exempt_files(ROOT) if not (ROOT / name).is_file()] == []
 
 
+@pytest.mark.not_under_wine("has no git")
 def test_the_list_gets_no_new_files():
     command = ["git", "ls-tree", "-r", "--name-only", RELEASE]
     try:

@@ -187,6 +187,7 @@ def test_lines_that_viewing_causes_are_not_kept(node, log):
     assert kept(node) == [("WARNING", "about a message")]
 
 
+@pytest.mark.not_on_windows("has no fork")
 def test_a_forked_process_has_no_lines(node, log):
     log.info("of the parent")
     reader, writer = os.pipe()

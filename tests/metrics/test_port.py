@@ -282,6 +282,7 @@ async def test_a_process_that_does_not_answer_counts_as_silent(monkeypatch):
     assert process.writer.write.call_count == 2, "it is asked again only after its answer"
 
 
+@pytest.mark.not_under_wine("lets a UDP socket bind to the address of another computer")
 async def test_the_targets_are_this_computer_and_the_other_ones_that_announce_metrics(lan):
     node, camera, _ = lan.node("here"), lan.node("cam", headers={"X-METRICS": "80"}), lan.node("private")
     lan.settle()

@@ -151,6 +151,7 @@ def test_no_history_loses_or_mixes_up_photos(shot, tmp_path, monkeypatch, seed):
 
 def test_stars_and_the_original_follow_a_deleted_photo(shot, tmp_path):
     shot.chmod(0o640)
+    mode = shot.stat().st_mode
     (originals := Originals(tmp_path)).edit("a.jpg", crop)
     write_stars(shot, 4)
     ticket = originals.delete("a.jpg")
@@ -159,7 +160,7 @@ def test_stars_and_the_original_follow_a_deleted_photo(shot, tmp_path):
     assert originals.restore(ticket) == (["a (2).jpg"], [])
     originals.revert("a (2).jpg")
     back = tmp_path / "a (2).jpg"
-    assert (back.read_bytes(), read_stars(back), back.stat().st_mode & 0o777) == (picture(), 4, 0o640)
+    assert (back.read_bytes(), read_stars(back), back.stat().st_mode) == (picture(), 4, mode)
 
 
 @pytest.mark.only_on_linux("has no /proc")

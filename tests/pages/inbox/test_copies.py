@@ -3,13 +3,16 @@
 import os
 import shutil
 import subprocess
+import sys
 import threading
 from functools import partial
 
 import pytest
 
 from tests.pages.inbox.places import TOKEN, Inbox, files, fill, needs_rclone
+from tests.support.disk import needs_links
 from tests.support.patience import PATIENCE
+from tests.systems.left_out import ON_WINDOWS, not_under_wine
 from zyre.errors import InvalidConfig
 from zyre.web.pages.inbox.backup import folder as folder_target
 from zyre.web.pages.inbox.backup import remote
@@ -60,7 +63,9 @@ def target(request, tmp_path):
 def test_complete_files_are_copied_whatever_their_names(start, target):
     inbox, there = start(target[0]), target[1]
     kept = ["Mia/a.jpg", "Mia/A.JPG", "-n", "#1 [*].jpg", " K\u00e4se; 5%.jpg", "Zoe\u0308.jpg", "\U0001f600/x"]
-    changed = ["two\nlines", "back\\slash?", "quote\u201b", os.fsdecode(b"caf\xe9")]
+    changed = ["two\nlines", "back\\slash?", "quote\u201b", "caf\udce9"]
+    if ON_WINDOWS:  # an inbox there cannot have the other names
+        kept, changed = [name for name in kept if name not in ("Mia/A.JPG", "#1 [*].jpg")], ["quote\u201b"]
     wanted = {name: ascii(name).encode() for name in kept + changed}
     unwanted = ("._a.jpg", "Mia/.DS_Store", "b.jpg.part", ".zyre-1.part", ".zyre-replaced/a.jpg", ".Trashes/a.jpg")
     fill(inbox.folder, wanted | dict.fromkeys(unwanted, b"no") | {"placeholder.jpg": b""})
@@ -77,6 +82,7 @@ def test_other_content_is_neither_replaced_nor_deleted(start, target):
     (inbox.folder / "c.jpg").unlink()
     date = (path := inbox.folder / "a.jpg").stat().st_mtime_ns
     path.write_bytes(b"later")
+    date += ON_WINDOWS * 10**9  # there, no other time shows a change
     os.utime(path, ns=(date, date))
     inbox.contents.expire()
     inbox.contents.refresh()
@@ -229,6 +235,7 @@ def test_one_refused_file_holds_up_no_other(start, cloud, refused, caplog):
     assert TOKEN not in caplog.text
 
 
+@needs_links
 def test_an_unreadable_folder_of_earlier_copies_holds_up_no_new_file(start, tmp_path, caplog):
     fill(tmp_path, {"inbox/Mia/a": b"1"})
     (inbox := start(tmp_path / "disk")).work()
@@ -251,7 +258,7 @@ def test_a_failed_file_is_tried_again_with_backoff(start, tmp_path):
     assert (len(inbox.work()), inbox.causes) == (2, {})
 
 
-@pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="only Linux shows open files")
+@pytest.mark.skipif(sys.platform == "darwin", reason="macOS: does not show open files")
 def test_a_file_waits_for_a_writer_that_pauses(start, tmp_path):
     inbox = start(tmp_path / "disk")
     with (inbox.folder / "film").open("wb", buffering=0) as film:
@@ -261,6 +268,7 @@ def test_a_file_waits_for_a_writer_that_pauses(start, tmp_path):
     assert (inbox.work(), files(tmp_path / "disk")) == ({"film"}, {"film": b"first and last"})
 
 
+@pytest.mark.not_on_windows("has no fstab")
 def test_the_mount_point_of_a_missing_disk_gets_no_copies(start, tmp_path, monkeypatch):
     (disk := tmp_path / "my disk").mkdir()
     mounts, missing = {"/"}, {"": "The disk for the copies is not connected."}
@@ -280,6 +288,7 @@ def test_the_mount_point_of_a_missing_disk_gets_no_copies(start, tmp_path, monke
     assert (inbox.work(HOUR), inbox.causes) == (set(), {"": "The folder for the copies is missing."})
 
 
+@needs_links
 def test_a_link_to_the_original_is_no_copy(start, tmp_path):
     fill(tmp_path, {"inbox/Mia/a": b"1", "disk/other": b"2"})
     (tmp_path / "disk" / "Mia").symlink_to(tmp_path / "inbox" / "Mia")
@@ -298,7 +307,9 @@ def test_a_link_to_the_original_is_no_copy(start, tmp_path):
 )
 def test_a_target_that_cannot_work_is_refused(start, tmp_path, monkeypatch, rclone_settings, to, words):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "link").symlink_to("inbox")
+    if to.startswith("link"):
+        not_under_wine("makes no symbolic links")
+        (tmp_path / "link").symlink_to("inbox")
     rclone_settings.write_text(f"[here]\ntype = alias\nremote = {tmp_path}/inbox\n")
     with pytest.raises(InvalidConfig, match=words) as refusal:
         start(to)

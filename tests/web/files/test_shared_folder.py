@@ -1,6 +1,7 @@
 """Uploads in pieces, and downloads in ranges."""
 
 import os
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -144,8 +145,8 @@ def test_a_name_that_is_too_long_for_the_disk_is_shortened(pages, tmp_path):
 def test_names_that_no_upload_may_have_do_not_hide_the_other_files(pages, tmp_path):
     long = "ü" * 120 + ".txt"
     (tmp_path / long).write_text("long")
-    with open(os.fsencode(tmp_path) + b"/caf\xe9.txt", "w"):  # from a system with another encoding
-        pass
+    if sys.platform == "linux":
+        (tmp_path / "caf\udce9.txt").touch()  # from a system with another encoding
     (tmp_path / ".env").touch()
     assert [file["name"] for file in pages.get("").json()] == [long]
     assert [pages.get(name).status_code for name in (".env", "missing.txt")] == [404, 404]

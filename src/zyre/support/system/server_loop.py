@@ -26,7 +26,7 @@ _Result = TypeVar("_Result")
 _CLIENT_IS_GONE: Final = (64, 1236, 10057)
 
 _stopped: WeakSet[socket.socket] = WeakSet()
-"""Listeners whose clients are turned away on Windows, where a running ``accept`` cannot be paused."""
+"""Listeners that turn clients away on Windows, where a running ``accept`` cannot be paused."""
 
 
 def run_server(main: Coroutine[Any, Any, _Result]) -> _Result:

@@ -16,6 +16,7 @@ import posixpath
 from collections.abc import Mapping
 from typing import Final
 
+from zyre.support.disk.busy_files import is_busy
 from zyre.support.folders.changes import State, file_state
 from zyre.support.folders.left_out import reason_of
 from zyre.support.folders.other_names import folded
@@ -85,7 +86,7 @@ class Batch:
         wanted, busy = {}, open_for_writing()
         for name, state in files.items():
             try:
-                if str(self._contents.folder / name) in busy:
+                if (path := str(self._contents.folder / name)) in busy or (os.name == "nt" and is_busy(path)):
                     self._problems[name] = Problem("A program on the computer still writes the file.")
                 elif self._is_unchanged(name, state):
                     digest = digest_of(self._contents.folder / name, self._proceed)
