@@ -134,7 +134,8 @@ def test_refusals_have_reasons(make, source, tmp_path):
         return "{3}: {4}".format(*finished(transfer))
 
     absent = result(to=RemoteDevice("phone", "127.0.0.1", 1, encrypted=False))
-    assert absent == "gone: the connection to phone failed: [Errno 111] Connection refused"
+    assert absent.startswith("gone: the connection to phone failed: [")
+    assert "refused" in absent
     assert "a PIN is needed" in result()
     assert "receives no files now" in result("123")
     hall.receive(tmp_path / "in", accept=lambda offer: False)
@@ -195,7 +196,8 @@ def test_one_file_that_cannot_be_read_does_not_keep_others_from_arriving(make, t
     assert "cannot read trip/3" in transfer.progress.why
     assert "trip/2 has changed or cannot be read: the disk is damaged" in transfer.progress.why
     assert transfer.progress.why.endswith("; and 2 more files")
-    until(lambda: content(tmp_path / "in") == {"trip/1": b"1", "trip/4": b"4"}, "the unfinished file is removed")
+    until(lambda: not list((tmp_path / "in").rglob("*.part")), "the unfinished file is removed")
+    assert content(tmp_path / "in") == {"trip/1": b"1", "trip/4": b"4"}
 
 
 @needs_file_limit

@@ -176,23 +176,23 @@ def test_requests_that_no_app_sends(device):
 
 
 def test_a_browser_downloads_shared_files(tmp_path):
-    (tmp_path / "<größe>.txt").write_text("hello")
+    (tmp_path / "&größe'.txt").write_text("hello")
     (tmp_path / "empty").touch()
     with Device("<desk>", interface="lo", encrypted=False, port=0, pin="12 3") as device:
         assert ask(device, "GET", "/")[0] == 403
-        assert device.share(tmp_path / "<größe>.txt") == f"http://127.0.0.1:{device.port}"
+        assert device.share(tmp_path / "&größe'.txt") == f"http://127.0.0.1:{device.port}"
         status, page = ask(device, "GET", "/")
         assert (status, b'name="pin"' in page, b"<desk>" in page) == (401, True, False)
         status, page = ask(device, "GET", "/?pin=12+3")
-        assert (status, b"&lt;gr\xc3\xb6\xc3\x9fe&gt;.txt" in page) == (200, True)
+        assert (status, b"&amp;gr\xc3\xb6\xc3\x9fe&#x27;.txt" in page) == (200, True)
         (link,) = re.findall(r'href="([^"]+)"', page.decode())
         link = link.replace("&amp;", "&")
         assert ask(device, "GET", link) == (200, b"hello")
         assert ask(device, "GET", link.replace("fileId=0", "fileId=1"))[0] == 403
-        device.share(tmp_path / "<größe>.txt", tmp_path / "empty")
+        device.share(tmp_path / "&größe'.txt", tmp_path / "empty")
         status, answer = ask(device, "POST", API + "prepare-download?pin=12+3")
         listed = json.loads(answer)
-        assert [file["fileName"] for file in listed["files"].values()] == ["<größe>.txt", "empty"]
+        assert [file["fileName"] for file in listed["files"].values()] == ["&größe'.txt", "empty"]
         assert ask(device, "POST", f"{API}prepare-download?sessionId={listed['sessionId']}")[0] == 200
 
 

@@ -90,6 +90,7 @@ def test_protocol_1_is_found_by_its_address(device, app):
     assert device.find(f"127.0.0.1:{app.port}", 0).is_old
 
 
+@pytest.mark.not_on_windows("gets the long name shortened")
 def test_a_name_that_cannot_be_used_stops_no_other_file(device, caplog):
     _, session = offer(device, a={"fileName": "x" * 300 + "/a", "size": 1}, b={"fileName": "b", "size": 1})
     assert list(session["files"]) == ["b"]

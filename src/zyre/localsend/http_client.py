@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import errno
 import http.client
 import json
 import socket
 import ssl
+import sys
+import threading
 from collections.abc import Iterable, Mapping
+from queue import SimpleQueue
 from typing import Any, Final
 from urllib.parse import urlencode
 
 from zyre.errors import NetworkError
 from zyre.localsend.certificate import fingerprint_of
 from zyre.localsend.wire import API, OLD_PATHS, RemoteDevice
+from zyre.support.deadline import take_from
 
 __all__ = ["Connection", "OtherDevice"]
 
@@ -46,6 +51,7 @@ class Connection:
 
     def __init__(self, device: RemoteDevice, context: ssl.SSLContext | None, timeout: float) -> None:
         self._is_old = device.is_old
+        self._outcomes: SimpleQueue[tuple[int, bytes] | Exception] = SimpleQueue()
         if device.encrypted:
             pinned = _PinnedConnection(device.address, device.port, timeout=timeout, context=context or _any_context())
             pinned.fingerprint = "" if device.is_old else device.fingerprint
@@ -80,11 +86,29 @@ class Connection:
             headers = {"Content-Type": "application/octet-stream", "Content-Length": str(length)}
         path = (OLD_PATHS[name] if self._is_old else API + name) + (f"?{urlencode(query)}" if query else "")
         self._http.request(method, path, body, headers)
+        return self._answer_unless_interrupted() if sys.platform == "win32" else self._answer()
+
+    def _answer(self) -> tuple[int, bytes]:
         answer = self._http.getresponse()
         return answer.status, answer.read(_LONGEST)
 
+    def _answer_unless_interrupted(self) -> tuple[int, bytes]:
+        """Read in another thread. On Windows, a read continues after ``shutdown`` until the other device closes."""
+
+        def read() -> None:
+            try:
+                self._outcomes.put(self._answer())
+            except Exception as error:
+                self._outcomes.put(error)
+
+        threading.Thread(target=read, name="zyre-localsend", daemon=True).start()
+        if isinstance(outcome := take_from(self._outcomes, None), Exception):
+            raise outcome
+        return outcome
+
     def interrupt(self) -> None:
         """Abort the request of another thread, which then gets an OSError."""
+        self._outcomes.put(OSError(errno.ECONNABORTED, "the request was interrupted"))
         connection = self._http.sock
         if connection is not None:
             try:
