@@ -29,6 +29,7 @@ def scores(tmp_path):
         folder.mkdir(exist_ok=True)
         with zyre.Node(name, store=folder / "log.db", interface="lo", port=port) as node:
             yield node.eventlog("SCORES", **options)
+            node.stop(PATIENCE)  # tests copy and delete the files next
 
     return scores
 

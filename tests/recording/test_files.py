@@ -12,7 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 import zyre
-from tests.support.disk import files_up_to
+from tests.support.disk import files_up_to, needs_file_limit
 from zyre.recording.mcap_file import write_mcap
 from zyre.recording.playing import schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
@@ -80,6 +80,7 @@ def test_a_cut_file_is_continued(path):
     assert reader.unreadable == 1
 
 
+@needs_file_limit
 def test_a_full_disk_keeps_all_complete_lines(path):
     files = RecordingFiles(path, begin)
     with files_up_to(5000), pytest.raises(OSError, match="too large") as caught:
@@ -139,6 +140,7 @@ def test_files_of_earlier_runs_are_never_deleted(tmp_path, path):
     assert set(tmp_path.iterdir()) == {*parts, *files.paths}
 
 
+@pytest.mark.not_on_windows("deletes no open file")
 def test_a_next_file_that_cannot_be_created_leaves_the_last_one_open(tmp_path):
     folder = tmp_path / "stick"
     files = RecordingFiles(folder / "night.jsonl", begin, split=1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractContextManager, nullcontext
-from datetime import datetime
+from datetime import UTC, datetime
 from operator import length_hint
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -110,8 +110,8 @@ class Reading:
         elif isinstance(since, datetime):
             try:
                 self._from_time = int(since.timestamp() * 1e6)
-            except (ValueError, OverflowError):  # before the year 2: earlier than all records
-                self._from_time = 0
+            except (ValueError, OverflowError, OSError):  # far from all records; on Windows, also before 1970
+                self._from_time = max(0, int(since.replace(tzinfo=UTC).timestamp() * 1e6))
         elif isinstance(since, (int, float)) and since >= _FIRST_TIME:
             self._from_time = int(since * 1e6)
         elif isinstance(since, int) and since >= 0:

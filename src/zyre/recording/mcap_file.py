@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
@@ -43,6 +44,8 @@ def write_mcap(records: Iterable[Record], path: Path) -> int:
         try:
             return _write(records, file)
         except BaseException:  # also Ctrl-C: a viewer would refuse half a file
+            with suppress(OSError):  # on a full disk, closing fails, too
+                file.close()  # Windows deletes no open file
             path.unlink(missing_ok=True)
             raise
 
