@@ -49,6 +49,7 @@ def test_a_port_that_is_taken_comes_last(listener):
 
 
 @pytest.mark.parametrize("who_ends", ["the node", "its peer"])
+@pytest.mark.not_under_wine("lets a socket bind to a port whose connections are in TIME_WAIT")
 def test_a_port_with_recent_connections_comes_last(listener, who_ends):
     """The side that closes a connection keeps its port in TIME_WAIT. A process that crashes closes all of its
     connections."""
