@@ -158,6 +158,9 @@ def test_more_than_the_system_takes_arrives_in_order(keys):
         server.start(lambda data: None, lambda error: None)
         for part in data:
             server.write(part)
+        while not server.unsent and len(data) < 100:  # the buffers of systems differ
+            data.append(os.urandom(1_000_000))
+            server.write(data[-1])
         assert server.unsent, "nobody reads yet"
         client.start(received.extend, lambda error: ended.set())
         await server.drain()

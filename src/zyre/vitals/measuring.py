@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 import time
 from typing import Any, Final
@@ -101,6 +102,6 @@ def _memory() -> int | None:
     """The memory of this process in bytes; None on other systems than Linux."""
     try:
         with open(_MEMORY, encoding="ascii") as file:
-            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+            return int(file.read().split()[1]) * mmap.PAGESIZE
     except (OSError, ValueError, IndexError):
         return None
