@@ -86,7 +86,7 @@ def add_packages(machine, *packages):
     for name in ("/etc/hosts", "/etc/resolv.conf"):
         shutil.copy(name, machine.outside(name))
     output_of(*machine.shell("ldconfig /usr/lib/*/blas /usr/lib/*/lapack"))
-    compile_modules(machine, *machine.outside("/usr/lib").glob("python3.*"))
+    compile_modules(machine, *machine.outside("/usr/lib").glob("python3*"))
 
 
 def compile_modules(machine, *folders):
