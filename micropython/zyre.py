@@ -12,17 +12,17 @@ Code lies in the heap, where each function and each message takes about 100 byte
 import errno
 import gc
 import json
-import os
 import select
 import socket
 import sys
 import time
 
 import machine
-from micropython import const
 
-if False:  # for editors: MicroPython skips annotations, and lacks this module
+if False:  # for editors: MicroPython's compiler skips annotations, and knows const
     from collections.abc import Awaitable, Callable, Generator
+
+    from micropython import const
 
 #: The UDP port at which hosts answer, and the usual TCP port of a host.
 _PORT = const(5667)
@@ -33,6 +33,10 @@ _ROOMY = const(13_000)
 _LONGEST_ERROR = const(160)
 #: Bytes of heap that a waiting record takes besides its own.
 _OVERHEAD = const(256)
+#: Bytes for records that wait for a host: about 40 short ones.
+_QUEUE = const(12_000)
+#: In a small heap, they take one of so many free bytes, so that the device can still connect.
+_FREE_PER_QUEUED = const(6)
 #: Hosts that have failed, and are skipped until no other one answers.
 _MOST_AVOIDED = const(4)
 #: Mbed TLS ends a handshake with this result: MBEDTLS_ERR_X509_FATAL_ERROR.
@@ -57,8 +61,6 @@ _STEP_MS = const(10)
 #: Bytes of a heap in which a collection is quick, and garbage would push small objects into the last large gap.
 _SMALL_HEAP = const(100_000)
 _HEAP = gc.mem_free() + gc.mem_alloc()
-#: Bytes for records that wait for a host: six short ones in a heap of 32 KiB.
-_QUEUE = min(_HEAP // 18, 20_000)
 _tidy_heap = gc.collect if _HEAP < _SMALL_HEAP else lambda: None
 
 
@@ -73,6 +75,7 @@ class Message:
     def __init__(self, head: dict) -> None:
         self.name, self.peer, self.group = head.get("name"), head.get("peer"), head.get("group")
         self.content = head["content"]
+        head.clear()  # frees its table while the program works on the message
 
     @property
     def text(self) -> str:
@@ -182,7 +185,7 @@ class _Session:
     def run(self) -> Generator:
         avoided, pause = [], 0
         while True:
-            host = None
+            host = was_connected = None
             try:
                 host = yield from self.find(avoided)
                 if host:
@@ -191,20 +194,22 @@ class _Session:
                 elif not avoided:
                     why = "no host answers; does 'zyre devices' run?"
             except Exception as error:  # also MemoryError, and any nonsense of a false host
-                if not isinstance(error, OSError):
-                    self.close()  # the host counts as failed, so the device pauses, and tells the reason
+                # After other errors, the host counts as failed, so the device pauses, and tells the reason.
+                was_connected = self.host and isinstance(error, OSError)
+                self.close()
                 why = f"{host}: {error}"
                 self.hosts = self.hosts[1:] + self.hosts[:1]  # a silent host must not cost a second timeout
-            if self.host:
+            if was_connected:
                 avoided, pause = [], 0
             elif host and len(avoided) < _MOST_AVOIDED:
                 avoided.append(host)
             else:
-                self.close()
                 avoided, pause, self.error = [], min(pause + _BACKOFF_MS, _LONGEST_PAUSE_MS), why
-                yield from _steps(pause)
+                for _ in _steps(pause):
+                    yield
+                    if self.poll.poll(0):
+                        break
                 self.error = None
-            self.close()
             yield
 
     def find(self, avoided: list) -> Generator:
@@ -214,7 +219,8 @@ class _Session:
         question = {"pin": self.pin}
         for name in ("name", "groups", "cluster", "port"):
             question[name] = self.hello[name]
-        self.open(socket.SOCK_DGRAM)
+        if not self.socket:  # it stays open between searches, because a busy host answers late
+            self.open(socket.SOCK_DGRAM)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         for everyone in ("255.255.255.255", "127.255.255.255"):
             try:
@@ -298,7 +304,11 @@ class _Session:
     def read(self, size: int) -> Generator:
         data, patience = b"", _steps(_ANSWER_MS)
         while len(data) < size:
-            if more := self.stream.read(size - len(data)):
+            try:
+                more = self.stream.read(size - len(data))
+            except MemoryError:  # the bytes stay in the socket until other tasks have finished with their messages
+                more = None
+            if more:
                 data = data + more if data else more
             elif more is None:
                 yield _go_on(patience)
@@ -407,6 +417,8 @@ class Device:
         longest: int = 0,
         on_problem: Callable = print,
     ) -> None:
+        import os  # one more global name would enlarge the table of the module
+
         pin, _, ticket = (key or "").strip().partition(".")
         if key and (len(pin) != 32 or not ticket):
             raise ValueError("key= is not a device's key")
@@ -491,6 +503,7 @@ class Device:
 
     def request_async(self, peer: str, service: str, *frames: object, timeout: float = 10) -> Awaitable:
         """Like ``request``, for a task of asyncio."""
+        _tidy_heap()
         return self._await(self._request(peer, service, frames, timeout))
 
     def run(self, seconds: float = sys.maxsize) -> None:
@@ -532,7 +545,8 @@ class Device:
         size = 0
         for item in session.queue:
             size += sum(map(len, item[2])) + _OVERHEAD
-        if not topic and size > _QUEUE:
+        _tidy_heap()
+        if not topic and size > (gc.mem_free() // _FREE_PER_QUEUED if _HEAP < _SMALL_HEAP else _QUEUE):
             self._flush(not self._reported)  # tasks do not wait for a host that is known to be missing
             if session.queue:
                 self._report(_UNSENT)
@@ -544,11 +558,13 @@ class Device:
     def _flush(self, must_wait: bool) -> None:
         """Wait for the host's confirmation, because a blocking program may not call again for a long time."""
         session = self._session
+        if self._tasks and not must_wait:
+            return
         for _ in _steps(_HANDSHAKE_MS):
             self._advance()
             if "why" in (session.delivery or ()):  # a program that only sends must hear of refusals, too
                 self._step(0)
-            if not session.queue or session.error or (self._tasks and not must_wait):
+            if not session.queue or session.error:
                 return
             session.poll.poll(_STEP_MS)
 
@@ -646,13 +662,15 @@ class Device:
             value = (content[0] if head["bytes"] else content[0].decode()) if content else None
             self._states[head["group"]]._change(head["key"], value)
         elif kind == "request":
-            self._call(self._services.get(head["service"]), (Message(head),), head["id"])
+            function, request = self._services.get(head["service"]), head["id"]
+            self._call(function, (Message(head),), request)
         elif "why" in head:
             self._call(self.on_problem, (head["why"],))
         elif "peer" in head:
             self._call(self._function, (Message(head),))
 
     def _call(self, function: Callable | None, args: tuple, request: int = 0) -> None:
+        _tidy_heap()
         call = self._answer(function, args, request)
         if any(call):
             import asyncio
@@ -661,7 +679,6 @@ class Device:
 
     def _answer(self, function: Callable | None, args: tuple, request: int) -> Generator:
         """Run a function of the program, and answer the request, if there is one. Yields True to become a task."""
-        head = {"type": "answer", "id": request}
         self._running += 1
         try:
             result = function and function(*args)
@@ -670,9 +687,10 @@ class Device:
                     raise TypeError("async needs serve()")
                 yield True
                 result = yield from result
-            if not function:
-                head["error"] = ""
             if request:
+                head = {"type": "answer", "id": request}
+                if not function:
+                    head["error"] = ""
                 frames = () if result is None else result if isinstance(result, tuple) else (result,)
                 self._session.post(head, frames, None)
         except Exception as error:

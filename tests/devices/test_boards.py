@@ -188,10 +188,12 @@ def test_a_request_succeeds_if_the_host_has_hung_up_during_a_pause(host, new_hos
     bulb.expect("noon")
 
 
-def test_a_program_that_calls_less_often_than_a_search_lasts_finds_a_host(host, laptop, board):
+@pytest.mark.parametrize(("delay", "pause"), [(0.1, 0.6), (0.8, 0.01)], ids=["rare calls", "busy host"])
+def test_an_answer_counts_after_the_time_of_a_search(host, laptop, board, monkeypatch, delay, pause):
+    monkeypatch.setattr("zyre.devices.discovery._HEAD_START", delay)
     laptop.guests.add("bulb")  # the host delays its answer to a device that seems to be elsewhere
     laptop.whisper("hall", "the guest has arrived", mode="reliable").wait(PATIENCE)
-    bulb = board("import time\nfor _ in range(1000): bulb.run(0); print(bulb.host); time.sleep(0.6)")
+    bulb = board(f"import time\nfor _ in range(9999): bulb.run(0); print(bulb.host); time.sleep({pause})")
     bulb.expect(f":{host.tcp_port}")
 
 
