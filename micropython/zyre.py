@@ -622,7 +622,7 @@ class Device:
             session.seen = self._delivered
         try:
             next(session.steps)
-        except StopIteration:  # Ctrl-C has ended the generator
+        except (StopIteration, MemoryError):  # Ctrl-C or a full heap has ended the generator
             session.restart()
         if session.host:
             self._reported = None

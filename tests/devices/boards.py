@@ -23,7 +23,9 @@ def compile_module(folder):
     """Write zyre.mpy into a folder, or skip the test."""
     if sys.platform != "linux" or not (PROGRAMS / "micropython").exists():
         pytest.skip("needs Linux and MicroPython: python -m tests.devices.boards")
-    subprocess.run([PROGRAMS / "mpy-cross", "-o", folder / "zyre.mpy", "micropython/zyre.py"], cwd=ROOT, check=True)
+    subprocess.run(
+        [PROGRAMS / "mpy-cross", "-O3", "-o", folder / "zyre.mpy", "micropython/zyre.py"], cwd=ROOT, check=True
+    )
     return folder
 
 
