@@ -43,7 +43,9 @@ def test_a_user_finds_a_node_and_opens_it(make_node, place):  # noqa: F811
 
 
 @pytest.mark.parametrize(
-    ("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143), (signal.SIGHUP, 143)], ids=["INT", "TERM", "HUP"]
+    ("number", "code"),
+    [(signal.SIGINT, 130), (signal.SIGTERM, 143), (getattr(signal, "SIGHUP", None), 143)],
+    ids=["INT", "TERM", "HUP"],
 )
 def test_every_signal_restores_the_terminal(place, number, code):  # noqa: F811
     with Session("top", *place) as session:

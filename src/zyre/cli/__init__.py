@@ -27,6 +27,9 @@ from zyre.support.plain_text import safe_join
 
 __all__ = ["COMMANDS", "READY_PAGES", "cli", "main"]
 
+#: Commands that take lists of files.
+_WITH_FILES = ("send", "localsend", "play", "replay", "sim", "keys")
+
 
 class LazyGroup(click.Group):
     """A click group that loads the module of a subcommand only when the subcommand is used."""
@@ -127,6 +130,14 @@ def _repeat_signal(ignored: sys.UnraisableHookArgs) -> None:
         sys.__unraisablehook__(ignored)
 
 
+def _windows_arguments(words: list[str]) -> list[str] | None:
+    """The arguments, or None to let click expand them. The shells of Windows leave ``*.jpg`` to the program. click
+    would also replace ``*``, ``?`` and ``$NAME`` in messages and in patterns of names, even between quotes."""
+    if "--file" in words or (words and words[0] in _WITH_FILES):
+        return None
+    return [os.path.expanduser(word) if word.startswith(("~/", "~\\")) else word for word in words]
+
+
 def main() -> None:
     """Entry point of the command. After SIGTERM, or when the terminal is closed (SIGHUP), it cleans up as after
     Ctrl-C."""
@@ -142,6 +153,6 @@ def main() -> None:
             setattr(sys, name, open(os.devnull, mode))  # noqa: SIM115  # open until the end, like any standard stream
     guard_streams()
     try:
-        cli(prog_name="zyre")
+        cli(args=_windows_arguments(sys.argv[1:]) if os.name == "nt" else None, prog_name="zyre")
     except KeyboardInterrupt:  # Ctrl-C while no subcommand runs
         sys.exit(ExitCode.INTERRUPTED)

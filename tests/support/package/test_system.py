@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.cli.command import run
+from zyre.cli import _windows_arguments
 from zyre.support.system.command_lines import quote, split_command
 from zyre.support.system.processes import _for_windows
 from zyre.support.system.server_loop import _next_client
@@ -43,6 +44,11 @@ def test_variables_for_cmd_lack_its_syntax(command):
 def test_other_programs_get_arguments_and_variables_unchanged():
     given = ["a.exe", "R&D"], {"NAME": "R&D"}
     assert _for_windows(*given) == given
+
+
+def test_only_commands_for_files_expand_patterns_on_windows():
+    assert _windows_arguments(words := ["shout", "G", "*", "$PATH", "~"]) == words
+    assert _windows_arguments(["send", "*.jpg", "anna"]) is None
 
 
 async def test_a_server_skips_clients_that_are_gone_but_no_other_errors():

@@ -19,9 +19,9 @@ _ACTIVE: Final = re.compile(r'["\u201c-\u201e`\r\n]|\$(?=[^\\ ])|%(?![0-9A-F]{2}
 
 def quote(word: str) -> str:
     """A text as one word of a command that people copy. On Windows, ``?`` replaces what no quotes make harmless."""
-    if sys.platform != "win32":
-        return shlex.quote(word)
-    return word if _PLAIN.fullmatch(word) else in_double_quotes(_ACTIVE.sub("?", word))
+    if sys.platform == "win32":
+        return word if _PLAIN.fullmatch(word) else in_double_quotes(_ACTIVE.sub("?", word))
+    return shlex.quote(word)
 
 
 def in_double_quotes(word: str) -> str:
