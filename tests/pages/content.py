@@ -8,7 +8,11 @@ import subprocess
 import pytest
 from PIL import Image, ImageDraw, ImageFilter
 
-needs_ffmpeg = pytest.mark.skipif(shutil.which("ffmpeg") is None, reason="ffmpeg makes the films and songs")
+from tests.systems.left_out import SYSTEM
+
+needs_ffmpeg = pytest.mark.skipif(
+    shutil.which("ffmpeg") is None, reason=f"{SYSTEM}: has no ffmpeg to make films and songs"
+)
 
 TAKEN = "2024:07:14 18:30:05"
 #: Bytes that only the place of a photo contains.
