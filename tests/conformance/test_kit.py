@@ -1,6 +1,7 @@
 """The conformance kit: finds no fault in our node, finds known faults in others, and the command reports them."""
 
 import json
+import sys
 import time
 
 import pytest
@@ -68,7 +69,9 @@ def test_a_node_of_ours_is_right_in_everything(port, extensions, probes):
         }
         found = {name: result.detail for name, result in results.items() if result.outcome is Outcome.NOTED}
         assert found == {name: detail for name, detail in noted.items() if name in results}
-        assert node.statistics().failures.keys() <= {"datagram"}, "the kernel drops what is no beacon"
+        assert node.statistics().failures.keys() <= {"datagram"} | (set() if sys.platform == "linux" else {"beacon"}), (
+            "Linux drops what is no beacon"
+        )
 
 
 @pytest.mark.lan

@@ -70,7 +70,7 @@ def test_a_mistake_in_a_changed_file_is_logged(tmp_path, monkeypatch, caplog):
         protection._look()
         protection._look()
     assert protection.file.secrets == ("beta",)
-    assert [record.getMessage().partition(str(file))[2] for record in caplog.records] == [
+    assert [record.getMessage().partition(repr(str(file))[1:-1])[2] for record in caplog.records] == [
         "', whose line 1 ends with ':' and looks like a label, not a secret; begin the line with '#'",
         "', which contains no secret; 'zyre keys secret' makes one",
     ]

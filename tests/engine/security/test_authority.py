@@ -198,7 +198,7 @@ def test_a_forged_revocation_list_raises_an_error(lab):
     revoked = lab.authority.revoked
     forged = Revocations(revoked.version, frozenset(), revoked.signature)
     (folder / "revoked").write_text("revocations\n    version = 5\n")
-    with pytest.raises(InvalidKey, match=r"/revoked is damaged.* another member"):
+    with pytest.raises(InvalidKey, match=r"[/\\]revoked is damaged.* another member"):
         load_member(folder)
     save_revoked(folder, forged)
     with pytest.raises(InvalidKey, match="not signed"):
