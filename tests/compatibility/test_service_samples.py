@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from tests.compatibility.make_service_samples import CENTURY, film
 from tests.peers.harness import unused_port
+from tests.share.hall import content as files_of
 from tests.support.nodes import PATIENCE, until
 
 import zyre
@@ -144,7 +145,7 @@ def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
         desk.files.share(folder / "desk", "photos"),
         hall.files.share(folder / "hall", "photos"),
     ):
-        until(lambda: (folder / "hall" / "plan.txt").read_text("utf-8") == "second version\n", "the changed file")
+        until(lambda: files_of(folder / "hall").get("plan.txt") == b"second version\n", "the changed file")
         until(lambda: not (folder / "hall" / "old.txt").exists(), "the deletion")
     for name in ("desk", "hall"):
         found = {path.name: path.read_text("utf-8") for path in (folder / name).glob("*.txt")}

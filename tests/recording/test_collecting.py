@@ -204,7 +204,7 @@ def test_private_nodes_and_whispers_keep_their_text(path, options, texts):
             expect(bob, (zyre.Shout, zyre.Whisper))
         expect(shy, zyre.Shout, name="bob")
         bob._host.flight_recorder._on_alarm()  # the messages are in an earlier segment now
-        found = collect(asking, path, last=600, following=0, include_self=False)
+        found = collect(asking, path, last=600, following=0, timeout=PATIENCE, include_self=False)
     assert {one.name: one.private for one in found.nodes} == {"bob": False, "shy": True, "off": False}
     assert [(one.name, one.problem) for one in found.missing] == [("off", "its flight recorder is turned off")]
     first, *records = reader = Reader(path)

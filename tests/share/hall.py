@@ -76,6 +76,6 @@ def content(folder):
             folders.remove(CONTROL)
         for name in names:
             path = Path(place, name)
-            with suppress(FileNotFoundError, NotADirectoryError):
+            with suppress(FileNotFoundError, NotADirectoryError, PermissionError):  # Windows: during a rename
                 found[path.relative_to(folder).as_posix()] = path.read_bytes()
     return found

@@ -27,7 +27,6 @@ from zyre.support.disk.damage import give_up
 from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.filelock import lock
 from zyre.support.disk.syncing import replace_text
-from zyre.support.folders.changes import is_unchanged
 from zyre.support.folders.litter import remove_emptied
 from zyre.support.folders.marks import COPIED, marks_in, without_echo
 from zyre.support.folders.other_names import folded, is_other_name
@@ -135,7 +134,8 @@ class Inbox:
             except (OSError, DecodeError):
                 continue
             self._names[folded(str(path))] = name
-            if is_unchanged(about, *received[:2]):
+            # Windows rounds times down to 100 ns, also in a folder that comes from another system.
+            if (about.st_size, about.st_mtime_ns // 100) == (received.size, received.mtime_ns // 100):
                 self.digests[name] = received.digest
 
     def save(self) -> None:
