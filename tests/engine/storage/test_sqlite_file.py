@@ -165,13 +165,13 @@ def test_messages_are_stored_after_damage_while_the_node_runs(tmp_path, caplog):
     with stores.opened_messages(tmp_path) as (store, _):
         store.on_report = reports.append
         assert store.flush(PATIENCE)
-        flip(path, path.read_bytes().index(b"invoice 01" * 400) // 4096 * 4096, 0xFF)  # an overflow page
+        flip(path, path.read_bytes().index(b"invoice 30" * 400) // 4096 * 4096, 0xFF)  # never in the cache
         store.write(Keep(1, OTHER, 8, 61, "", (b"new",), 86400.0))
-        store.write(Discard(2, OTHER, 3))
+        store.write(Discard(2, OTHER, 32))
         assert store.flush(PATIENCE)
     assert reports[-1] == Persisted(2)
     assert "is damaged" in caplog.text
-    assert list(MESSAGES.read(tmp_path)) == list(range(3, 62))
+    assert list(MESSAGES.read(tmp_path)) == list(range(32, 62))
 
 
 # -- earlier versions --------------------------------------------------------------------------------------------------
