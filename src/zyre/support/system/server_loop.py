@@ -23,7 +23,8 @@ __all__ = ["run_server", "stop_accepting"]
 _Result = TypeVar("_Result")
 
 #: Errors of Windows for a client that is gone: ERROR_NETNAME_DELETED, ERROR_CONNECTION_ABORTED, WSAENOTCONN.
-_CLIENT_IS_GONE: Final = (64, 1236, 10057)
+#: Wine reports ERROR_UNEXP_NET_ERR for a client that has reset its connection before the ``accept``.
+_CLIENT_IS_GONE: Final = (64, 1236, 10057, 59)
 
 _stopped: WeakSet[socket.socket] = WeakSet()
 """Listeners that turn clients away on Windows, where a running ``accept`` cannot be paused."""
