@@ -30,14 +30,16 @@ class Laptop(ExitStack):
         return self._start(Host, arguments, {"port": self.port, "interface": "va"})
 
     def _start(self, kind, arguments, options):
-        computer, first = self.computer, self._first
+        computer, first, at_end = self.computer, self._first, self.callback
 
         class OnWindows(kind):
             line_end = "\r\n"
 
             def _start(self, command, **options):
                 _, option, code, *words = command
-                return computer.start(option, first + code, *words, text=False)
+                process = computer.start(option, first + code, *words, text=False)
+                at_end(process.kill)  # also if a host fails before its first line
+                return process
 
         words = [windows_path(one) if isinstance(one, Path) else one for one in arguments]
         return self.enter_context(OnWindows(*words, **options))
