@@ -18,7 +18,16 @@ from zyre.support.disk.busy_files import remove_file
 from zyre.support.folders.names import as_text
 from zyre.support.folders.other_names import refuse_short_names
 
-__all__ = ["Places", "allows", "forbids_characters", "free_name", "numbered", "place", "similar_names"]
+__all__ = [
+    "Places",
+    "allows",
+    "forbids_characters",
+    "free_name",
+    "is_allowed_on_windows",
+    "numbered",
+    "place",
+    "similar_names",
+]
 
 #: Characters that Windows and most USB drives do not allow in names, and names that Windows reserves for devices.
 _FORBIDDEN: Final = re.compile(r'[<>:"|?*\\\x00-\x1f]|[. ]$')
@@ -39,6 +48,11 @@ def forbids_characters(folder: Path) -> bool:
     probe = folder / f".zyre-{os.getpid()}"
     # The error differs between file systems. So the drive refuses the colon if it allows the name without it.
     return not allows(probe.with_name(f"{probe.name}:")) and allows(probe)
+
+
+def is_allowed_on_windows(name: str) -> bool:
+    """Whether a file or folder can have this name on Windows."""
+    return not (_FORBIDDEN.search(name) or _RESERVED.match(name))
 
 
 def allows(path: Path) -> bool:

@@ -6,12 +6,14 @@ import sys
 from unittest.mock import AsyncMock
 
 import pytest
+from starlette.staticfiles import StaticFiles
 
 from tests.cli.command import run
 from zyre.cli import _windows_arguments
 from zyre.support.system.command_lines import quote, split_command
 from zyre.support.system.processes import _for_windows
 from zyre.support.system.server_loop import _next_client
+from zyre.web.files.site_files import LocalFiles
 
 
 @pytest.mark.parametrize(
@@ -51,9 +53,19 @@ def test_only_commands_for_files_expand_patterns_on_windows():
     assert _windows_arguments(["send", "*.jpg", "anna"]) is None
 
 
-async def test_a_server_skips_clients_that_are_gone_but_no_other_errors():
+def test_a_server_asks_windows_for_no_device_drive_or_stream(monkeypatch):
+    """A request for /com1 opened the serial port."""
+    monkeypatch.setattr(StaticFiles, "lookup_path", lambda _, path: (path, None))
+    monkeypatch.setattr(sys, "platform", "win32")
+    files = [".", "console.js", r"a b\日本.html", r".well-known\a"]
+    others = ["com1", r"a\AUX.txt", "conin$", "nul ", "C:a", r"\a", r"\\computer\a", "a::$DATA", "a.key.", "a*"]
+    assert [path for path in files + others if LocalFiles().lookup_path(path)[0]] == files
+
+
+@pytest.mark.parametrize("code", [64, 59])
+async def test_a_server_skips_clients_that_are_gone_but_no_other_errors(code):
     gone = OSError(errno.EINVAL, "The specified network name is no longer available")
-    gone.winerror = 64
+    gone.winerror = code
     with socket.socket() as client:
         accept = AsyncMock(side_effect=[gone, ConnectionResetError(), (client, "here"), OSError(errno.EBADF, "closed")])
         assert await _next_client(accept) == (client, "here")

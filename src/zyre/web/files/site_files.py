@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import re
 import sys
 from collections.abc import Callable, Collection
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 from typing import Final
 
 from starlette.datastructures import Headers
@@ -18,6 +17,7 @@ from starlette.responses import FileResponse, RedirectResponse, Response
 from starlette.staticfiles import NotModifiedResponse, StaticFiles
 from starlette.types import Scope
 
+from zyre.files.names import is_allowed_on_windows
 from zyre.support.folders.left_out import LeftOut, reason_of
 from zyre.support.folders.walk import files_in
 from zyre.support.markup import url_part
@@ -31,23 +31,22 @@ from zyre.web.http.media_types import content_type
 
 __all__ = ["LocalFiles", "SiteFiles"]
 
-#: Characters that no name of a file has on Windows.
-_NOT_ON_WINDOWS: Final = re.compile(r'[:*?"<>|\x00-\x1f]')
 _CONDITIONS: Final = (b"if-none-match", b"if-modified-since")
 
 _log = logging.getLogger("zyre")
 
 
 class LocalFiles(StaticFiles):
-    """Serves files, and never asks Windows for a path that means a drive, a computer or a hidden stream of a file."""
+    """Serves files, and never asks Windows for a path that means a drive, a computer, a hidden stream or a device.
+    A mere look at ``COM1`` would open the serial port."""
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         """Return the real path of a file and its properties, or no properties if there is no such file."""
-        if sys.platform == "win32" and (path.startswith(("/", "\\")) or _NOT_ON_WINDOWS.search(path)):
+        if sys.platform == "win32" and not all(map(is_allowed_on_windows, PureWindowsPath(path).parts)):
             return "", None
         try:
             return super().lookup_path(path)
-        except ValueError:  # a device such as NUL, or a link to another drive
+        except ValueError:  # a link to another drive
             return "", None
 
 
