@@ -25,6 +25,9 @@ _ACK_COST: Final = 0.05
 _SLACK: Final = 2048
 #: Seconds between signs of life while a record waits for a state. The device gives up after four.
 _STILL_HERE: Final = 1.0
+#: Turns of the event loop before a socket is closed, and their seconds. On Windows, a write waits for the one before.
+_LAST_TURNS: Final = 3
+_TURN: Final = 0.002
 
 
 class Connection:
@@ -33,6 +36,7 @@ class Connection:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, address: str) -> None:
         self.reader, self._writer, self.address = reader, writer, address
         self._task = asyncio.current_task()
+        self._farewell = ""
         self._reminder: asyncio.TimerHandle | None = None
 
     async def exchange(self, session: Session, on_groups: Callable[[], None]) -> None:
@@ -93,9 +97,17 @@ class Connection:
             self._writer.write(record)
 
     def end(self, why: str = "") -> None:
-        """Close the connection, and stop its task. ``why`` is a sentence for the device."""
-        if why:
-            self._write(fit_record({"type": "bye", "why": why}, (), SHORTEST))
-        self._writer.transport.abort()
-        if self._task is not None and self._task is not asyncio.current_task():
+        """Stop the task of this connection, which then closes it. ``why`` is a sentence for the device."""
+        self._farewell = why
+        if self._task is not None:
             self._task.cancel()
+
+    async def close(self, why: str) -> None:
+        """Tell the device the reason, if there is one, and close without waiting for its answer."""
+        if why := why or self._farewell:
+            self._write(fit_record({"type": "bye", "why": why}, (), SHORTEST))
+        try:
+            for _ in range(_LAST_TURNS):
+                await asyncio.sleep(_TURN)
+        finally:
+            self._writer.transport.abort()

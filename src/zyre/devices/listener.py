@@ -82,7 +82,7 @@ class Listener:
         finally:
             self._strangers.pop(accepted, None)
             if connection is not None:
-                connection.end(why)
+                await connection.close(why)
 
     async def _open(self, accepted: socket.socket, address: str) -> Connection:
         loop, reader, keyring = asyncio.get_running_loop(), asyncio.StreamReader(), self._admission.keyring
