@@ -42,7 +42,7 @@ def piece_of(timeout: _Timeout) -> _Timeout | float:
     """The part of a timeout for which this thread may block at once, without missing Ctrl-C."""
     if _MAIN_PIECE == threading.TIMEOUT_MAX or threading.current_thread() is not threading.main_thread():
         return timeout
-    return _MAIN_PIECE if timeout is None else min(timeout, _MAIN_PIECE)
+    return _MAIN_PIECE if timeout is None or timeout > _MAIN_PIECE else timeout
 
 
 def wait_in_pieces(wait: Callable[[float | None], object], timeout: float | None) -> bool:
