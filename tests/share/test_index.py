@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.disk import files_up_to, needs_file_limit
 from tests.support.patience import PATIENCE
-from tests.systems.left_out import ON_WINDOWS
+from tests.systems.left_out import ON_WINDOWS, UNDER_WINE
 from zyre.share import index as index_module
 from zyre.share.index import Entry, Index
 from zyre.share.versions import Present, Record, Version
@@ -76,7 +76,7 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
     restored = Index(index.path)
     assert len(restored.load()) == 3
     assert restored.writer not in (index.writer, again.writer)
-    assert restored.is_copy != way.startswith("after") or ON_WINDOWS
+    assert restored.is_copy != way.startswith("after") or (ON_WINDOWS and not UNDER_WINE)
 
 
 def test_the_lines_of_earlier_releases_are_understood(index):

@@ -130,7 +130,8 @@ class Index:
         return closed
 
     def _seal(self, writer: str) -> dict[str, Any]:
-        return {"writer": writer, "changed": self.path.stat().st_ctime_ns, "boot": _boot()}
+        with self.path.open("rb") as file:  # on Windows, only fstat tells the time of the last change
+            return {"writer": writer, "changed": os.fstat(file.fileno()).st_ctime_ns, "boot": _boot()}
 
     @property
     def is_there(self) -> bool:
