@@ -9,6 +9,7 @@ from math import inf
 import pytest
 
 from tests.house.checks import ROOT
+from tests.systems.left_out import not_on_windows
 from zyre.engine.direct.ciphers import AES_GCM
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Keys
@@ -102,6 +103,8 @@ PERMITTED = [(state, following) for state, all_following in TRANSITIONS.items() 
 
 @pytest.mark.parametrize(("state", "following"), PERMITTED)
 def test_a_connection_takes_each_transition(state, following):
+    if {"PUSHED", "SLOW", "REFUSED"} & {state.name, following.name}:
+        not_on_windows("makes a socket pair with TCP, which takes megabytes at once and refuses a write only later")
     pair = Pair()
     for step in HISTORIES[state.name, following.name].split():
         before = pair.states

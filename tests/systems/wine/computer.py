@@ -113,3 +113,5 @@ class WindowsComputer:
         shell = self._start(["cmd", "/k", "echo ready"], {}, {"stderr": subprocess.DEVNULL})
         if not shell.stdout.readline():
             raise OSError("Wine did not start")
+        # If the services did not come up with the shell, the next program starts them, so it must not have pipes.
+        self._start(["cmd", "/c", "exit"], {}, dict.fromkeys(("stdout", "stderr"), subprocess.DEVNULL)).wait()

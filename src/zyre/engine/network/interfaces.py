@@ -238,7 +238,7 @@ def is_awaited(wanted: Selection) -> bool:
 
 
 def _may_come(word: str) -> bool:
-    if any(character in word for character in "*?[") or _USUAL_NAME.fullmatch(word):
+    if word == _LOOPBACK or any(character in word for character in "*?[") or _USUAL_NAME.fullmatch(word):
         return True
     try:
         ipaddress.ip_network(word, strict=False)
