@@ -78,7 +78,7 @@ def test_a_closed_pipe_ends_a_command_quietly(computer):
 @pytest.mark.parametrize(
     "line",
     [
-        *("listen|G", "ping|", "logs|", "metrics|--http 0", "clock|--watch", "state|G watch", "log|G --follow"),
+        *("listen|G", "ping|", "logs|", "metrics|", "clock|--wait 999", "state|G watch", "log|G --follow"),
         *("on|exit -- python", "jobs work|G -- python", "jobs put|G text", "record|PATH", "dir|PATH"),
         *("receive|--yes --into PATH", "share|FOLDER common", "web chat|"),
     ],

@@ -40,13 +40,14 @@ def test_every_ready_page_opens(laptop, browser, tmp_path):
 
 
 def test_a_vote_survives_a_crash(laptop, browser, tmp_path):
-    arguments = "vote", "何を食べる", "寿司", "Pizza", "--out", tmp_path / "result.csv"
+    arguments = "vote", "何を食べる", "寿司", "Pizza", "--keep-link", "--out", tmp_path / "result.csv"
     host = laptop.web(*arguments)
     choose(mia := browser.open(host.url), "寿司")
     host.process.kill()
     host.end()
     again = laptop.web(*arguments)
     assert again.url == host.url
+    assert "continues" in again.record("round")["text"]
     choose(browser.open(host.url), "Pizza")
     mia.says("2 votes")
     assert result(again) == {"寿司": 1, "Pizza": 1}
@@ -97,8 +98,8 @@ def test_an_upload_continues_while_its_broken_connection_is_open(laptop, tmp_pat
 
 
 def test_private_files_stay_private_under_their_other_names(laptop, computer, tmp_path):
-    for name in (".hidden.jpg", "site.key"):
-        (tmp_path / name).write_text("private")
+    for name in (".hidden.jpg", "site.env", "public.txt"):
+        (tmp_path / name).write_text("text")
     code = """if True:
         import ctypes, sys
         ctypes.windll.kernel32.GetShortPathNameW(sys.argv[1], short := ctypes.create_unicode_buffer(999), 999)
@@ -106,9 +107,10 @@ def test_private_files_stay_private_under_their_other_names(laptop, computer, tm
     short = computer.run("-c", code, windows_path(tmp_path / ".hidden.jpg")).stdout
     short = short.strip().rpartition("\\")[2]
     assert "~" in short
-    names = [short, "SITE.KEY", "site.key.", "site.key ", "site.key::$DATA", "nul", "con", "C:/windows/win.ini", "a*"]
+    names = [short, "SITE.ENV", "site.env.", "site.env ", "site.env::$DATA", "nul", "con", "C:/windows/win.ini", "a*"]
     site = laptop.web(tmp_path).url.partition("#")[0]
     with Guest(laptop.web("photos", tmp_path).url) as mia:
+        assert mia.http.get(site + "PUBLIC.TXT").text == mia.file("PUBLIC.TXT").text == "text"
         for name in map(quote, names):
             assert (mia.http.get(site + name).status_code, mia.file(name).status_code) == (404, 404), name
 
@@ -133,7 +135,11 @@ def test_the_name_of_a_guest_is_no_command_for_the_door(laptop):
 
 @pytest.mark.parametrize(
     ("line", "cause"),
-    [("door --internet va", "Linux"), ("inbox --cable", "Linux"), ("chat --hotspot", "NetworkManager")],
+    [
+        ("door --internet va", "Linux"),
+        ("inbox C:/in --to C:/users --cable", "Linux"),
+        ("chat --hotspot", "NetworkManager"),
+    ],
 )
 def test_options_for_linux_say_so(laptop, line, cause):
     code, error = laptop.join(f"web {line}").end()
