@@ -39,7 +39,7 @@ def test_files_follow_the_desired_content(tmp_path):
 
 def test_only_files_of_a_crashed_run_are_removed(tmp_path):
     ours = {f"{ADA}.json", f".{BEN}.json.new"}
-    others = {"notes.json", f"{ADA.lower()}.json", f"{ADA}.json.bak", f"{ADA}0.json", f".{BEN}.json", "x.new"}
+    others = {"notes.json", "c" * 32 + ".json", f"{ADA}.json.bak", f"{ADA}0.json", f".{BEN}.json", "x.new"}
     for name in ours | others:
         (tmp_path / name).write_text("{}")
     (tmp_path / f"{BEN}.json").mkdir()  # has a name of ours, but is not one of our files

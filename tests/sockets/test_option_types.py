@@ -5,6 +5,7 @@ import sys
 import pytest
 import zmq
 
+from tests.systems.left_out import only_on_linux
 from zyre.sockets import OPTIONS, TYPES, InvalidOption, Kind, Socket, list_options
 from zyre.sockets.errors import Fault
 from zyre.sockets.option_types import find
@@ -83,6 +84,8 @@ def test_the_table_agrees_with_libzmq(option):
 
 @pytest.mark.parametrize("option", [o for o in OPTIONS.values() if not o.available], ids=lambda option: option.name)
 def test_options_missing_in_this_build_are_explained(option):
+    if option.name == "bindtodevice":
+        only_on_linux("has a libzmq that stores this option of Linux, without an effect")
     with Socket(kind_of_socket(option)) as socket:
         for number in option.numbers:
             # libzmq stores the options of Linux on every system, without an effect

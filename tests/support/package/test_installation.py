@@ -76,7 +76,8 @@ def test_the_installer_is_that_of_this_environment(command, monkeypatch, tmp_pat
 
 def test_windows_gets_its_own_quotes(command, monkeypatch):
     monkeypatch.setattr(sys, "platform", "win32")
-    assert ' "starlette>=1.0" ' in command()  # without quotes, > would write a file
+    monkeypatch.setattr(installation, "_origin", dict)
+    assert ' "starlette>=1.0" ' in how_to_install("web")  # without quotes, > would write a file
 
 
 def test_the_one_file_has_no_pip(command, monkeypatch):
