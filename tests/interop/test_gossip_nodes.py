@@ -3,6 +3,7 @@
 import pytest
 
 from tests.peers.harness import ReferencePeer, meet, unused_port
+from tests.support.features import needs_ipc
 from tests.support.nodes import expect
 from zyre import Enter, Exit, Gossip, Node, NodeConfig, Whisper
 
@@ -42,7 +43,7 @@ def test_through_a_hub_that_is_no_node(hub):
         assert expect(ours, Exit, name="two").reason == "left"
 
 
-@pytest.mark.parametrize("transport", ["tcp", "ipc"])
+@pytest.mark.parametrize("transport", ["tcp", pytest.param("ipc", marks=needs_ipc)])
 def test_a_node_of_either_kind_is_the_hub(transport, tmp_path):
     def endpoint(name):
         return f"ipc://{tmp_path}/{name}" if transport == "ipc" else f"tcp://127.0.0.1:{unused_port()}"

@@ -15,7 +15,7 @@ from zyre.wire.discovery.beacon import Beacon, decode_beacon, encode_beacon
 from zyre.wire.fields import pack_string
 from zyre.wire.zre import GroupChange, Hello, Vote
 
-VECTORS = json.loads((Path(__file__).resolve().parents[1] / "vectors" / "zre.json").read_text())
+VECTORS = json.loads((Path(__file__).resolve().parents[1] / "vectors" / "zre.json").read_text("utf-8"))
 
 IDS = {name: number for number, name in zre.MESSAGE_NAMES.items()}
 

@@ -4,6 +4,7 @@ import pytest
 import zmq
 
 from tests.peers.harness import ReferencePeer
+from tests.support.features import needs_ipc
 from tests.support.gossip import until, until_all_hold
 from tests.support.patience import PATIENCE
 from tests.wire.test_zgossip import CAPTURED
@@ -60,6 +61,7 @@ def test_czmq_sends_what_was_captured(foreign_hub):
 
 
 @pytest.mark.parametrize("kinds", [("czmq", "ours", "czmq"), ("ours", "czmq", "ours"), ("ours", "czmq", "czmq")])
+@needs_ipc
 def test_the_scenario_of_czmqs_own_test_mixed(kinds, tmp_path):
     """Three services of both kinds and four tuples: all services have all tuples, and each was delivered once."""
     base = f"ipc://{tmp_path}/base"

@@ -17,6 +17,7 @@ from zyre.services.feed import Feed
 pytestmark = pytest.mark.lan
 
 
+@pytest.mark.not_on_windows("has no poll, so only the background thread reads")
 def test_a_thread_that_waits_for_a_feed_reads_the_network() -> None:
     with meeting("alice", "bob") as (alice, bob):
         feed: Feed[int] = Feed(bob._host)
@@ -52,6 +53,7 @@ def test_a_feed_and_a_node_can_be_read_at_the_same_time() -> None:
         assert numbers == list(range(200))
 
 
+@pytest.mark.not_on_windows("has no poll, so only the background thread reads")
 def test_a_thread_that_waits_for_a_feed_reads_messages_that_earlier_reads_have_left() -> None:
     with meeting("alice", "bob") as (alice, bob):
         reader = bob._host.event_reader

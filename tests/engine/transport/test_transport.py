@@ -238,6 +238,7 @@ def test_beacons_only_where_there_is_a_port_and_tcp(port):
 
 
 @pytest.mark.veth
+@pytest.mark.only_on_linux("has no `ip` command, with which the test changes interfaces")
 def test_a_failed_beacon_reveals_a_changed_address():
     side = Side(unused_port(), interface="va")
     everywhere = Side(unused_port(), interface="*")
@@ -263,6 +264,7 @@ def test_a_failed_beacon_reveals_a_changed_address():
 
 
 @pytest.mark.veth
+@pytest.mark.only_on_linux("has no `ip` command, with which the test changes interfaces")
 def test_a_chosen_interface_that_comes_later_is_awaited(caplog):
     """A second one, too. Their addresses are bound one by one, so the node listens nowhere else."""
     side = Side(unused_port(), interface="10.78.0.0/16")

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from tests.support.conda import NotInstalled
 from tests.support.network import enter_new_network
+from tests.support.patience import PATIENCE
 
 from . import outcomes
 from .computer import WindowsComputer, windows_path
@@ -89,8 +90,19 @@ def run_pytest(arguments, write):
         process = windows.start(*command, *arguments, env=variables, stderr=subprocess.STDOUT)
         # Children of a crashed pytest keep the pipe open until the computer ends them.
         reader.submit(_copy, os.dup(process.stdout.fileno()), write)
-        status = process.wait()
+        status = _wait(process, file)
         return outcomes.read_outcomes(file, status, f"pytest {' '.join(arguments)}")
+
+
+def _wait(process, file):
+    """Return the exit status. A thread or socket that a failed test has left can keep Python from ending."""
+    while True:
+        had_ended = outcomes.has_ended(file)
+        try:
+            return process.wait(PATIENCE)
+        except subprocess.TimeoutExpired:
+            if had_ended:
+                process.kill()
 
 
 def _copy(descriptor, write):

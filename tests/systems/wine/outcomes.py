@@ -35,6 +35,11 @@ def pytest_sessionfinish():
         _FILE.close()
 
 
+def has_ended(path):
+    """Whether pytest has run all its tests."""
+    return path.exists() and '["end", ""]' in path.read_text()
+
+
 def read_outcomes(path, status, run):
     """Pairs of an outcome and the name of the test, or for a skipped test its reason.
 
