@@ -34,6 +34,7 @@ class Path:
         self.duration -= seconds * len(self.bob.tasks)
         if self.duration <= 0:
             self.bob.finish(self.bob.tasks[0].examination, self.report)
+        return []
 
     def sendto(self, data, target):
         if target[0] in self.ways and (data[3] == 1 or self.now < self.bob.open_until):  # a knock opens the port
