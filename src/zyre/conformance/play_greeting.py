@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zyre.conformance import encoder
-from zyre.conformance.manual_peer import QUIET, Actor, Deviation, Heard, new_uuid
+from zyre.conformance.manual_peer import Actor, Deviation, Heard, new_uuid
 from zyre.conformance.probe import Noted
 from zyre.conformance.target import Stage
 from zyre.endpoint import Endpoint
@@ -140,7 +140,7 @@ def hello_with_a_late_number(stage: Stage) -> None:
     actor = stage.stranger()
     actor.sequence = 6
     actor.say(encoder.HELLO, actor.hello())
-    actor.hear(QUIET)  # some nodes answer the HELLO and then drop the peer
+    actor.hear()  # some nodes answer the HELLO and then drop the peer
     raise Noted("accepts it, and continues from that number" if actor.is_kept() else "drops the peer")
 
 
