@@ -58,7 +58,7 @@ def files(folder):
 
 def until_equal(source, copy, subscriber):
     def are_equal():
-        with suppress(FileNotFoundError):  # a file or folder may vanish while it is read
+        with suppress(FileNotFoundError, PermissionError):  # a file may vanish, or on Windows be replaced just now
             return files(source) == files(copy)
 
     until(are_equal, f"a complete copy ({subscriber.problem})")

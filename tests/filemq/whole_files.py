@@ -1,7 +1,8 @@
 """Writes files of a published folder at once."""
 
 import tempfile
-from pathlib import Path
+
+from zyre.support.disk.busy_files import replace_file
 
 __all__ = ["put"]
 
@@ -10,4 +11,4 @@ def put(path, content):
     """Create or replace a file, so that no listing of its folder finds it empty or half written."""
     with tempfile.NamedTemporaryFile(dir=path.parent, prefix=".", delete=False) as file:  # hidden files are left out
         file.write(content.encode() if isinstance(content, str) else content)
-    Path(file.name).replace(path)
+    replace_file(file.name, path)

@@ -19,6 +19,7 @@ from tests.support.patience import PATIENCE, patience
 from zyre.cli import READY_PAGES
 
 pytestmark = [
+    pytest.mark.not_on_windows("cannot run the one file, which begins with a shell script"),
     pytest.mark.skipif(not PROGRAM, reason="`make program-check` builds the program, and runs this test"),
     pytest.mark.timeout(patience(240)),
 ]
