@@ -240,6 +240,7 @@ def test_a_write_counts_once_at_two_hosts(host, new_host, laptop, connect):
     home["light"] = 2
     until(lambda: attic._node.state("HOME").get("light") == 2)
     host.close()  # without a handover, the device must repeat its record
+    until(lambda: not attic._node.peers.named("bulb"))
     connect(attic, states=LIGHT).confirmed("write", b"1", n=1, group="HOME", key="light")
     assert attic._node.state("HOME")["light"] == 2
 
