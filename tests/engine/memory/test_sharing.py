@@ -133,8 +133,10 @@ def test_a_reader_that_has_stopped_costs_bounded_memory_and_time(size):
 def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
     with meeting("alice", "bob", config=PATIENT) as (alice, bob):
         sharing(alice, bob)
-        for _ in range(50):
-            alice.whisper(bob, bytes(1 << 20))
+        for number in range(50):
+            assert alice.whisper(bob, bytes(1 << 20))
+            if number == 20:  # a receiver that takes 32 MiB in one read sends no report, and lets the sender wait
+                until(lambda: (fates := alice.fates(bob)).delivered == fates.offered)
         until(lambda: not alice._host.sending.has_unsent())
         assert all(expect(bob, zyre.Whisper) for _ in range(50))
 
