@@ -70,7 +70,7 @@ def test_the_command_escapes_uncaught_exceptions_and_the_log_of_other_packages()
         import logging, threading, zyre.cli
         def fail(text):
             raise ValueError(text)
-        def command(prog_name):
+        def command(args, prog_name):
             logging.getLogger("other").warning({NAME!a})
             threading.Thread(target=fail, args=[{TEXT!a}]).start()
             fail({ERROR!a})

@@ -11,8 +11,6 @@ import logging
 import sys
 from functools import cache
 
-from zyre.diagnosis import COMPLAINTS
-
 __all__ = ["is_denied", "warn_if_denied"]
 
 _log = logging.getLogger("zyre")
@@ -31,4 +29,6 @@ def warn_if_denied(error: OSError) -> None:
 
 @cache
 def _warn_once() -> None:
+    from zyre.diagnosis import COMPLAINTS  # a node starts faster without it
+
     _log.warning("%s", COMPLAINTS["local-network-denied"].sentence)
