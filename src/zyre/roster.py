@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Final, NamedTuple
 
 from zyre.config import PRIVATE
@@ -11,11 +12,33 @@ from zyre.errors import InvalidPeer
 from zyre.identity import PeerId
 from zyre.support.plain_text import safe
 
-__all__ = ["Leadership", "Peer", "Roster"]
+__all__ = ["SHARED_MEMORY", "Leadership", "Peer", "Roster"]
 
 
 #: Largest number of peer names in an error message.
 _NAMES: Final = 8
+
+
+class _DirectLink(StrEnum):
+    """A value of ``Peer.link`` that also equals "direct", because programs compare it with either text. It is an enum
+    because msgspec encodes no other subclass of str."""
+
+    SHARED_MEMORY = "shared memory"
+
+    def __eq__(self, other: object) -> bool:
+        return str(other) in (str(self), "direct") if isinstance(other, str) else NotImplemented
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash("direct")  # a value has only one hash, and each table of links has this key
+
+    def __repr__(self) -> str:
+        return repr(str(self))
+
+
+SHARED_MEMORY: Final[str] = _DirectLink.SHARED_MEMORY
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +63,7 @@ class Peer:
     """How messages reach the peer: ``direct``, over one connection without ZeroMQ, if both nodes use this package, or
     ``zeromq``. In a large cluster, most peers have ``on demand``: the first message opens a connection. It is
     ``relayed`` if another node forwards the connections, and ``shared memory`` if a direct connection passes large
-    frames through memory that both processes share.
+    frames through memory that both processes share. That value also equals ``direct``.
     """
     relay: PeerId | None = field(default=None, compare=False)
     """If the link is relayed, the peer that forwards it; of several in a row, the nearest one."""

@@ -203,7 +203,7 @@ class TestAlarms:
 
         in_threads(*repeat(6, setter))
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_no_alarm_is_lost_where_many_users_come_at_once(self, engine):
         def user(_):
             for _ in range(300):

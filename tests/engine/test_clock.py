@@ -81,7 +81,7 @@ with secret, shown, plain, zyre.Gossip("hub", verbose=True) as hub:
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_on_a_computer_that_has_slept_alarms_ring_when_they_should(tmp_path):
     """A regression: after a sleep the clocks differ forever. An alarm that was set by one clock and checked by the
     other was always late, and kept the engine busy."""

@@ -173,7 +173,7 @@ class TestSlowPeer:
     CONFIG = NodeConfig(timing=Timing(send_patience=0.3), limits=Limits(link_messages=100))
     PATIENT = NodeConfig(timing=Timing(send_patience=1000), limits=Limits(link_messages=10))
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_stopped_and_continued(self, port):
         """Sends are blocked until their timeout and then refused. Other peers are not affected, and later messages
         arrive."""
@@ -392,7 +392,7 @@ def _violations(node):
 
 
 class TestStopping:
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_stop_with_a_timeout_of_zero(self):
         """Stop does not wait for the engine then, which must not be reading from sockets while they are closed."""
         for _ in range(30):

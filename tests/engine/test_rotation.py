@@ -138,7 +138,7 @@ def test_nodes_at_chosen_ports_change_their_keys_as_well(port, start):
     expect(late, zyre.Enter, peer=one.uuid)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("direction", ["to it", "from it"])
 def test_a_member_gets_a_new_key_under_load(lab, start, direction):
     folders = [lab.member(name) for name in ("one", "two")]

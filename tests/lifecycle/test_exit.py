@@ -7,6 +7,7 @@ import pytest
 
 from tests.lifecycle.programs import Program
 from tests.support.nodes import DeafPeer, expect
+from tests.support.patience import tolerance
 from tests.support.seeds import seeds
 from zyre import Exit, Whisper
 
@@ -64,7 +65,7 @@ NOBODY_STOPPED = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("code", NOBODY_STOPPED.values(), ids=NOBODY_STOPPED)
 def test_a_program_may_end_without_stopping_its_node(code):
     with Program(code) as program:
@@ -91,7 +92,32 @@ def test_last_messages_arrive():
         assert program.errors == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
+@pytest.mark.parametrize("sign", ["a closed connection", pytest.param("silence", marks=pytest.mark.full)])
+def test_the_goodbye_to_a_peer_that_has_just_ended_does_not_delay_the_exit(sign):
+    """libzmq tried to deliver it for the whole timeout of ``stop``."""
+    with (
+        Program(
+            f"""
+        n = node(config=zyre.NodeConfig(timing=zyre.Timing(verify={tolerance(0.25)}))); n.start()
+        peer = n.wait_for("deaf")
+        record = n._host.machine.directory.by_id[peer.uuid]
+        say("ready")
+        while record.verified_at == float("inf"): time.sleep(0.001)  # the first of two test connections is refused
+        n.join("G")
+        n.stop(timeout=1000)
+        """
+        ) as program,
+        DeafPeer(program.met().address) as deaf,
+    ):
+        assert program.line() == "ready"
+        deaf._inbox.close(0)
+        if sign != "silence":
+            deaf._outbox.close(0)
+        assert (program.end(), program.errors) == (0, "")
+
+
+@pytest.mark.full
 def test_only_the_exception_is_printed():
     with Program("with node() as n:\n    met(n)\n    raise LookupError('mine')") as program:
         program.let_go()
@@ -213,7 +239,7 @@ trio.run(main)
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("code", BLOCKED.values(), ids=BLOCKED)
 def test_control_c_while_a_send_waits_for_room(code):
     begin = """
@@ -270,7 +296,7 @@ def test_control_c_in_the_middle_of_opening_a_socket():
         assert "\nKeyboardInterrupt\n" in program.errors
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_missing_threads_at_exit_cause_no_warning():
     """Since Python 3.12, a program that is ending cannot start threads."""
     with Program(
@@ -288,7 +314,7 @@ def test_missing_threads_at_exit_cause_no_warning():
         assert program.errors == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_program_may_stop_an_asynchronous_node_at_exit():
     with Program(
         """

@@ -137,6 +137,7 @@ def test_the_child_can_start_its_own_node():
         assert program.line() == "0"
 
 
+@pytest.mark.full
 def test_a_node_created_before_the_fork_can_start_after_it():
     """Servers fork their workers like this. The child must not use the engine of its parent."""
     with Program(

@@ -27,6 +27,7 @@ from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
 from zyre.core.subscriptions import Subscriber
+from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
@@ -86,10 +87,17 @@ _READER_LEAVES = 0.005
 #: Seconds between two checks whether a node that the program has dropped has sent its messages.
 _LOOK = 0.01
 
+#: Longest wait of ``stop`` for the two test connections to a peer that may have ended, in units of ``Timing.verify``.
+_CRASH_CHECK = 5
+
 #: Seconds between two checks whether something listens at an inproc endpoint.
 _LISTENER_PAUSE = 0.05
 
 _log = logging.getLogger("zyre")
+
+
+def _has_doubts(machine: NodeMachine) -> bool:
+    return any(record.doubted or record.verified_at != NEVER for record in machine.directory)
 
 
 class NodeHost(Host):
@@ -121,6 +129,7 @@ class NodeHost(Host):
         self.endpoint, self.protection = "", protection
         self.machine = NodeMachine(profile)
         self._limits = config.limits
+        self._crash_check = _CRASH_CHECK * config.timing.verify
         self._lock = threading.Lock()
         self._engine = shared_engine()
         self._backpressure = Backpressure(
@@ -217,7 +226,8 @@ class NodeHost(Host):
             if record is None or record.direct is None:
                 return None
             parties = Parties(profile.identity.octets, record.peer.octets, record.direct.attempt)
-            return OtherEnd(record.name, directory.frame_of(record), parties, "memory" in record.extensions)
+            shares_memory = "memory" in record.extensions
+            return OtherEnd(record.name, directory.frame_of(record), parties, shares_memory, record.direct.announced)
 
         direct = DirectLinks(
             *(profile.config, profile.cluster.port, transport.dealers, self._lock),
@@ -335,8 +345,19 @@ class NodeHost(Host):
             if self.life is Life.RUNNING:
                 self._store_link.finish(timeout)
                 self.sending.drain(drain, deadline)
+                self._await_crash_checks(min(drain, deadline - time.monotonic()) / 2)
         finally:  # stop the node even if Ctrl-C has interrupted the wait
             self._stop(deadline, drain)
+
+    def _await_crash_checks(self, seconds: float) -> None:
+        """Wait up to ``seconds`` until peers that have just ended are removed. Otherwise libzmq would try to deliver
+        their goodbye for the whole timeout of ``stop``, and the process could not exit."""
+        if seconds <= 0 or self.transport.connections is None:
+            return
+        deadline = time.monotonic() + min(seconds, self._crash_check)
+        self._engine.call(lambda: self.life is Life.RUNNING and self._on_connections(), seconds)
+        while self.life is Life.RUNNING and time.monotonic() < deadline and self.ask(_has_doubts):
+            time.sleep(_LOOK)
 
     def _stop(self, deadline: float, drain: float) -> None:
         self._stopper = threading.get_ident()

@@ -26,12 +26,12 @@ _BATCH_BYTES: Final = 65536
 _NEVER_BATCHED: Final = -1
 
 
-def batches(messages: Iterable[Any]) -> Iterator[list[Content]]:
+def batches(messages: Iterable[Any], largest: int = _BATCH_BYTES) -> Iterator[list[Content]]:
     """Divide messages into batches that can be sent as one network message. The order is kept.
 
     The messages of a batch have equal numbers of frames, and its size is limited. At most one batch is read in advance.
     A message is a frame, or a tuple or list of frames. Raises InvalidFrame. For compatibility, a single
-    text is sent as one message for each character, with a warning.
+    text is sent as one message for each character, with a warning. A message above ``largest`` bytes stays alone.
     """
     if isinstance(messages, str):
         warnings.warn(
@@ -39,6 +39,7 @@ def batches(messages: Iterable[Any]) -> Iterator[list[Content]]:
         )
     batch: list[Content] = []
     batch_size = frames = 0
+    most_bytes = min(largest, _BATCH_BYTES)
     for message in messages:
         if type(message) is bytes:  # fast path for the most common message
             content: Content = (message,)
@@ -46,7 +47,7 @@ def batches(messages: Iterable[Any]) -> Iterator[list[Content]]:
         else:
             content = encode_frames(tuple(message) if isinstance(message, (tuple, list)) else (message,))
             size = sum(map(len, content))
-        if batch and (len(content) != frames or batch_size + size > _BATCH_BYTES or len(batch) == _BATCH_MESSAGES):
+        if batch and (len(content) != frames or batch_size + size > most_bytes or len(batch) == _BATCH_MESSAGES):
             yield batch
             batch, batch_size = [], 0
         batch.append(content)
@@ -101,7 +102,7 @@ class Bulk(Sends):
             each = chain.from_iterable(batches(messages))
             return sum(bool(self._assured(self._sending.post, target, "", content, chosen, None)) for content in each)
         sent = 0
-        for contents in batches(messages):
+        for contents in batches(messages, self._modes.limits.chunk_window):
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
             if settled < len(contents):
@@ -119,7 +120,7 @@ class Bulk(Sends):
             each = chain.from_iterable(batches(messages))
             return sum(self._assured_to_all(self._sending.post, group, content, chosen, None) for content in each)
         sent = 0
-        for contents in batches(messages):
+        for contents in batches(messages, self._modes.limits.chunk_window):
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:
@@ -161,7 +162,7 @@ class AsyncBulk(Sends, ABC):
             each = chain.from_iterable(batches(messages))
             return sum([bool(await self.whisper(target, *content, mode=chosen)) for content in each])
         sent = 0
-        for contents in batches(messages):
+        for contents in batches(messages, self._modes.limits.chunk_window):
             await checkpoint()
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
@@ -181,7 +182,7 @@ class AsyncBulk(Sends, ABC):
             each = chain.from_iterable(batches(messages))
             return sum([await self.shout(group, *content, mode=chosen) for content in each])
         sent = 0
-        for contents in batches(messages):
+        for contents in batches(messages, self._modes.limits.chunk_window):
             await checkpoint()
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent

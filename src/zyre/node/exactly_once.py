@@ -22,7 +22,12 @@ __all__ = ["once"]
 _TABLES = (
     "zyre_streams (peer TEXT NOT NULL, stream INTEGER NOT NULL, number INTEGER NOT NULL, PRIMARY KEY (peer, stream))",
     "zyre_done (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
+    "zyre_earlier (peer TEXT PRIMARY KEY, stream INTEGER NOT NULL, number INTEGER NOT NULL)",
 )
+#: A row that only ``zyre_done`` has comes from a version up to 0dfd30be, and stands for all lower streams, too.
+_KEEP_EARLIER = """REPLACE INTO zyre_earlier
+    SELECT * FROM zyre_done WHERE peer = :peer EXCEPT SELECT * FROM zyre_streams WHERE peer = :peer"""
+_NOTE_HIGHEST = "REPLACE INTO zyre_done SELECT * FROM zyre_streams WHERE peer = ? ORDER BY stream DESC LIMIT 1"
 
 
 @contextmanager
@@ -36,8 +41,9 @@ def once(connection: sqlite3.Connection, event: DurableWhisper | DurableShout) -
     ``fresh`` is False if the message was already processed. Everything that the block writes to ``connection`` is
     committed together with the message number. An exception in the block rolls back both.
 
-    The numbers are in the table ``zyre_streams``, which is created if missing. Use one database for one node only.
-    Uncommitted changes from before the block become part of the transaction. Raises sqlite3.Error, UsageError.
+    The numbers are in the table ``zyre_streams``, and the highest of each peer in ``zyre_done``. Missing tables are
+    created. Use one database for one node only. Uncommitted changes from before the block become part of the
+    transaction. Raises sqlite3.Error, UsageError.
     """
     if not isinstance(event, (DurableWhisper, DurableShout)):
         raise UsageError(f"zyre.once needs a message that was sent with mode='durable', not a {type(event).__name__}")
@@ -47,10 +53,12 @@ def once(connection: sqlite3.Connection, event: DurableWhisper | DurableShout) -
     try:
         for table in _TABLES:
             connection.execute(f"CREATE TABLE IF NOT EXISTS {table}")
+        connection.execute(_KEEP_EARLIER, {"peer": peer})
         fresh = _is_fresh(connection, peer, *place)
         yield fresh
         if fresh:
             connection.execute("REPLACE INTO zyre_streams VALUES (?, ?, ?)", (peer, *place))
+            connection.execute(_NOTE_HIGHEST, (peer,))
         _end(connection, "COMMIT")
     except BaseException:
         _end(connection, "ROLLBACK")
@@ -59,10 +67,10 @@ def once(connection: sqlite3.Connection, event: DurableWhisper | DurableShout) -
 
 def _is_fresh(connection: sqlite3.Connection, peer: str, stream: int, number: int) -> bool:
     """Numbers are compared within their stream: after a backup was restored on a computer with a wrong clock, a new
-    stream can be lower than an earlier one. ``zyre_done`` has the last message that an earlier version processed."""
+    stream can be lower than an earlier one. ``zyre_earlier`` has the last message of an earlier version."""
     queries = (
         "SELECT 1 FROM zyre_streams WHERE peer = ? AND stream = ? AND number >= ?",
-        "SELECT 1 FROM zyre_done WHERE peer = ? AND (stream, number) >= (?, ?)",
+        "SELECT 1 FROM zyre_earlier WHERE peer = ? AND (stream, number) >= (?, ?)",
     )
     return not any(connection.execute(query, (peer, stream, number)).fetchall() for query in queries)
 

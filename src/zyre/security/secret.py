@@ -77,6 +77,8 @@ def cluster_keys(secret: object) -> ClusterKeys:
     text = unicodedata.normalize("NFC", secret).strip()
     if not text:
         raise InvalidConfig("the cluster secret is empty; generate one with 'zyre keys secret'")
+    if not hasattr(hashlib, "scrypt"):
+        raise InvalidConfig("a cluster secret needs hashlib.scrypt, which this Python was built without")
     try:
         return _stretched(text)
     except UnicodeEncodeError:  # the message of this exception would show the secret

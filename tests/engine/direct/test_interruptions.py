@@ -71,6 +71,7 @@ def number_of(event):
     return int(number)
 
 
+@pytest.mark.full
 def test_a_peer_in_a_long_call_of_c_misses_nothing():
     """Regression test: the HELLO that a silent peer gets was dropped, and the peer reported a gap."""
     program = """
@@ -91,6 +92,7 @@ for event in node:
         assert connection.is_open
 
 
+@pytest.mark.full
 def test_ctrl_c_during_a_long_message_on_a_slow_network_breaks_nothing(monkeypatch):
     """Regression test: the interrupt left the connection marked as being written, so nothing more was sent."""
     program = """

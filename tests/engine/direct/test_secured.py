@@ -24,7 +24,6 @@ from zyre.engine.security.authority import save_revoked
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.sim.replay import Replay
 from zyre.wire import zre
-from zyre.wire.direct_offers import decode_secured_offer
 
 pytestmark = [pytest.mark.lan, pytest.mark.veth]
 only_linux = pytest.mark.only_on_linux("has no abstract Unix domain sockets")
@@ -313,16 +312,16 @@ def test_a_greeting_may_be_faster_than_the_acceptance(cluster, monkeypatch):
 
 
 def test_silent_strangers_do_not_keep_the_peer_out(cluster, far, monkeypatch):
-    take, strangers = handshakes.SecuredAccepting.take, []
+    ways_to, strangers = opening.ways_to, []
 
-    def crowd_first(self, offer):
-        address = alice.endpoint.split(":")[1].strip("/"), decode_secured_offer(offer).port
-        strangers.extend(socket.create_connection(address, PATIENCE) for _ in range(20))
-        return take(self, offer)
+    def crowd_first(host, port, name):
+        # The peer may dial IPv4 or IPv6. At the other listener, strangers would not be in its way.
+        strangers.extend(socket.create_connection((host, port), PATIENCE) for _ in range(20))
+        return ways_to(host, port, name)
 
     monkeypatch.setattr(opening, "_MOST_STRANGERS", 4)
     monkeypatch.setattr(opening, "_DEADLINE", 10 * PATIENCE)
-    monkeypatch.setattr(handshakes.SecuredAccepting, "take", crowd_first)
+    monkeypatch.setattr(opening, "ways_to", crowd_first)
     alice, bob = cluster("secret")
     try:
         connected(alice, bob)

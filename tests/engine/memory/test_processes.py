@@ -17,8 +17,8 @@ IS_ROOT = os.geteuid() == 0 and int(Path("/proc/self/uid_map").read_text().split
         "forked_view",
         "few_descriptors",
         pytest.param("other_user", marks=pytest.mark.skipif(not IS_ROOT, reason="only root can become another user")),
-        pytest.param("kills 15", marks=pytest.mark.slow),
-        pytest.param("kills 500", marks=[pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)]),
+        pytest.param("kills 15", marks=pytest.mark.full),
+        pytest.param("kills 500", marks=[pytest.mark.full, pytest.mark.timeout(3600)]),
     ],
 )
 def test_scene(scene):

@@ -13,8 +13,8 @@ import pytest
 import zyre
 from tests.engine.direct.helpers import SECRET, connected, connection_of
 from tests.engine.memory.helpers import SHARED, frame, mappings, place_of, shared_bytes, sharing, whispered
-from tests.support.nodes import expect, in_threads, maker, meeting, until
-from tests.support.patience import PATIENCE
+from tests.support.nodes import drain, expect, in_threads, maker, meeting, until
+from tests.support.patience import PATIENCE, patience
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.engine.memory import borrower, pool, shared_memory
 from zyre.engine.sending import batching
@@ -54,7 +54,7 @@ def test_small_messages_begin_no_sharing(alice, bob):
     alice.whisper_many(bob, [bytes(4000)] * 200 + [b"end"])
     expect(bob, zyre.Whisper, content=(b"end",))
     whispered(bob, alice, b"back")
-    assert alice.peers[bob.uuid].link == "direct"
+    assert str(alice.peers[bob.uuid].link) == "direct"
 
 
 def test_a_message_with_many_medium_frames_takes_the_socket(alice, bob):
@@ -138,6 +138,26 @@ def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
             if number == 20:  # a receiver that takes 32 MiB in one read sends no report, and lets the sender wait
                 until(lambda: (fates := alice.fates(bob)).delivered == fates.offered)
         until(lambda: not alice._host.sending.has_unsent())
+        assert all(expect(bob, zyre.Whisper) for _ in range(50))
+
+
+@pytest.mark.full
+@pytest.mark.xfail(
+    reason="a receiver with 32 MiB of unread messages withholds its report, so the sender waits despite free room",
+    raises=AssertionError,
+    strict=True,
+)
+def test_a_burst_that_fits_into_the_event_queue_reaches_a_busy_program():
+    config = zyre.NodeConfig(limits=zyre.Limits(mailbox_patience=10 * PATIENCE), timing=zyre.Timing(tally=1000))
+    with meeting("alice", "bob", config=config) as (alice, bob):
+        sharing(alice, bob)
+        drain(bob)
+        for number in range(50):
+            assert alice.whisper(bob, bytes(1 << 20))
+            if number < 32:  # decide the race: the queue is half full before the second request for a report arrives
+                until(lambda number=number: len(bob._host.event_queue) > number)
+                bob._host._engine.call(lambda: None, PATIENCE)
+        until(lambda: not alice._host.sending.has_unsent(), "the burst has left", patience(2))
         assert all(expect(bob, zyre.Whisper) for _ in range(50))
 
 
@@ -246,7 +266,7 @@ def test_a_node_without_the_extension_uses_the_socket():
         alice.wait_for(bob, PATIENCE)
         connected(alice, bob)
         assert not any(place_of(whispered(alice, bob, frame(number)).view[0]) for number in range(20))
-        assert alice.peers[bob.uuid].link == "direct"
+        assert str(alice.peers[bob.uuid].link) == "direct"
 
 
 def test_an_offer_to_a_node_that_sees_another_user_keeps_the_connection(alice, bob, monkeypatch):
@@ -267,7 +287,7 @@ def test_after_a_refusal_of_the_system_frames_take_the_socket_for_a_while(alice,
         for number in range(10):
             alice.whisper(bob, frame(number))
         assert [expect(bob, zyre.Whisper).content[0] for _ in range(10)] == list(map(frame, range(10)))
-        until(lambda: whispered(alice, bob, frame(0)) and alice.peers[bob.uuid].link == "direct")
+        until(lambda: whispered(alice, bob, frame(0)) and str(alice.peers[bob.uuid].link) == "direct")
     for node in (alice, bob):
         node._host._direct.memory._paused_until = 0.0
         node._host._direct._look_at_memory()

@@ -70,7 +70,7 @@ def test_quiet_peers_are_heard_while_others_are_blocked():
             assert index_of(expect(sleeper, Whisper)) == number
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_heartbeats_behind_a_peers_own_data_are_delayed():
     """A plain peer sends everything in one connection, as 36/ZRE specifies."""
     with asleep("libzyre", ROOM) as (sleeper, noisy, _):
@@ -113,7 +113,7 @@ def test_heartbeats_of_peers_with_this_library_are_not_delayed():
         in_threads(flood, look)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("when_full", ["drop_newest", "drop_oldest"])
 def test_membership_is_not_delayed_where_messages_are_dropped(when_full):
     limits = Limits(mailbox_messages=1000)
@@ -143,7 +143,7 @@ def test_without_a_reserve_membership_waits_until_the_timeout():
             assert len(kept) + sleeper.statistics().dropped["mailbox_full"] == 5000
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_plain_peers_are_blocked_by_their_connection():
     """Sips read much less than the peer could send, so it is blocked until the program reads on."""
     config = NodeConfig(limits=replace(ROOM, mailbox_messages=2000), timing=Timing(send_patience=100))

@@ -113,7 +113,7 @@ def test_the_program_learns_the_same(seed):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_queue_of_a_program_that_reads_nothing_stops_growing():
     box = EventQueue(Limits(), lambda: None)
     durable = DurableWhisper(BEN, "peer", (b"kept",), 1, 1)

@@ -190,6 +190,7 @@ class LargeGroup:
 
     def __init__(self, size):
         self.machine = SimpleNamespace(bundles=SimpleNamespace(members=lambda group: (tuple(range(size)), ())))
+        self.machine.outgoing = SimpleNamespace(large=Limits().chunk_window)
         self.sent = 0
 
     def shout_many(self, group, contents, join):

@@ -22,6 +22,8 @@ from zyre.jobs.wire import pack_content
 
 both = pytest.mark.parametrize("stored", [MESSAGES, JOBS], ids=str)
 FULL = [pytest.mark.slow, pytest.mark.full, pytest.mark.timeout(3600)]
+#: In eight parts, because a single test would keep one core busy for minutes, and leave the others idle.
+EVERY_BYTE = [pytest.param(slice(first, None, 8), marks=FULL, id=f"every_byte_{first}") for first in range(8)]
 TESTS = Path(__file__).parents[2]
 
 
@@ -48,15 +50,15 @@ def test_the_checksum_of_a_row_never_changes():
 
 
 @both
-@pytest.mark.parametrize("step", [pytest.param(97, marks=pytest.mark.full), pytest.param(1, marks=FULL)])
-def test_one_byte_of_the_structure_costs_at_most_one_record(stored, step, tmp_path, caplog):
+@pytest.mark.parametrize("part", [pytest.param(slice(0, None, 97), marks=pytest.mark.full, id="sample"), *EVERY_BYTE])
+def test_one_byte_of_the_structure_costs_at_most_one_record(stored, part, tmp_path, caplog):
     """The header, the schema, the tally, the version, and the beginning of every page."""
     stored.write(tmp_path)
     files, path, expected = snapshot(tmp_path), tmp_path / stored.files[0], stored.read(tmp_path)
     data = files[path]
     places = {*range(120), *(at for at in range(3 * 4096) if data[at])}
     places |= {page + at for page in range(0, len(data), 4096) for at in range(14)}
-    for at in sorted(places)[::step]:
+    for at in sorted(places)[part]:
         for bits in (0xFF, 1 << at % 7):
             reset(tmp_path, files)
             flip(path, at, bits)

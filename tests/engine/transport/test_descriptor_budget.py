@@ -25,7 +25,7 @@ def leave(count):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_peers_are_refused_until_descriptors_are_free():
     code = """
         leave(70)

@@ -10,7 +10,7 @@ import asyncio
 import itertools
 import socket
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from queue import SimpleQueue
 from typing import Final
@@ -38,8 +38,15 @@ class Door:
         listeners = listen_tcp(hosts, ports)
         self.port: int = listeners[0].getsockname()[1]
         self._hosts, self._on_direct = hosts, on_direct
-        self._loop = loop = SocketLoop()
-        self._board = Switchboard(loop, lambda: (_ANY_HOST.get(self._hosts[0], self._hosts[0]), inbox), self._deliver)
+        with ExitStack() as after_failure:
+            for listener in listeners:
+                after_failure.enter_context(listener)
+            self._loop = loop = SocketLoop()
+            after_failure.callback(loop.stop)
+            self._board = Switchboard(
+                loop, lambda: (_ANY_HOST.get(self._hosts[0], self._hosts[0]), inbox), self._deliver
+            )
+            after_failure.pop_all()
         self._listening: Tasks = {}
         self._entrances: dict[int, Tasks] = {}
         self._lent: dict[tuple[str, int], SimpleQueue[socket.socket | None]] = {}

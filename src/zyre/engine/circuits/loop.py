@@ -6,7 +6,6 @@ It is not the engine's thread, so that forwarding neither waits for a node's loc
 from __future__ import annotations
 
 import asyncio
-import logging
 import socket
 import threading
 import weakref
@@ -15,9 +14,9 @@ from contextlib import contextmanager, suppress
 from typing import Final, TypeAlias
 
 from zyre.engine.direct.streams import keep_alive
+from zyre.engine.fallback import log_failure, optional
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.transport.descriptor_budget import budget
-from zyre.errors import DecodeError
 from zyre.support.system.socket_options import tune
 
 __all__ = ["OPENING", "SocketLoop", "Tasks"]
@@ -29,8 +28,6 @@ _AFTER_ERROR: Final = 0.1
 
 #: Tasks that end together, the oldest first.
 Tasks: TypeAlias = "dict[asyncio.Task[None], None]"
-
-_log = logging.getLogger("zyre")
 
 
 class SocketLoop:
@@ -71,10 +68,8 @@ class SocketLoop:
         """Run a job, and close the socket that it ``owns`` afterwards. A failed connection only ends the job."""
 
         async def run() -> None:
-            try:
+            with optional("a relayed connection"):
                 await job()
-            except (OSError, DecodeError) as error:
-                _log.debug("a connection of a circuit has failed: %r", error)
 
         task, tasks = self._loop.create_task(run()), self._tasks if group is None else group
         tasks[task] = None
@@ -89,7 +84,8 @@ class SocketLoop:
             await self.readable(listener)
             try:
                 take(self._prepare(listener.accept()[0]))
-            except OSError:
+            except Exception as error:
+                log_failure("a relayed connection", error)
                 await asyncio.sleep(_AFTER_ERROR)
 
     async def readable(self, one: socket.socket) -> None:

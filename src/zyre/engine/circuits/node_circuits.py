@@ -5,7 +5,6 @@ from __future__ import annotations
 import secrets
 import socket
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ from zyre.config import peer_ports
 from zyre.core.circuits import effects
 from zyre.core.effects import Report
 from zyre.endpoint import Endpoint
+from zyre.engine.fallback import optional
 from zyre.engine.transport.transport import ZmqTransport
 
 if TYPE_CHECKING:
@@ -51,7 +51,8 @@ class NodeCircuits:
                 if message := dealers.read_reply(link):
                     self._report(effects.Replied(link, Endpoint.parse(dealers.endpoints[link]).host, message.hex()))
             case _ if self.door is not None:
-                self._perform_at(self.door, effect)
+                with optional("a relayed connection"):
+                    self._perform_at(self.door, effect)
 
     def _perform_at(self, door: Door, effect: effects.CircuitEffect) -> None:
         match effect:
@@ -66,17 +67,18 @@ class NodeCircuits:
                 door.close()
 
     def _open(self) -> None:
-        from zyre.engine.circuits.door import Door  # it loads asyncio, which most nodes do not need
+        with optional("relays"):
+            from zyre.engine.circuits.door import Door  # it loads asyncio, which most nodes do not need
 
-        with suppress(OSError, RuntimeError):  # no descriptor or no thread is left
             self.door = Door(self._transport.listening_hosts(), self._ports, self._transport.port, self.on_direct)
         self._report(effects.DoorOpened(0 if self.door is None else self.door.port, secrets.token_hex()))
 
     def _entrance_of(self, link: int, circuit: Endpoint) -> Endpoint | None:
-        try:
-            return None if self.door is None else self.door.open_entrance(link, circuit.host)
-        except OSError:
-            return None
+        entrance = None
+        if self.door is not None:
+            with optional("a relayed connection"):
+                entrance = self.door.open_entrance(link, circuit.host)
+        return entrance
 
     @property
     def _linger(self) -> float:

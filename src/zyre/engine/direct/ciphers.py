@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any, Final
 
+from zyre.engine.fallback import optional
+
 __all__ = ["AES_GCM", "CHACHA20_POLY1305", "NO_CIPHER", "agree", "ciphers", "fastest_cipher"]
 
 NO_CIPHER: Final = 0
@@ -41,7 +43,10 @@ def ciphers() -> Mapping[int, Callable[[bytes], Any]]:
 @cache
 def fastest_cipher() -> int:
     """The number of the cipher that is faster on this computer: AES if the processor has instructions for it."""
-    return min(ciphers(), key=_seconds_of, default=NO_CIPHER)
+    fastest = NO_CIPHER
+    with optional("fast encryption"):
+        fastest = min(ciphers(), key=_seconds_of, default=NO_CIPHER)
+    return fastest
 
 
 def _seconds_of(cipher: int) -> float:

@@ -9,7 +9,7 @@ from zyre.engine.direct.message_reader import PLAIN, TURN, MessageReader
 from zyre.engine.direct.records import LONGEST, ForgedRecord, RecordReader
 from zyre.engine.direct.states import ALTERED, INTACT, LOST
 from zyre.engine.direct.streams import NOW, Stream
-from zyre.errors import DecodeError
+from zyre.engine.fallback import log_failure
 from zyre.wire.direct_stream import ACKNOWLEDGEMENT, HEADER
 
 __all__ = ["EncryptedReader"]
@@ -60,7 +60,8 @@ class EncryptedReader(MessageReader):
                     break
         except (BlockingIOError, InterruptedError):
             pass
-        except (OSError, DecodeError, MemoryError) as error:
+        except Exception as error:
+            log_failure("a direct connection", error)
             self._end(ALTERED if isinstance(error, ForgedRecord) else LOST)
         return messages
 

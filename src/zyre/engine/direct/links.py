@@ -11,6 +11,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -36,14 +37,16 @@ from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.encrypted_connection import EncryptedConnection
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
-from zyre.engine.direct.opening import Meeting
+from zyre.engine.direct.opening import FEATURE, Meeting
+from zyre.engine.direct.readiness import Readiness
 from zyre.engine.direct.states import ACKNOWLEDGE, ALTERED, INTACT, REFUSED, WATCHED
-from zyre.engine.direct.streams import IS_LINUX, is_own_user
+from zyre.engine.direct.streams import IS_LINUX, is_own_user, is_unix
 from zyre.engine.direct.watchers import Found, Watcher, new_watcher
+from zyre.engine.fallback import optional
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
-from zyre.errors import DecodeError
 from zyre.support.signals import interruptible
+from zyre.support.system.processors import usable_processors
 from zyre.wire.door import DIRECT
 
 if TYPE_CHECKING:
@@ -66,7 +69,7 @@ _MUTED_WAIT: Final = 0.005
 #: wake a waiting thread. With a single processor, there is no such wait, because the peer could not run at the same
 #: time. The gain was measured only on Linux. An encrypted connection gets twice the time, because its peer needs
 #: longer.
-_REACTION: Final = 0.0001 if IS_LINUX and len(os.sched_getaffinity(0)) > 1 else 0.0
+_REACTION: Final = 0.0001 if IS_LINUX and hasattr(os, "sched_yield") and usable_processors() > 1 else 0.0
 #: Largest number of checks for a reaction to skip. When a check finds no reaction, the next one is skipped. After each
 #: further failure, about twice as many are skipped. So a peer that answers slowly costs little processor time.
 _MOST_SKIPS: Final = 1023
@@ -89,6 +92,8 @@ class OtherEnd(NamedTuple):
     parties: Parties
     shares_memory: bool = False
     """Whether both nodes have the extension ``memory``."""
+    has_switched: bool = False
+    """Whether the peer has announced that it sends on the new connection."""
 
 
 class DirectLinks:
@@ -143,12 +148,13 @@ class DirectLinks:
         self._on_room = on_room
         self._is_paused = is_paused
         self._meeting = Meeting(lock, hosts, 0 if config.peer_port else port, self._on_failed)
+        self._readiness = Readiness(self._has_switched, self._on_peer_ready)
         self._check_alarm = EngineAlarm(self._check_records)
         self.memory: SharedMemory | None = None
         """None until the first connection that may share memory."""
         self.limits = config.limits
         self._memory_alarm = EngineAlarm(self._look_at_memory)
-        self.alarms = self._meeting.alarm, self._check_alarm, self._memory_alarm
+        self.alarms = self._meeting.alarm, self._readiness.alarm, self._check_alarm, self._memory_alarm
         self._engine: Engine
         self._watcher: Watcher | None = None
         self._inbox = -1
@@ -169,7 +175,7 @@ class DirectLinks:
     def prepare(self, engine: Engine) -> None:
         """Open the descriptors that watch connections, before the node starts. Raises OSError if the process has none
         left."""
-        self._engine = self._meeting.engine = engine
+        self._engine = self._meeting.engine = self._readiness.engine = engine
         self._watcher = new_watcher(engine, self._on_writable)
 
     def open(self, inbox: int, on_readable: Callable[[], bool]) -> int:
@@ -185,6 +191,7 @@ class DirectLinks:
         if self._watcher is not None:
             self._watcher.unwatch()
         self._meeting.close()
+        self._readiness.close()
 
     def close_all(self) -> None:
         """Close all connections. Call this only when no thread reads them any more."""
@@ -202,6 +209,7 @@ class DirectLinks:
         self._partner = None
         self._dealers.direct.clear()
         self._meeting.abandon()
+        self._readiness.abandon()
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             watcher.close()
@@ -230,11 +238,10 @@ class DirectLinks:
         by_unix = IS_LINUX and self._is_near(host)
         if not host or peer is None or (self._needs_unix and not by_unix) or not self._take_descriptor():
             return b""
-        handshake = SecuredOffering(peer.parties) if self._is_secured else Offering()
-        ready = partial(self._on_ready, link, peer.identity)
-        made = self._meeting.offer(link, handshake, ready, by_unix=by_unix)
-        if not made:
-            self._give_descriptor()
+        made = b""
+        with optional(FEATURE, self._give_descriptor):
+            handshake = SecuredOffering(peer.parties) if self._is_secured else Offering()
+            made = self._meeting.offer(link, handshake, partial(self._on_ready, link, peer.identity), by_unix=by_unix)
         return made
 
     def dial(self, link: int, offer: bytes) -> None:
@@ -308,7 +315,8 @@ class DirectLinks:
         # had closed the connection.
         connection.watch()
         self._by_descriptor[connection.fileno()] = connection
-        self._watcher.set_reading(connection, wanted=not self.is_muted)
+        with optional(FEATURE, lambda: self._engine.call_soon(partial(self._tell_locked, DirectLost(link)))):
+            self._watcher.set_reading(connection, wanted=not self.is_muted)
 
     def close(self, link: int) -> DirectClosed:
         self._withdraw(link)
@@ -361,12 +369,12 @@ class DirectLinks:
         self._tell_locked(DirectFailed(link))
 
     def _dial(self, link: int, peer: OtherEnd, endpoint: Endpoint, offer: bytes) -> None:
+        with optional(FEATURE, partial(self._on_failed, link)):
+            self._take_offer(link, peer, endpoint, offer)
+
+    def _take_offer(self, link: int, peer: OtherEnd, endpoint: Endpoint, offer: bytes) -> None:
         handshake = SecuredAccepting(peer.parties) if self._is_secured else Accepting()
-        try:
-            port, name = handshake.take(offer)
-        except DecodeError:
-            self._on_failed(link)
-            return
+        port, name = handshake.take(offer)
         if handshake.acceptance:
             self._tell_locked(DirectAccepted(link, peer.parties.attempt, handshake.acceptance))
         ready = partial(self._on_ready, link, peer.identity)
@@ -382,14 +390,10 @@ class DirectLinks:
 
     def _on_ready(self, link: int, identity: bytes, connected: socket.socket, keys: Keys | None) -> None:
         """Use a new connection. Its messages keep the ``identity`` that the peer had when the handshake began, because
-        the connection proves no later key of the peer."""
-        try:
-            made = new_connection(
-                link, identity, connected, keys, limits=self._share, longest=self._longest, on_unsent=self._on_unsent
-            )
-        except OSError:
-            self._on_failed(link)
-            return
+        the connection proves no later key of the peer. After an exception, ``Meeting`` gives the connection up."""
+        made = new_connection(
+            link, identity, connected, keys, limits=self._share, longest=self._longest, on_unsent=self._on_unsent
+        )
         if keys is not None and self._check_alarm.deadline == NEVER:
             self._check_alarm.set(clock.now() + _CHECK)
         with self._lock:
@@ -399,10 +403,26 @@ class DirectLinks:
             if (peer := self._other_end(link)) is None or self._watcher is None or is_taken:
                 self._give_descriptor()
                 return
+            may_share = peer.shares_memory and keys is None and is_unix(connected)
+            if may_share:
+                self._readiness.await_peer(made)
+                with optional("shared memory"):
+                    if is_own_user(connected):
+                        self._allow_memory(made, identity)
             self.connections[link] = made
-            if peer.shares_memory and keys is None and is_own_user(connected):
-                self._allow_memory(made, identity)
-            self._report(DirectReady(link))
+            if not may_share:
+                self._report(DirectReady(link))
+
+    def _has_switched(self, link: int) -> bool:
+        with self._lock:
+            return (peer := self._other_end(link)) is not None and peer.has_switched
+
+    def _on_peer_ready(self, connection: Connection) -> None:
+        with self._lock:
+            if connection.is_open:
+                with suppress(OSError):  # left unread, the first acknowledgement would look like a message
+                    connection.reader.take_confirmation()
+                self._report(DirectReady(connection.link))
 
     def _allow_memory(self, connection: Connection, identity: bytes) -> None:
         from zyre.engine.memory.shared_memory import SharedMemory  # only here, because it needs Linux

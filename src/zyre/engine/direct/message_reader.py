@@ -9,6 +9,7 @@ from typing import Final
 from zyre.engine.direct.large_message import LargeMessage
 from zyre.engine.direct.states import ACKNOWLEDGE, INTACT, LOST, NOTHING, SETTLE, Duty, Reading
 from zyre.engine.direct.streams import NOW, WHOLE, Stream
+from zyre.engine.fallback import log_failure
 from zyre.errors import DecodeError
 from zyre.wire.direct_stream import ACKNOWLEDGEMENT, ASK, HEADER, MEMORY, OFFER, TWO_SIZES, split_frames
 
@@ -150,7 +151,8 @@ class MessageReader:
             self._end(LOST)
         except (BlockingIOError, InterruptedError):
             pass
-        except (OSError, DecodeError, MemoryError):
+        except Exception as error:  # the peer sends the unread messages again, over ZeroMQ
+            log_failure("a direct connection", error)
             self._end(LOST)
         return messages
 

@@ -18,10 +18,13 @@ from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering
 from zyre.engine.direct.streams import is_own_user, is_unix, listen_tcp, listen_unix, wait_for, ways_to
+from zyre.engine.fallback import optional
 from zyre.engine.transport.descriptor_budget import EXHAUSTED
-from zyre.errors import DecodeError
 
-__all__ = ["Meeting", "Ready"]
+__all__ = ["FEATURE", "Meeting", "Ready"]
+
+#: The name in the log of a failure.
+FEATURE: Final = "a direct connection"
 
 #: Gets a connection on which both nodes have proven their identity, and its keys if it must be encrypted.
 Ready = Callable[[socket.socket, Keys | None], object]
@@ -42,7 +45,7 @@ class _Offered(NamedTuple):
 
 class _Attempt:
     """A connection on which the peer has not proved yet that it knows the offer. For an accepted connection, ``link``
-    is 0, because the peer is still unknown."""
+    is 0 while the peer is unknown."""
 
     __slots__ = ("arrived", "deadline", "link", "socket")
 
@@ -93,16 +96,14 @@ class Meeting:
 
     def offer(self, link: int, handshake: Offering, ready: Ready, *, by_unix: bool) -> bytes:
         """Create an offer, with which the peer of a link can connect to this node once: to a Unix domain socket, or by
-        TCP. The result is empty if this node cannot listen."""
-        try:
-            listener = self._listen(by_unix=by_unix)
-        except OSError:  # there is no free port, or this process has too many open files
-            return b""
+        TCP. Raises OSError if there is no free port or descriptor."""
+        listener = self._listen(by_unix=by_unix)
         deadline = clock.now() + _DEADLINE
+        self.alarm.set(min(self.alarm.deadline, deadline))
+        made = handshake.offer(0, self._name) if by_unix else handshake.offer(listener.getsockname()[1], "")
         self._offers[link] = _Offered(handshake, ready, deadline)
         self._greeting_size = handshake.greeting_size
-        self.alarm.set(min(self.alarm.deadline, deadline))
-        return handshake.offer(0, self._name) if by_unix else handshake.offer(listener.getsockname()[1], "")
+        return made
 
     def withdraw(self, link: int) -> bool:
         """Cancel the offer for a link. Returns whether there was one."""
@@ -164,21 +165,18 @@ class Meeting:
         if self._offers.pop(link, None) is not None:  # another thread may just have withdrawn it
             self._failed(link)
 
-    def _on_greeting(self, attempt: _Attempt) -> bool:
-        if attempt.socket.fileno() >= 0 and attempt.read(self._greeting_size) is not None:
+    def _on_greeting(self, attempt: _Attempt) -> None:
+        if attempt.read(self._greeting_size) is not None:
             self.engine.unwatch(attempt.socket.fileno())
             self._answer(attempt)
-        return False
 
     def _on_acceptance(self, handshake: Offering, acceptance: bytes) -> None:
         """Complete the keys of an offer, and answer the greetings that were faster than the peer's acceptance."""
-        try:
+        with optional(FEATURE):  # after a failure, the offer expires
             handshake.accept(acceptance)
-        except DecodeError:  # the offer expires
-            return
-        for attempt in tuple(self._attempts.values()):
-            if not attempt.link and handshake.is_meant_by(attempt.arrived):
-                self._answer(attempt)
+            for attempt in tuple(self._attempts.values()):
+                if not attempt.link and handshake.is_meant_by(attempt.arrived):
+                    self._step(self._answer, attempt)
 
     def _answer(self, attempt: _Attempt) -> None:
         """Check the greeting on an accepted connection, and send the proof of this node. A wrong greeting leaves the
@@ -192,12 +190,8 @@ class Meeting:
         if not is_used or not answer or offered is None:
             self._end(attempt)
             return
-        try:
-            attempt.socket.send(answer)  # fits into the empty buffer of a new connection
-        except OSError:
-            self._end(attempt)
-            self._failed(link)
-            return
+        attempt.link = link
+        attempt.socket.send(answer)  # fits into the empty buffer of a new connection
         self._forget(attempt)
         offered.ready(attempt.socket, offered.handshake.keys)
         self._stop_listening()
@@ -243,46 +237,46 @@ class Meeting:
         attempt = _Attempt(connection, clock.now() + _DEADLINE, link)
         self._begin(attempt, partial(self._on_connected, handshake, ready), selectors.EVENT_WRITE)
 
-    def _on_connected(self, handshake: Accepting, ready: Ready, attempt: _Attempt) -> bool:
-        if attempt.socket.fileno() < 0:  # the node has just stopped
-            return False
-        try:
-            # the engine's first call comes at once, before the answer of another computer
-            if not wait_for((attempt.socket,), selectors.EVENT_WRITE, 0):
-                return False
-            if attempt.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
-                raise ConnectionRefusedError
-            attempt.socket.send(handshake.greeting(is_own_user=is_own_user(attempt.socket)))
-        except OSError:
-            self._give_up(attempt)
-            return False
+    def _on_connected(self, handshake: Accepting, ready: Ready, attempt: _Attempt) -> None:
+        # the engine's first call comes at once, before the answer of another computer
+        if not wait_for((attempt.socket,), selectors.EVENT_WRITE, 0):
+            return
+        if attempt.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            raise ConnectionRefusedError
+        attempt.socket.send(handshake.greeting(is_own_user=is_own_user(attempt.socket)))
         self._forget(attempt)
         self._begin(attempt, partial(self._on_answer, handshake, ready))
-        return False
 
-    def _on_answer(self, handshake: Accepting, ready: Ready, attempt: _Attempt) -> bool:
+    def _on_answer(self, handshake: Accepting, ready: Ready, attempt: _Attempt) -> None:
         octets = attempt.read(handshake.answer_size)
         if octets is None:
-            return False
+            return
         if handshake.check(octets):
             self._forget(attempt)
             ready(attempt.socket, handshake.keys)
         else:
             self._give_up(attempt)
-        return False
 
     # -- both nodes, in the engine thread ----------------------------------------------------------------------------
 
     def _begin(
-        self, attempt: _Attempt, callback: Callable[[_Attempt], bool], event: int = selectors.EVENT_READ
+        self, attempt: _Attempt, callback: Callable[[_Attempt], None], event: int = selectors.EVENT_READ
     ) -> None:
         if self._is_closed:
             attempt.socket.close()
             return
-        attempt.socket.setblocking(False)
-        self._attempts[attempt.socket.fileno()] = attempt
-        self.alarm.set(min(self.alarm.deadline, attempt.deadline))
-        self.engine.watch(attempt.socket.fileno(), partial(callback, attempt), event)
+        with optional(FEATURE, partial(self._give_up, attempt)):
+            attempt.socket.setblocking(False)
+            self._attempts[attempt.socket.fileno()] = attempt
+            self.alarm.set(min(self.alarm.deadline, attempt.deadline))
+            self.engine.watch(attempt.socket.fileno(), partial(self._step, callback, attempt), event)
+
+    def _step(self, step: Callable[[_Attempt], None], attempt: _Attempt) -> bool:
+        """Continue an attempt, or close its connection after a failure, so that the peer does not use it either."""
+        if attempt.socket.fileno() >= 0:  # the node may just have stopped
+            with optional(FEATURE, partial(self._give_up, attempt)):
+                step(attempt)
+        return False
 
     def _give_up(self, attempt: _Attempt) -> None:
         self._end(attempt)

@@ -84,7 +84,7 @@ def examine(host: NodeHost, seconds: float) -> Diagnosis:
         ),
         (
             *judge_seeds(look_up.result(), peers, own, transport.beacon_port, facts.heard),
-            *check_extra(is_secured=host.protection is not None),
+            *check_extra(),
         ),
     )
 

@@ -13,12 +13,11 @@ from zyre.support.installation import install_command
 __all__ = ["check_extra"]
 
 
-def check_extra(*, is_secured: bool) -> Iterator[Finding]:
-    """A warning if this node is slower for lack of the extra, and a note if only other uses would need it."""
+def check_extra() -> Iterator[Finding]:
+    """Only a note, also for a secured node: its messages arrive, so a health check must not fail."""
     if ciphers() and find_spec("spake2") is not None:
         return
     cost = "'zyre invite' and 'zyre enroll' do not work"
     if not ciphers():
         cost = f"encrypted messages between computers take about twice as long, and {cost}"
-    finding = replace(Finding.of("no-security-extra", "security", detail=cost), remedy=install_command("security"))
-    yield replace(finding, severity="warning") if is_secured and not ciphers() else finding
+    yield replace(Finding.of("no-security-extra", "security", detail=cost), remedy=install_command("security"))

@@ -125,8 +125,18 @@ class Channel:
 
     def take(self, kind: int, body: bytes, first: int) -> list[Any] | None:
         """Return a message, or process a notice. Raises DecodeError and OSError, which end the connection."""
-        if kind == wire.SHARED_MESSAGE:
-            return self._borrower.message(body, first)
+        try:
+            if kind == wire.SHARED_MESSAGE:
+                return self._borrower.message(body, first)
+            self._on_notice(kind, body)
+        except DecodeError:
+            raise
+        except Exception as error:
+            self._memory.pause(error)
+            raise ConnectionAbortedError from error  # EAGAIN, for locked memory, must not pass for an empty socket
+        return None
+
+    def _on_notice(self, kind: int, body: bytes) -> None:
         match kind, wire.decode_notice(body):
             case wire.RETURN, loans:
                 self._returned += loans
@@ -135,19 +145,11 @@ class Channel:
                 self._takes_descriptors = True
                 self._is_peer_ready |= kind == wire.READY
             case wire.SEGMENT, (number, slot_size, slots) if self._stream.received:
-                self._add_segment(number, slot_size, slots)
+                self._borrower.add_segment(self._stream.received.popleft(), number, slot_size, slots)
             case wire.FORGET, (number,):
                 self._borrower.segments.pop(number, None)
             case _:
                 raise DecodeError("a notice about shared memory is malformed")
-        return None
-
-    def _add_segment(self, number: int, slot_size: int, slots: int) -> None:
-        try:
-            self._borrower.add_segment(self._stream.received.popleft(), number, slot_size, slots)
-        except OSError as error:
-            self._memory.pause(error)
-            raise ConnectionAbortedError from error  # EAGAIN, for locked memory, must not pass for an empty socket
 
     def encode_returns(self) -> bytes:
         """The notice with the loans that have ended, which goes with the next acknowledgement."""

@@ -28,7 +28,7 @@ class DescriptorStream:
 
     __slots__ = ("_on_failure", "_socket", "received", "unsent")
 
-    def __init__(self, connected: socket.socket, on_failure: Callable[[OSError], object]) -> None:
+    def __init__(self, connected: socket.socket, on_failure: Callable[[Exception], object]) -> None:
         self._socket = connected
         self._on_failure = on_failure
         self.unsent: list[Descriptor] = []
@@ -41,15 +41,15 @@ class DescriptorStream:
         descriptors = self.unsent[:_MOST]
         if not descriptors:
             return self._socket.sendmsg(pieces, (), flags)
-        numbers = array("i", [descriptor.number for descriptor in descriptors])
         try:
+            numbers = array("i", [descriptor.number for descriptor in descriptors])
             sent = self._socket.sendmsg(pieces, [(socket.SOL_SOCKET, socket.SCM_RIGHTS, numbers)], flags)
         except (BlockingIOError, InterruptedError, ConnectionError):
             raise
-        except OSError as error:
+        except Exception as error:
             self._on_failure(error)
             self._socket.shutdown(socket.SHUT_RDWR)
-            raise
+            raise ConnectionAbortedError from error
         del self.unsent[: len(descriptors)]
         return sent
 

@@ -18,11 +18,13 @@ from zyre.errors import DecodeError
 
 __all__ = ["Descriptor", "check_support", "create_segment", "map_segment", "slot_type"]
 
-#: Linux's MAP_FIXED and F_SEAL_FUTURE_WRITE (since 5.1), which Python 3.11 lacks.
+# From linux/mman.h, memfd.h and fcntl.h. A Python that was built for an old C library, as conda's is, lacks the names.
 _MAP_FIXED: Final = 0x10
-_SEAL_FUTURE_WRITE: Final = 0x10
+_MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
+_ADD_SEALS, _GET_SEALS = 1033, 1034
+_SEAL_SHRINK, _SEAL_GROW, _SEAL_FUTURE_WRITE = 2, 4, 0x10  # the last one needs Linux 5.1
 #: With these seals, no process can remove pages, which would end readers with SIGBUS, and only the creator can write.
-_SEALS: Final = fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | _SEAL_FUTURE_WRITE
+_SEALS: Final = _SEAL_SHRINK | _SEAL_GROW | _SEAL_FUTURE_WRITE
 #: The unit of ``st_blocks`` in bytes.
 _BLOCK: Final = 512
 
@@ -41,19 +43,32 @@ class Descriptor:
         weakref.finalize(self, os.close, number).atexit = False
 
 
+def _last_error() -> OSError:
+    return OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def _memfd_create() -> int:
+    flags = _MFD_CLOEXEC | _MFD_ALLOW_SEALING
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("zyre", flags)
+    if (number := int(_libc.memfd_create(b"zyre", flags))) < 0:
+        raise _last_error()
+    return number
+
+
 def create_segment(size: int) -> tuple[mmap.mmap, Descriptor]:
     """Return new writable memory, and a descriptor with which other processes can only read it. Raises OSError."""
-    descriptor = Descriptor(os.memfd_create("zyre", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING))
+    descriptor = Descriptor(_memfd_create())
     os.fchmod(descriptor.number, 0o400)
     os.posix_fallocate(descriptor.number, 0, size)  # a lack of memory is an error here, and not a signal later
     memory = _map(descriptor, size, mmap.PROT_READ | mmap.PROT_WRITE)
-    fcntl.fcntl(descriptor.number, fcntl.F_ADD_SEALS, _SEALS)
+    fcntl.fcntl(descriptor.number, _ADD_SEALS, _SEALS)
     return memory, descriptor
 
 
 def map_segment(descriptor: Descriptor, size: int) -> mmap.mmap:
     """Map a peer's segment for reading. Raises OSError, and DecodeError if reading it would not be safe."""
-    is_sealed = fcntl.fcntl(descriptor.number, fcntl.F_GET_SEALS) & _SEALS == _SEALS
+    is_sealed = fcntl.fcntl(descriptor.number, _GET_SEALS) & _SEALS == _SEALS
     status = os.fstat(descriptor.number)
     if not is_sealed or not 0 < size == status.st_size <= status.st_blocks * _BLOCK:
         raise DecodeError("a peer's shared memory is not sealed, or has the wrong size")
@@ -69,7 +84,7 @@ def _map(descriptor: Descriptor, size: int, protection: int) -> mmap.mmap:
     address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
     flags = mmap.MAP_SHARED | _MAP_FIXED | mmap.MAP_POPULATE
     if _mmap(address, size, protection, flags, descriptor.number, 0) != address:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        raise _last_error()
     return memory
 
 
@@ -85,5 +100,5 @@ def check_support() -> None:
     """Raise OSError if this process cannot create and map a segment. Old kernels and sandboxes refuse that."""
     try:
         map_segment(create_segment(mmap.PAGESIZE)[1], mmap.PAGESIZE)
-    except (DecodeError, AttributeError) as error:  # a Python for an old C library has no memfd_create
+    except (DecodeError, AttributeError) as error:  # glibc has memfd_create only since 2.27
         raise OSError(str(error)) from None

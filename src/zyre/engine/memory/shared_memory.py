@@ -12,6 +12,7 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.direct.connection import Connection
 from zyre.engine.direct.streams import Buffer
+from zyre.engine.fallback import log_failure
 from zyre.engine.memory.borrower import Borrower
 from zyre.engine.memory.channel import Channel
 from zyre.engine.memory.loans import Loans
@@ -63,7 +64,7 @@ class SharedMemory:
         """Join ``parts`` in shared memory for these channels. Returns None if there is none."""
         try:
             return None if self.is_paused else self.pool.write(audience, parts, room)
-        except OSError as error:
+        except Exception as error:
             self.pause(error)
             return None
 
@@ -72,16 +73,17 @@ class SharedMemory:
         try:
             if not self.is_paused:
                 check_support()
-        except OSError as error:
+        except Exception as error:
             self.pause(error)
         return not self.is_paused
 
-    def pause(self, error: OSError) -> None:
-        """Use only sockets for a while, because the system has refused memory or a descriptor."""
+    def pause(self, error: Exception) -> None:
+        """Use only sockets for a while, for example because the system has refused memory or a descriptor."""
         if not self.is_paused:
             self._pause = min(2 * self._pause or _PAUSE, _LONGEST_PAUSE)
             self._paused_until, self.is_paused = clock.now() + self._pause, True
             _log.info("large messages take sockets for %.0f s: no shared memory (%s)", self._pause, str(error))
+            log_failure("shared memory", error)
             self._alarm.set(clock.now())
 
     def update(self, channel: Channel) -> None:

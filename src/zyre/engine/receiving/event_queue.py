@@ -26,6 +26,7 @@ from zyre.engine.receiving.event_sizes import FRAME, KEPT, MESSAGE, measure, wei
 from zyre.engine.receiving.flight_recorder import FlightRecorder
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.engine.receiving.outdated_events import remove_outdated
+from zyre.engine.receiving.shared_iterator import HAS_GIL, shared_iterator
 from zyre.engine.threads import ThreadParker
 from zyre.errors import ForkedNodeError
 from zyre.events import DurableShout, DurableWhisper, Event, Shout, Whisper
@@ -62,7 +63,7 @@ _NOTHING: Final = _nothing()
 
 
 def _batch_of(events: list[Event], messages: int, nbytes: int) -> _Batch:
-    each = iter(events)
+    each = shared_iterator(events)
     return each, messages, nbytes, each
 
 
@@ -71,6 +72,8 @@ def _unpacked(batch: _Batch) -> _Batch:
     if type(batch[3]) is not ReceivedBundle:
         return batch
     events, left = batch[3].open()
+    if not HAS_GIL:
+        events = left = shared_iterator(events)
     return events, batch[1], batch[2], left
 
 
@@ -204,7 +207,7 @@ class EventQueue:
             elif isinstance(event, LARGE):
                 messages += 1
                 nbytes += weight_of(event) - MESSAGE
-        each = iter(items)
+        each = shared_iterator(items)
         nbytes += messages * MESSAGE
         self._put((each, messages, nbytes, each))
         recorder = self.flight_recorder

@@ -26,6 +26,7 @@ from typing import Final
 from zyre.core.driver import Driver
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
+from zyre.engine.fallback import optional
 from zyre.engine.sending.large_sending import LargeSending
 from zyre.fates import Fates
 from zyre.identity import NOBODY, PeerId
@@ -255,7 +256,8 @@ class Batches:
             for send_batch in list(self.groups.values()):
                 if not self._close(send_batch):
                     return
-            self._begin(PeerBatch(peer, len(content[0]), self._on_closed_meanwhile), now)
+            with optional("batches"):
+                self._begin(PeerBatch(peer, len(content[0]), self._on_closed_meanwhile), now)
 
     def notice_shout(self, group: str, content: Content, began: float, reached: int) -> None:
         """Remember that a message was sent to ``reached`` members of a group without a batch. If enough messages were
@@ -267,7 +269,8 @@ class Batches:
         if self._follows(group, content, began, now, reached):
             able, others = map(len, self._driver.machine.bundles.members(group))
             if able + others and all(self._close(send_batch) for send_batch in self.all):
-                self._begin(GroupBatch(group, len(content[0]), self._on_closed_meanwhile, able, others), now)
+                with optional("batches"):
+                    self._begin(GroupBatch(group, len(content[0]), self._on_closed_meanwhile, able, others), now)
 
     def begin_large(self) -> bool:
         """Note that the work for a large message has begun. Returns whether it follows the previous one at once."""
@@ -287,8 +290,11 @@ class Batches:
         if self._large_followers < _MESSAGES_TO_OPEN or len(content) > 1 or size > largest:
             return
         self._large_followers = 0
-        if self.open or self.groups or not large.takes_batch(peer, group, _SHARED_BYTES, _LARGEST_SHARED):
-            return
+        with optional("batches"):
+            if not self.open and not self.groups and large.takes_batch(peer, group, _SHARED_BYTES, _LARGEST_SHARED):
+                self._begin_shared(large, peer, group, size)
+
+    def _begin_shared(self, large: LargeSending, peer: PeerId, group: str, size: int) -> None:
         send_batch = PeerBatch(peer, size, self._on_closed_meanwhile)
         if group:
             able, others = map(len, self._driver.machine.bundles.members(group))
@@ -307,10 +313,11 @@ class Batches:
         return self._followers > max(_MESSAGES_TO_OPEN // crowd, _FEWEST_TO_OPEN)
 
     def _begin(self, send_batch: PeerBatch, now: float) -> None:
-        self._add(send_batch)
-        if len(self.open) + len(self.groups) == 1:
+        send_batch.largest = min(send_batch.largest, self._driver.machine.outgoing.large)
+        if not self.open and not self.groups:
             self._interval = _CHECK_INTERVAL
             self._alarm.set(now + send_batch.interval)
+        self._add(send_batch)  # last, because a batch without its timer would keep messages
 
     def empty(self, send_batch: PeerBatch) -> bool:
         """Send the messages in a batch. Returns False if the recipients' queues have no room for all of them."""

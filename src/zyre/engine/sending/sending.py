@@ -17,6 +17,7 @@ from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.direct.links import DirectLinks
 from zyre.engine.sending.batching import LARGEST_COPIED, Batches, PeerBatch
+from zyre.engine.sending.hard_exit import flush_at_hard_exit
 from zyre.engine.sending.large_sending import LargeSending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.identity import NOBODY, PeerId
@@ -227,8 +228,13 @@ class Sending:
     def _whisper_large(self, large: LargeSending, peer: PeerId, content: Content) -> Outcome:
         self.send_batches.begin_large()
         outcome = self._whisper(peer, content)
-        self.send_batches.notice_large(large, peer, "", content)
+        self._end_large(large, peer, "", content)
         return outcome
+
+    def _end_large(self, large: LargeSending, peer: PeerId, group: str, content: Content) -> None:
+        self.send_batches.notice_large(large, peer, group, content)
+        if self.peer_batches or self.group_batches:
+            flush_at_hard_exit(self)
 
     def shout_nowait(self, group: str, content: Content) -> tuple[int, tuple[PeerId, ...]]:
         with self._lock:
@@ -244,7 +250,7 @@ class Sending:
         if reached is None:
             sent = large.share(group, content)
             reached = self._shout(group, sent)
-        self.send_batches.notice_large(large, NOBODY, group, content)
+        self._end_large(large, NOBODY, group, content)
         return sent, reached
 
     def _add_shout(self, group: str, content: Content) -> _Reached | None:
@@ -367,6 +373,18 @@ class Sending:
         if receivers:
             names = ", ".join(receivers)
             _log.warning("messages to %s were cut off: stop(timeout=60) gives them more time", names)
+
+    def flush_until(self, deadline: float) -> None:
+        """Send the batches, and wait for the queues. Unlike ``drain``, this returns even if the lock is never free."""
+        while self.life is _RUNNING and (left := deadline - time.monotonic()) > 0 and self._lock.acquire(timeout=left):
+            try:
+                self.send_batches.empty_all()
+                if not self.send_batches.fates.in_flight and not self._has_queued():
+                    return
+                self.full_links.on_wait()
+            finally:
+                self._lock.release()
+            time.sleep(_LOOK)
 
     def has_unsent(self) -> bool:
         """Whether ``drain`` would wait."""

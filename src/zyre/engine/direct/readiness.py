@@ -1,0 +1,63 @@
+"""Holds back a new connection that may share memory, until its peer shows that it can use the connection.
+
+On a Python without seals, such as conda's, release 8a5a45de completes the handshake, and then neither reads the
+connection nor closes it. Later versions begin with an acknowledgement of no messages. A working node of that release
+sends SWITCHED over ZeroMQ instead.
+"""
+
+from __future__ import annotations
+
+import selectors
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from zyre.engine import clock
+from zyre.engine.background_thread import Engine, EngineAlarm
+from zyre.engine.direct.connection import Connection
+from zyre.engine.direct.streams import wait_for
+
+__all__ = ["Readiness"]
+
+#: Seconds until the first check for SWITCHED, with exponential backoff.
+_FIRST_CHECK: Final = 0.005
+
+
+class Readiness:
+    """Runs in the engine thread. Calls ``on_ready`` when a connection has bytes, has ended, or ``has_switched``."""
+
+    def __init__(self, has_switched: Callable[[int], bool], on_ready: Callable[[Connection], object]) -> None:
+        self.alarm = EngineAlarm(self._on_alarm)
+        self.engine: Engine
+        self._has_switched, self._on_ready = has_switched, on_ready
+        self._waiting: dict[int, Connection] = {}
+        self._delay = _FIRST_CHECK
+
+    def await_peer(self, connection: Connection) -> None:
+        self.engine.watch(connection.fileno(), partial(self._check, connection.fileno()))
+        self._waiting[connection.fileno()] = connection
+        self._delay = _FIRST_CHECK
+        self.alarm.set(clock.now() + self._delay)
+        connection.acknowledge()
+
+    def _check(self, descriptor: int) -> bool:
+        if (connection := self._waiting.get(descriptor)) is None:
+            return False
+        if wait_for((connection.socket,), selectors.EVENT_READ, 0) or self._has_switched(connection.link):
+            self.engine.unwatch(descriptor)
+            self._on_ready(self._waiting.pop(descriptor))
+        return False
+
+    def _on_alarm(self) -> None:
+        for descriptor in tuple(self._waiting):
+            self._check(descriptor)
+        if self._waiting:
+            self._delay *= 2
+            self.alarm.set(clock.now() + self._delay)
+
+    def close(self) -> None:
+        while self._waiting:
+            self.engine.unwatch(self._waiting.popitem()[0])
+
+    def abandon(self) -> None:
+        self._waiting.clear()

@@ -1,0 +1,32 @@
+"""An iterator that gives each event to only one of several threads."""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import Final
+
+from zyre.events import Event
+
+__all__ = ["HAS_GIL", "shared_iterator"]
+
+HAS_GIL: Final[bool] = getattr(sys, "_is_gil_enabled", lambda: True)()
+
+
+class _Popping(Iterator[Event]):
+    def __init__(self, events: Iterable[Event]) -> None:
+        self._left = deque(events)
+
+    def __next__(self) -> Event:
+        try:
+            return self._left.popleft()
+        except IndexError:
+            raise StopIteration from None
+
+    def __length_hint__(self) -> int:
+        return len(self._left)
+
+
+#: In a free-threaded Python, the iterator of a list can give one item to two threads.
+shared_iterator: Final[Callable[[Iterable[Event]], Iterator[Event]]] = iter if HAS_GIL else _Popping
