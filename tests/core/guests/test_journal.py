@@ -49,6 +49,7 @@ def replayed(path):
     return [event for moment in Replay(path) for event in moment.events]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", range(3))
 def test_a_gateway_replays(tmp_path, seed):
     for node in history(tmp_path, seed):
@@ -59,6 +60,7 @@ def test_a_gateway_replays(tmp_path, seed):
         assert any(event.via not in (node.uuid, None) for event in again)
 
 
+@pytest.mark.full
 def test_a_gateway_replays_from_a_checkpoint(tmp_path):
     for node in history(tmp_path, 5, steps=1500, limit=150_000):
         again = replayed(tmp_path / node.name)

@@ -115,7 +115,7 @@ def test_guests_of_two_gateways_meet(lan, pair):
     assert heard["Mia"][-1].text == "two"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_late_joiner_is_told_of_all_guests(lan, pair):
     for number in range(300):
         pair[0].guests.add(f"guest {number}", headers={"note": "x" * 400})

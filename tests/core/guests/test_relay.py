@@ -205,7 +205,7 @@ def test_an_endless_list_is_refused(gateway):
     assert refused(gateway) > 0
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_storm_of_changes_is_slowed_down(gateway):
     events = [event for number in range(2 * BURST) for event in gateway.put(headers={"n": str(number)})]
     assert len(events) == BURST

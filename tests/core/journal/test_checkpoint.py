@@ -195,6 +195,7 @@ def an_earlier(change=str):
     lot = Lot(1, rig.machine, rig.now)
     for _ in range(60):
         lot.step()
+    rig.machine.asides.clear()  # as a driver does after each input
     text = json.dumps(freeze(rig.machine))
     earlier = change(text)
     assert change is str or earlier != text

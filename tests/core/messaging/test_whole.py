@@ -85,7 +85,7 @@ def test_whole_messages_continue_in_pieces_after_a_break(seed, is_reliable):
     assert sizes(bob) == sent
     assert set(ways(arrived)) == {chunk.WHOLE, chunk.CHUNK}
     assert fates(alice) == Fates(offered=31, delivered=31)
-    assert alice.peers["bob"].link == "direct"
+    assert str(alice.peers["bob"].link) == "direct"
 
 
 def test_a_stalled_whole_message_frees_its_link():

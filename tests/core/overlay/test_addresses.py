@@ -19,7 +19,32 @@ def test_a_member_that_greets_from_a_new_address_is_answered_there(rig, peer):
     assert (record.endpoint.host, record.awaits_hello, len(rig.told(zre.HELLO))) == ("10.0.0.8", False, 1)
 
 
-@pytest.mark.slow
+def test_an_unanswered_connection_follows_the_entry_of_its_member(rig, peer):
+    """A new member first announces its best address, and then the one in the common network."""
+    moved = Neighbour(rig, 7)
+    peer.status(alive(7, endpoint=f"tcp://10.9.9.9:{PORT}"))
+    rig.machine.outgoing.whisper(moved.id, (b"waits",))
+    peer.status(alive(7, version=2))
+    rig.clear()
+    for _ in range(2):
+        rig.upkeep.review((), False, rig.now)
+    assert (rig.opening.receiver(moved.id).endpoint.host, len(rig.told(zre.HELLO))) == ("10.0.0.8", 1)
+    moved.greet()
+    assert len(rig.told(zre.WHISPER)) == 1
+
+
+def test_a_working_connection_follows_the_entry_only_when_it_is_opened_again(rig, peer):
+    record = rig.opening.receiver(peer.id)
+    rig.upkeep.review((), False, rig.now)
+    peer.status(alive(1, version=2, endpoint=f"tcp://10.0.0.99:{PORT}"))
+    rig.upkeep.review((), False, rig.now)
+    assert record.endpoint.host == "10.0.0.2"
+    rig.opening.reopen(record.overlay, rig.now)
+    rig.upkeep.review((), False, rig.now)
+    assert record.endpoint.host == "10.0.0.99"
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("seed", [19, 47])
 def test_all_members_announce_the_address_in_the_common_network(seed):
     """With these seeds, a node has announced its address in a network that the other computer does not reach."""

@@ -75,7 +75,7 @@ WAYS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("way", [*_CALLS, "in pieces"])
 def test_messages_for_a_connection_that_never_opens_are_a_gap_for_program_and_services(way):
     cluster, told = sparse(), []
@@ -119,7 +119,7 @@ def test_a_paused_node_that_was_taken_for_gone_gets_a_gap(make, way):
     assert (missed(receiver, sender), has_removed(receiver, sender)) == (2, False)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("shouts_again", [False, True])
 def test_shouts_that_all_have_forgotten_are_a_gap_for_a_sleeper_but_not_for_a_newcomer(shouts_again, monkeypatch):
     monkeypatch.setattr("zyre.core.overlay.relay.STORED", 10.0)

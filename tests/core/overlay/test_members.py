@@ -39,7 +39,7 @@ def test_a_cluster_that_grows_slowly_closes_connections_without_an_event():
     assert not gone(cluster.nodes)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_small_cluster_that_starts_at_once_becomes_a_full_mesh():
     cluster = Cluster(40, config=NodeConfig(limits=Limits(mesh=48))).settled()
     assert cluster.most_links() == 8
@@ -84,7 +84,7 @@ def test_a_new_node_greets_few_others_while_their_answers_are_late():
     assert not gone(cluster.nodes)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("report", [PeerRefused("no descriptors", "10.0.0.1"), FewDescriptors(), None])
 def test_only_a_lack_of_descriptors_makes_a_small_cluster_keep_to_neighbours(report):
     cluster = Cluster(40, config=NodeConfig()).settled()
@@ -95,7 +95,7 @@ def test_only_a_lack_of_descriptors_makes_a_small_cluster_keep_to_neighbours(rep
     assert cluster.most_links() == (39 if report is None else 8)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_nodes_without_beacons_meet_through_one_address():
     cluster = Cluster(broadcasts=False)
     for node in cluster.nodes[1:]:
@@ -115,7 +115,7 @@ def test_all_know_within_a_second_when_a_tenth_ends(end, reason):
     assert gone(cluster.nodes[4:]) == names(cluster.nodes[:4])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_neighbour_that_has_missed_a_crash_tests_the_peer_when_it_is_reported():
     cluster = Cluster().settled()
     watcher = cluster.nodes[0]
@@ -155,7 +155,7 @@ def test_of_two_nodes_with_one_identity_the_later_one_stays():
     cluster.agree([second, *others], within=0)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("seconds", "is_gone"), [(7.0, False), (13.0, True)])
 def test_paused_nodes_are_gone_only_after_ten_seconds_and_come_back(seconds, is_gone):
     cluster = Cluster().settled()
@@ -186,7 +186,7 @@ def test_both_sides_of_a_cut_lose_only_each_other_and_learn_of_changes_afterward
     assert all("late" in node.peers[identity(there[0])].groups for node in here)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_short_cut_of_one_node_removes_no_peer():
     cluster = Cluster().settled()
     cluster.world.partition(cluster.nodes[:1], cluster.nodes[1:])
@@ -196,7 +196,7 @@ def test_a_short_cut_of_one_node_removes_no_peer():
     assert not gone(cluster.nodes)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_nodes_that_cannot_reach_each_other_are_not_reported_as_gone():
     cluster = Cluster().settled()
     cluster.world.partition(cluster.nodes[:10], cluster.nodes[10:20])
@@ -217,7 +217,7 @@ def test_a_change_of_headers_and_groups_causes_one_event_at_each_node():
         assert [event.group for event in events(other, Leave)] == ["all"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("extensions", [(), SUPPORTED_EXTENSIONS - {"roster"}], ids=["plain", "earlier version"])
 def test_a_peer_without_the_roster_sees_all_and_is_seen_by_all(extensions):
     cluster = Cluster().settled()
@@ -232,7 +232,7 @@ def test_a_peer_without_the_roster_sees_all_and_is_seen_by_all(extensions):
     assert cluster.agree() < 1.0
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_checkpoint_of_a_member_has_all_peers():
     machine = Cluster().settled().nodes[0].machine
     assert thaw(freeze(machine)).roster == machine.roster

@@ -18,7 +18,7 @@ def numbered(count):
     return [b"%d" % number for number in range(count)]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_whisper_opens_a_connection_that_closes_again_without_an_event():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -35,7 +35,7 @@ def test_a_whisper_opens_a_connection_that_closes_again_without_an_event():
     assert sender.host.statistics().fates.delivered == 2
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_reliable_messages_keep_their_numbers_when_the_connection_was_closed():
     cluster = Cluster(30).settled()
     sender = cluster.nodes[0]
@@ -153,7 +153,7 @@ def test_no_shout_is_lost_when_relays_fail(fault):
     assert all(texts(member, sender) == numbered(30) for member in members)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_new_node_gets_later_shouts_without_a_gap():
     cluster = Cluster().settled()
     sender = cluster.nodes[0]
@@ -202,7 +202,7 @@ def test_a_first_burst_that_no_node_stores_any_more_is_a_gap():
     assert missed + len(texts(receiver, sender)) == 30
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_damaged_messages_are_counted_and_raise_nothing():
     cluster, chance = Cluster(30).settled(), random.Random(1)
     machine = cluster.nodes[0].machine

@@ -38,6 +38,7 @@ from zyre.core.messaging.link_speed import LinkSpeed
 from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
+from zyre.roster import SHARED_MEMORY
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.guests import is_far
 from zyre.wire.relay import without_contents
@@ -59,6 +60,7 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.messaging.durable_stream.DurableOutbox.renumbered": lambda stored: set(),
     "zyre.core.messaging.durable_stream.DurableInbox.highest": lambda stored: 0,
     "zyre.core.messaging.reliable_stream.IncomingStream.life": lambda stored: 0,
+    "zyre.core.overlay.link.Link.announced": lambda stored: "",
     "zyre.core.overlay.link.Link.heads_at": lambda stored: stored.sent_at,
     "zyre.core.overlay.stream.Stream.marks": lambda stored: (),
     "zyre.core.overlay.stream.Stream.older": lambda stored: 0,
@@ -148,6 +150,8 @@ class _Freezer:
         kind = type(item)
         if kind in _SCALARS:
             return item
+        if item is SHARED_MEMORY:
+            return str(item)
         if kind is PeerId:
             return ["peer", str(item)]
         if isinstance(item, GuestId):

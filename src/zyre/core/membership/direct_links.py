@@ -49,6 +49,7 @@ from zyre.core.effects import (
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
+from zyre.roster import SHARED_MEMORY
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
 
 __all__ = ["EXTENSION", "DirectCheck", "DirectLink", "DirectLinks", "Phase"]
@@ -154,7 +155,7 @@ class DirectLink:
         """How messages reach the peer, as ``Peer.link`` says it."""
         if not self.sends:
             return "zeromq"
-        return "shared memory" if self.shares else "direct"
+        return SHARED_MEMORY if self.shares else "direct"
 
 
 class DirectLinks(Part):

@@ -19,6 +19,7 @@ from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import Pressure
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.reliable import Reliable
+from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -66,6 +67,8 @@ class DeliveryReports(Part):
         announcer.companions.append(self._on_beat)
         self._sent = 0
         """Number of application messages sent until the last check; -1 if some were unconfirmed."""
+        self._asked: dict[int, int] = {}
+        """For each link with a question at the last check, the number of messages that were sent before it."""
 
     def handlers(self) -> Mapping[int, Handler]:
         return {delivery_reports.TALLY: self._on_tally, delivery_reports.TALLIED: self._on_tallied}
@@ -106,15 +109,17 @@ class DeliveryReports(Part):
         sent = self._counters.sent - self._delivery.not_data
         if self._sent == sent:  # nothing was sent since the last check, so skip the loop over all peers
             return busy
-        unsettled = 0
+        before, self._asked = self._asked, {}
         for record in self._directory.ready():
             account = record.books
             if account is not None and account.tallied != account.offered and "tally" in record.extensions:
-                unsettled += 1
+                if account.tallied < before.get(record.link, 0):
+                    self._delivery.asides.append(PeerLate(record.peer))
+                self._asked[record.link] = account.offered
                 self._delivery.send(
                     record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, account.offered)
                 )
-        self._sent = -1 if unsettled else sent
+        self._sent = -1 if self._asked else sent
         return True
 
     def _on_tally(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:

@@ -9,7 +9,6 @@ from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.newest.sender import NewestSender
 from zyre.core.part import Component, Shared
-from zyre.core.peers.outqueue import SMALL
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.peers.sequence import LOWEST_MODULUS
@@ -47,6 +46,11 @@ class Outgoing(Component):
         self.paced = newest.paced
         """The readers that want only the newest message, by group, with "" for whispers."""
 
+    @property
+    def large(self) -> int:
+        """Size in bytes above which a message goes in pieces. In a bundle it could overtake earlier ones like it."""
+        return self._delivery.large
+
     def whisper(self, peer: PeerId, content: tuple[bytes, ...]) -> Outcome:
         record = self._directory.by_id.get(peer)
         if record is None or record.state is not READY:
@@ -80,7 +84,7 @@ class Outgoing(Component):
         if self.paced and peer in self.paced.get("", ()):
             return None
         (frame,) = content
-        if len(frame) > SMALL:
+        if len(frame) > self._delivery.small:
             if (
                 record.direct is None
                 or not record.direct.sends

@@ -12,6 +12,7 @@ its connection accepts messages again.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from math import inf
 from typing import Final, NamedTuple
 
@@ -41,7 +42,7 @@ from zyre.wire import bundle, chunk, delivery_reports, durable, relay, reliable,
 from zyre.wire.direct import Step, decode_link, is_link
 from zyre.wire.elections import leases
 
-__all__ = ["Delivery", "LossCounter", "MessagesLost"]
+__all__ = ["Delivery", "LossCounter", "MessagesLost", "PeerLate"]
 
 _DATA: Final = (zre.WHISPER, zre.SHOUT, bundle.BUNDLE)
 #: Protocol messages that are dropped while the connection is full. A late heartbeat or acknowledgement is useless, and
@@ -89,6 +90,13 @@ def _sends_directly(record: PeerRecord) -> bool:
 
 class MessagesLost(NamedTuple):
     """An event for services: messages from or to a connected peer may be lost. Applications get the event Gap."""
+
+    peer: PeerId
+
+
+@dataclass(frozen=True, slots=True)  # as a tuple, it would be equal to ``MessagesLost``
+class PeerLate:
+    """An event for services: a PING or a request for a delivery report is repeated, because it has no answer."""
 
     peer: PeerId
 
@@ -148,6 +156,7 @@ class Delivery:
         "on_refused",
         "send_chunked",
         "settled",
+        "small",
         "want_direct",
     )
 
@@ -161,6 +170,8 @@ class Delivery:
         self._handful = max(1, share_of_link(limits)[1] // _HANDFUL_OCTETS)
         self.large = limits.chunk_window
         """Size in bytes above which a message is sent in pieces, if the peer supports that."""
+        self.small = min(SMALL, self.large)
+        """Size in bytes up to which a message needs neither pieces nor a count of its bytes."""
         self.send_chunked: Callable[..., Outcome]
         """Sends a message in pieces. Set by ChunkedTransfers."""
         self.want_direct: Callable[[PeerRecord], None] = self._do_without_direct
@@ -250,11 +261,11 @@ class Delivery:
         """
         if record.blocked or record.congested or record.queue:
             return self._offer_later(record, message_id, fields, content)
-        if content and (len(content[0]) > SMALL or len(content) > 1):
+        if content and (len(content[0]) > self.small or len(content) > 1):
             octets = sum(map(len, content))
+            if octets > self.large and self._goes_in_chunks(record, content):
+                return self.send_chunked(record, message_id, fields, content, kept=False)
             if octets > SMALL:
-                if octets > self.large and self._goes_in_chunks(record, content):
-                    return self.send_chunked(record, message_id, fields, content, kept=False)
                 if self._fills_window(record):
                     return self._offer_later(record, message_id, fields, content)
                 self._count_bytes(record, octets)
@@ -281,7 +292,7 @@ class Delivery:
         0.66 us per peer).
         """
         beginning, pack_sequence, add = zre.pack_beginning(message_id), zre.pack_sequence, self.effects.append
-        is_small = bool(content) and sum(map(len, content)) <= SMALL
+        is_small = bool(content) and sum(map(len, content)) <= self.small
         sent, numbered, blocked = 0, 0, []
         for record in records:
             account = record.books

@@ -19,12 +19,14 @@ class Link:
     __slots__ = (
         "accused", "after", "asked_at", "depth", "differs_since", "flags", "heads_told", "holds", "is_active",
         "is_chosen", "is_new", "is_wanted", "opened_at", "others_told", "record", "root", "sent_at", "token", "told",
-        "heads_at", "traffic", "unsent", "used_at",
+        "announced", "heads_at", "traffic", "unsent", "used_at",
     )  # fmt: skip
 
     def __init__(self, record: PeerRecord, now: float) -> None:
         self.record = record
         self.opened_at = now
+        self.announced = ""
+        """The endpoint in the peer's entry when the address of this connection was chosen; empty until it is known."""
         # this node's view
         self.is_chosen = False
         """Whether the peer is a neighbour by this node's choice."""

@@ -73,9 +73,7 @@ class Opening(Component):
             return None
         record = self._directory.by_id.get(peer)
         if record is None:
-            holder = self._directory.at_endpoint(entry.endpoint)
-            is_own = entry.endpoint.text == self._own_hello.endpoint_for(entry.endpoint)
-            if is_own or (holder is not None and holder.state is READY and not holder.awaits_hello):
+            if self._is_taken(entry.endpoint):
                 self._exchange.spread(self._table.report(peer, roster.State.SUSPECTED, "replaced"), now)
                 return None
             record = self._membership.greet(peer, self._with_interface(entry.endpoint), now)
@@ -84,6 +82,24 @@ class Opening(Component):
         record.awaits_hello = True
         self._connect(record, now)
         return record
+
+    def follow_entry(self, link: Link, now: float) -> None:
+        """Move an unanswered connection if its member has announced a new endpoint. Waiting for the timeout would lose
+        its messages, and can take a minute in a busy process, which does not count its own pauses."""
+        record, entry = link.record, self._table.entries.get(link.record.peer)
+        if entry is None or entry.endpoint is None or entry.incarnation != record.incarnation:
+            return
+        link.announced = link.announced or entry.endpoint.text
+        if record.awaits_hello and link.announced != entry.endpoint.text:
+            link.announced = entry.endpoint.text
+            if _is_elsewhere(record, entry.endpoint) and not self._is_taken(entry.endpoint):
+                self.reopen(link, now, self._with_interface(entry.endpoint))
+
+    def _is_taken(self, endpoint: Endpoint) -> bool:
+        """Whether an endpoint leads to this node, or to a peer that has answered there."""
+        holder = self._directory.at_endpoint(endpoint)
+        is_own = endpoint.text == self._own_hello.endpoint_for(endpoint)
+        return is_own or (holder is not None and holder.state is READY and not holder.awaits_hello)
 
     def _with_interface(self, endpoint: Endpoint) -> Endpoint:
         """A link-local address needs the name of an interface of this computer: the one that leads to other peers."""
@@ -101,7 +117,9 @@ class Opening(Component):
         if record.peer in self._table.quiet:
             self._table.quiet.discard(record.peer)
             self._events.append(Returned(record.peer, entry.public.name))
-        self._connections.hold(self._connections.add(record, now))
+        link = self._connections.add(record, now)
+        link.announced = "" if entry.endpoint is None else entry.endpoint.text
+        self._connections.hold(link)
         self._membership.admit_listed(record, entry.public, entry.incarnation, now)
 
     def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
@@ -112,7 +130,8 @@ class Opening(Component):
                 self._table.unlist(record.peer, "replaced")
                 return False
             self._connect(record, now)
-        if record.overlay is not None and _is_elsewhere(record, hello_fields):
+        # The tried address may be outdated, and the member's messages would keep the dead connection from expiring.
+        if record.overlay is not None and not hello_fields.is_answer and _is_elsewhere(record, hello_fields.endpoint):
             self.reopen(record.overlay, now, hello_fields.endpoint, hello_fields.dialled)
         record.awaits_hello = False
         self._membership.apply_hello(record, hello_fields, now)
@@ -139,10 +158,9 @@ class Opening(Component):
         link.token, link.told, link.is_new, link.opened_at = 0, None, True, now
 
 
-def _is_elsewhere(record: PeerRecord, hello_fields: HelloFields) -> bool:
-    """Whether a member greets on its own, and from another address than the one that this node has tried. That one
-    may be outdated, and the member's messages would keep the dead connection from expiring."""
-    tried, named = record.endpoint, hello_fields.endpoint
-    if hello_fields.is_answer or record.found_by == "connect" or not (tried.is_tcp and named.is_tcp):
+def _is_elsewhere(record: PeerRecord, named: Endpoint) -> bool:
+    """Whether a member names another address than the one that this node has tried by its own choice."""
+    tried = record.endpoint
+    if record.found_by == "connect" or not (tried.is_tcp and named.is_tcp):
         return False
     return without_scope(tried.host) != without_scope(named.host)

@@ -70,6 +70,7 @@ class Upkeep(Component):
         unused = now - _UNUSED * self._timing.ask
         for link in list(self._connections.links.values()):
             link.is_wanted = link.is_chosen or keeps_all or self._is_used(link, now)
+            self._opening.follow_entry(link, now)
             if link.token:
                 if now >= link.asked_at + self._timing.handshake:  # the answer is lost, and the peer may have closed
                     self._opening.reopen(link, now)

@@ -14,6 +14,7 @@ from operator import attrgetter
 from typing import Final
 
 from zyre.core.effects import Probe
+from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.presence.timeouts import SilencePhases
@@ -245,6 +246,8 @@ class FailureDetector(Part):
             self._events.append(Silent(record.peer, record.name))
         if silence.ping:
             self._delivery.send(record, zre.PING)
+            if self.presence.was_asked(record, now):
+                self._delivery.asides.append(PeerLate(record.peer))
             if record.phase is not ALIVE:
                 self._delivery.effects.append(Probe(record.link, record.endpoint.text))
                 self._ask_others(record, now)

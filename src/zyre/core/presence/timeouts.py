@@ -75,6 +75,10 @@ class SilencePhases:
         """Time of the first PING to a peer that stays quiet."""
         return record.quiet_at - self.lead
 
+    def was_asked(self, record: PeerRecord, now: float) -> bool:
+        """Whether a quiet peer has had the time to answer its first PING."""
+        return now >= self.asks_at(record) + self._ping
+
     def begins_at(self, record: PeerRecord, phase: Phase) -> float:
         """Time at which a quiet peer becomes evasive, silent or expired.
 
