@@ -214,7 +214,7 @@ def test_pycrdt_is_named_if_it_is_missing(lan, monkeypatch):
 
 
 @pytest.mark.lan
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_program_ends_while_an_edit_arrives():
     """At exit, Python ends background threads. If one of them was in the code of pycrdt, the process aborted."""
     with Program(

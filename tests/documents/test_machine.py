@@ -13,7 +13,7 @@ def add(network):
     """Add a node that has the document open."""
     member = network.add(lambda member: DocumentMachine(member.peer))
     member.document = new_document()
-    member.replica = DocReplica(member.document, lambda update: member.service.edited("notes", update))
+    member.replica = DocReplica(member.document, lambda update: member.service.edited("notes", update, member.now()))
     member.document.follow(lambda event: member.replica.note_change(event.update))
     member.service.open("notes", member.replica, member.now())
     member.after = lambda now: member.replica.take_edits()
@@ -58,7 +58,7 @@ def test_an_edit_is_sent_once_to_each_peer():
     network.messages = 0
     edit(members[0], 0, "word")
     network.run_for(60)
-    assert network.messages == 9 + 9 * 8, "and then one digest between each two receivers"
+    assert network.messages == 9
 
 
 def test_deletions_have_the_same_digest_however_they_are_split():
@@ -70,7 +70,7 @@ def test_invalid_messages_are_counted():
     one, other = add(network), add(network)
     network.run_for(1)
     edit(one, 0, "word")
-    ((_, (head, body)),) = one.service.outbox
+    ((_, (head, body, _)),) = one.service.outbox
     for frames in [(), (head,), (head[:9], body), (b"\x02" + head[1:], body), (head, body[:2])]:
         other.service.receive(one.peer, frames, 0.0)
     assert other.service.refused == 5

@@ -51,6 +51,7 @@ def test_lines_of_standard_input_are_records(port, place):
         assert [record.text for record in log.read().at_hand()] == ["one", "two", "three"]
 
 
+@pytest.mark.full
 def test_new_records_are_followed(port, place):
     with maker(port=port, interface="lo") as make:
         log = make("ada").eventlog("SCORES")

@@ -26,6 +26,7 @@ class Ada(Replica):
         limits = {"keep": keep, "size": 7 << 20, "age": 320.0}
         super().__init__(GROUP, ADA, "ada", send=self._note, clock=lambda: 0.0, now=0.0, **limits)
         self.now, self.said = 0.0, []
+        self.are_copies_wanted = lambda: False
         for other in (BOB, CLEO):
             self.enter(other[0], 0.0)
             self.hear(other, heads())
@@ -68,11 +69,10 @@ def records(key, first, last, content=b"x"):
     return wire.encode_records(GROUP, key, "any", first, [0] * count, [(content,)] * count).frame
 
 
-def test_a_record_is_sent_at_once_compared_with_each_member_and_removed_when_it_is_old():
+def test_a_record_is_sent_at_once_and_removed_when_it_is_old():
     ada = Ada()
     ada.write((b"x",))
-    assert ada.next_timeout == 10.5
-    assert ada.until(100) == "10 bob records 1-1, 10.5 cleo digest, 11 bob digest"
+    assert ada.until(100) == "10 bob records 1-1"
     assert (ada.history.records, ada.next_timeout) == (1, 330)
     ada.until(335)
     ada.hear(CLEO, fetch(ADA, 1))
@@ -112,7 +112,7 @@ def test_records_that_never_come_are_requested_ten_times():
     assert ada.until(12) == "10.1 bob fetch 1, 10.25 bob ack 0, 11.1 bob fetch 1"
     assert (ada.until(19).count("fetch"), ada.is_complete) == (7, False)
     assert (ada.until(20), ada.is_complete) == ("19.1 bob fetch 1", True)
-    assert ada.until(60) == "24.1 cleo digest, 24.6 bob digest"
+    assert ada.until(60) == "24.1 bob digest"
     ada.hear(CLEO, heads((BOB, 1, 1000)))
     assert ada.until(60.9) == ""
     assert (ada.until(75).count("fetch"), ada.is_complete) == (10, True)
@@ -124,14 +124,14 @@ def test_records_of_an_absent_writer_come_from_any_member_that_has_them():
     ada = Ada()
     ada.hear(BOB, heads((DORA, 1, 5)), records(DORA, 1, 1))
     ada.hear(CLEO, heads((DORA, 2, 9)))
-    assert ada.until(12) == "10 bob fetch 1, 10.25 bob ack 0, 12 cleo fetch 2"
+    assert ada.until(12) == "10 bob fetch 1, 10.25 bob ack 0, 11 cleo digest, 12 cleo fetch 2"
     ada.greet(CLEO[0], 12)
     ada.hear(CLEO, wire.encode_gone(GROUP, wire.Span(DORA, 2, 2)))
     assert ada.until(12) == "12 cleo fetch 2, 12 cleo digest, 12 bob fetch 2"
     ada.leave(BOB[0], 12)
-    assert (ada.until(12.6), ada.is_complete) == ("12 cleo fetch 3", False)
+    assert (ada.until(12.6), ada.is_complete) == ("12 cleo fetch 3, 12.5 cleo digest", False)
     ada.hear(CLEO, records(DORA, 3, 9))
-    assert (ada.until(14), ada.is_complete, ada.history.records) == ("12.85 cleo ack 0, 13.1 cleo digest", True, 8)
+    assert (ada.until(14), ada.is_complete, ada.history.records) == ("12.85 cleo ack 0", True, 8)
 
 
 def test_lost_records_are_reported_as_gone_and_requested_from_a_member_that_has_them():

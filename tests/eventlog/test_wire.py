@@ -65,6 +65,7 @@ def test_malformed_messages_harm_no_log(count):
     network.run_for(1)
     one.append(20)
     wrong.append(20)
+    wrong.messages_lost(other.member.peer, wrong.member.now())  # members compare digests only after trouble
     network.run_for(10)
     messages = sorted(seen)
     assert {message[1] for message in messages} >= {1, 2, 3, 4, 6}

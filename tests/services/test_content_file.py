@@ -21,11 +21,17 @@ def test_a_change_while_the_file_is_being_replaced_is_written_after_it(tmp_path)
             file.rewrite()
         return [found]
 
+    def is_written():
+        try:
+            return path.read_bytes().endswith(b"new")
+        except PermissionError:  # on Windows, during the rename
+            return False
+
     path = tmp_path / "content"
     file = ContentFile(path, "zyre test", 1, "name", content)
     assert file.open() == []
     file.start()
-    until(lambda: path.read_bytes().endswith(b"new"))
+    until(is_written)
     file.close()
 
 

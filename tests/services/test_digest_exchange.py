@@ -4,6 +4,7 @@ import pytest
 
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
+from zyre.services.reach import Reach, encode_reach
 
 A, B, OWN, D = (PeerId(letter * 32) for letter in "ABCD")
 
@@ -28,6 +29,7 @@ class Copy(DigestExchange):
 
     def hear(self, peer, digest):
         self.compare(self.partner(peer, 0), digest, 1)
+        self.passing_on.hear(peer, [encode_reach(*Reach(audience=1))], 0)
         self.ask_next(0)
 
 
@@ -65,6 +67,7 @@ def test_the_last_write_of_a_crashed_partner_is_looked_for_at_the_next_one(leavi
     copy = Copy({A: 1, B: 1, D: 1})
     copy.greeted.clear()
     copy.leave(leaving, 1)
+    copy.handle_timeout(1.5)
     assert copy.greeted == greeted
 
 

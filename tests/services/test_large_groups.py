@@ -31,7 +31,7 @@ def work(jobs):
         job.done(job.text.upper())
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_small_groups_work_in_a_large_cluster(lan):
     nodes = cluster(lan)
     before, team = links(nodes), nodes[5::15]
@@ -57,7 +57,7 @@ def test_small_groups_work_in_a_large_cluster(lan):
     assert links(nodes) < before + 1
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_group_at_the_limit_works_in_a_large_cluster(lan):
     states = [node.state("TEAM") for node in cluster(lan, 30)[: MESH + 1]]
     for state in states:

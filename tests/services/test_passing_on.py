@@ -1,10 +1,14 @@
-"""Everything that members copy also reaches those that have no connection to its writer."""
+"""Everything that members copy also reaches those that have no connection to its writer, at little cost."""
 
 from itertools import combinations
 
 import pytest
 
+from tests.eventlog.network import AgreedNetwork
 from zyre import NodeConfig
+from zyre.eventlog.agreed.consensus import Role
+from zyre.services.runner import Runner
+from zyre.wire.services import CLOCK
 
 #: Seconds of virtual time.
 SOON = 5
@@ -47,6 +51,19 @@ def build(lan, size, are_linked=lambda one, other: True):
     return nodes
 
 
+def count_messages(monkeypatch):
+    """Returns a list that gets the receiver of each message of a service. The clock talks when idle, too."""
+    sent, send = [], Runner._send
+
+    def count(runner, content, peers):
+        if runner._machine.service != CLOCK:
+            sent.extend(peers)
+        send(runner, content, peers)
+
+    monkeypatch.setattr(Runner, "_send", count)
+    return sent
+
+
 def check_writes(lan, copies, rounds):
     for number in range(1, rounds + 1):
         copies[0][0](number)
@@ -73,6 +90,70 @@ def test_changes_pass_a_broken_link_before_and_after_its_ends_notice_it(lan, ser
     lan.out_of_range(*nodes[:2])
     check_writes(lan, copies, 8)
     assert len(nodes[0].peers) == 1
+
+
+@SERVICES
+@pytest.mark.parametrize("size", [3, pytest.param(20, marks=pytest.mark.full)])
+def test_a_change_is_one_message_to_each_member(lan, monkeypatch, service, size):
+    """The node adds two: the question whether it has arrived, and the answer."""
+    copies = [service(node) for node in build(lan, size)]
+    lan.run_for(10)
+    sent = count_messages(monkeypatch)
+    check_writes(lan, copies, 1)
+    lan.run_for(size + 10)
+    assert len(sent) == size - 1
+
+
+@pytest.mark.slow
+@SERVICES
+def test_a_lasting_broken_link_costs_one_comparison(lan, monkeypatch, service):
+    copies = [service(node) for node in build(lan, 7, lambda *pair: pair != (0, 1))]
+    lan.run_for(5)
+    check_writes(lan, copies, 1)  # members find their twins
+    lan.run_for(30)
+    sent = count_messages(monkeypatch)
+    copies[0][0](2)
+    lan.run_for(SOON)
+    assert copies[1][1]() == 2
+    assert len(sent) <= 5 + 7, "the change to five members, and the longest comparison: that of documents"
+
+
+@SERVICES
+def test_a_change_arrives_if_its_writer_vanishes_half_way(lan, service):
+    writer, first, *others = nodes = build(lan, 4)
+    copies = [service(node) for node in nodes]
+    lan.run_for(10)
+    for other in others:
+        lan.out_of_range(writer, other)
+    copies[0][0](1)
+    lan.run_for(0.1)
+    lan.out_of_range(writer, first)
+    lan.run_for(SOON + (service is eventlog))  # a log first asks the writer for a second
+    assert [read() for _, read in copies] == [1] * 4
+    assert len(first.peers) == 3
+
+
+def test_a_record_in_agreed_order_costs_three_messages_for_each_member():
+    """The node asks for delivery reports anyway, because of the leader's heartbeats."""
+    network = AgreedNetwork(nodes=5, delay=0.001)
+    programs = network.start_all()
+    network.run_for(20)
+    leader = next(program for program in programs if program.log.consensus.role is Role.LEADER)
+    for number in (1, 2):  # the first record fixes the time of the next heartbeat
+        network.messages = 0
+        leader.append()
+        network.run_for(0.2)
+        assert [program.log.history.records for program in programs] == [number] * 5
+    assert network.messages == 3 * 4
+
+
+def test_records_are_confirmed_for_a_program_that_looks_later(lan):
+    one, other, _ = [node.eventlog("SHOW") for node in build(lan, 3)]
+    lan.run_for(5)
+    receipt = one.append("kept")
+    other.append("dropped")
+    lan.run_for(0.4)
+    assert (receipt.copies, other.confirmed) == (3, [1, 1])
 
 
 @pytest.mark.parametrize("shape", ["line", "ring"])

@@ -62,6 +62,7 @@ def test_set_get_and_delete(stage):
     assert "SHOW has no key 'light'; it has: blob, scene, title" in error
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("value", ["one\n\ttwo\u3000", "\x1b[31m", b"\0\xff\n"])
 def test_a_script_gets_a_value_as_it_is(stage, value):
     """It got a backslash and the letter n, and damaged a note when it wrote it back."""
@@ -73,12 +74,14 @@ def test_a_script_gets_a_value_as_it_is(stage, value):
     del show["note"]
 
 
+@pytest.mark.full
 def test_watch_begins_with_the_content(stage):
     _, options = stage
     code, lines, _ = run("state", "SHOW", "watch", "scene", "--count", 1, "--for", PATIENCE, *options)
     assert (code, lines) == (0, ["scene  3  by stage"])
 
 
+@pytest.mark.full
 def test_watch_shows_counters_and_votes(stage):
     """It printed the plain keys only, so a vote could not be followed."""
     show, options = stage
@@ -93,6 +96,7 @@ def test_watch_shows_counters_and_votes(stage):
     show.map("question 8").clear()
 
 
+@pytest.mark.full
 def test_watch_prints_a_change_at_once(stage):
     """Of several changes of one key within a tenth of a second, it printed only the last one."""
     show, options = stage
@@ -131,6 +135,7 @@ def test_a_store_needs_no_other_member(tmp_path):
     assert (code, "belongs to 'SHOW', not to 'HALL'" in error) == (3, True)
 
 
+@pytest.mark.full
 def test_no_member_and_wrong_usage(stage):
     _, options = stage
     code, _, error = run("state", "NOBODY", *options[:4], "--timeout", 0.5)

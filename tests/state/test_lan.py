@@ -134,7 +134,7 @@ def test_votes_count_until_the_map_closes(lan, pair):
     assert show.copy() == {}, "a map has keys of its own"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_no_vote_is_lost_or_counted_twice_when_the_presenter_changes_networks(lan):
     """Voters reach the hall through several nodes, and repeat a vote at another one until it is confirmed."""
     presenter, *gateways = (lan.node(name) for name in ("presenter", "door", "stage", "balcony"))

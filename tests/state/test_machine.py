@@ -122,7 +122,7 @@ def test_a_write_is_sent_once_and_nothing_at_rest():
     network.messages = 0
     alice.put({KEYS[0]: b"2"})
     network.run_for(100)
-    assert network.messages == 9 + 9 * 8, "and then one digest between each two receivers"
+    assert network.messages == 9
 
 
 def test_a_busy_writer_sends_its_first_write_at_once_and_the_others_together():

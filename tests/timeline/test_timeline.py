@@ -167,7 +167,7 @@ class Player:
         return self.position - self.delay * self.speed
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("hours", [1, pytest.param(24, marks=pytest.mark.full)])
 def test_ten_players_stay_together(hours):
     """Clocks with errors of 100 ppm are 17 seconds apart after a day."""

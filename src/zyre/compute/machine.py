@@ -39,6 +39,7 @@ from zyre.engine.network.interfaces import has_carrier, list_interfaces, selecte
 from zyre.identity import PeerId
 from zyre.support.deadline import take_from
 from zyre.support.plain_text import counted
+from zyre.support.system.processors import usable_processors
 
 __all__ = ["Machine", "News", "Settings", "cores_for_work", "divide"]
 
@@ -61,7 +62,7 @@ _FOR_NODES: Final = 16
 
 def cores_for_work() -> int:
     """The cores that this process may use, without one that stays free for other programs."""
-    usable = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    usable = usable_processors()
     return max(1, usable - 1)
 
 

@@ -4,9 +4,10 @@ A node sends each edit to all peers that have the document open. ``DigestExchang
 lack: a node then sends a summary of its edits (its *state*), and gets the others.
 
     frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document,
-              number-4 audience (see ``DigestExchange``; earlier versions send none)
+              number-4 audience (only for earlier versions)
     frame 2   CHECK: number-8 digest; HAVE: state; EDIT and ANSWER: update. State and update are those of Yjs.
               CLOSED: nothing. The program of the sender has closed the document.
+    frame 3   a ``Reach``; earlier versions send none
 """
 
 from __future__ import annotations
@@ -32,6 +33,8 @@ _CHECK, _HAVE, _EDIT, _ANSWER, _CLOSED = 1, 2, 3, 4, 5
 _HEAD: Final = struct.Struct(">BBQ")
 _AUDIENCE: Final = struct.Struct(">I")
 _DIGEST: Final = struct.Struct(">Q")
+#: Seconds for which an edit may wait in Yjs for one of another writer: the default of ``Timing.unreachable``.
+_HELD_BACK: Final = 30.0
 
 
 class Replica(Protocol):
@@ -71,15 +74,18 @@ class Exchange(DigestExchange[DocPartner]):
         super().__init__(own, DocPartner, now)
         self._name, self._replica, self._send_frames = name, replica, send
         self._edits = 0
+        self._passed_on: dict[PeerId, float] = {}
+        """The writers of edits that were passed on, with the time of the last one."""
 
     @property
     def has_written(self) -> bool:
         """Whether the program has made edits."""
         return self._edits > 0
 
-    def edited(self, update: bytes) -> None:
+    def edited(self, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
         self._edits += 1
+        self.passing_on.on_sent(now)
         for peer in self.partners:
             self._send(peer, _EDIT, update)
 
@@ -96,13 +102,14 @@ class Exchange(DigestExchange[DocPartner]):
         for peer in self.members:
             self._send(peer, _CLOSED, b"")
 
-    def receive(self, peer: PeerId, kind: int, number: int, content: bytes, audience: int | None, now: float) -> None:
+    def receive(self, peer: PeerId, kind: int, number: int, content: bytes, rest: Frames, now: float) -> None:
         """Process a message of a peer. ``number`` is that of its last edit. Raises ValueError, struct.error."""
         if kind == _CLOSED:
             self.end_partnership(peer, now)
             return
         partner, replica = self.partner(peer, now), self._replica
         replica.note_partner()
+        self.passing_on.hear(peer, rest, now)
         if kind == _CHECK:
             (digest,), own = _DIGEST.unpack(content), replica.digest()
             if digest not in (partner.digest, own):
@@ -118,20 +125,28 @@ class Exchange(DigestExchange[DocPartner]):
         elif kind == _EDIT:
             partner.last_edit = number
             replica.apply(content)
-            self.on_change(peer, audience, now)
+            self._passed_on[peer] = now
+            self._pass_on_edits(now)
         else:
             partner.last_edit = number
             digest = replica.digest()
             replica.apply(content)
             self.answered(peer)
             if replica.digest() != digest:
-                self.on_change(peer, audience, now)
-                self.pass_on(now)
+                self.passing_on.on_fetched(peer, now)
+                self._pass_on_edits(now)
         self.ask_next(now)
 
+    def _pass_on_edits(self, now: float) -> None:
+        """Pass on recent edits again, too. Yjs may have held one back until now, because it builds on the new one."""
+        for writer, edited_at in list(self._passed_on.items()):
+            if now > edited_at + _HELD_BACK or not self.passing_on.on_received(writer, now):
+                del self._passed_on[writer]
+
     def _send(self, peer: PeerId, kind: int, content: bytes) -> None:
-        head = _HEAD.pack(_VERSION, kind, self._edits) + pack_string(self._name) + _AUDIENCE.pack(self.audience)
-        self._send_frames(peer, head, content)
+        audience = _AUDIENCE.pack(self.passing_on.audience)
+        head = _HEAD.pack(_VERSION, kind, self._edits) + pack_string(self._name) + audience
+        self._send_frames(peer, head, content, self.passing_on.frame_for(peer))
 
 
 class DocumentMachine(GroupMachine[Exchange]):
@@ -151,9 +166,9 @@ class DocumentMachine(GroupMachine[Exchange]):
         """End the exchange of a document, and tell all peers."""
         self.groups.pop(name).close()
 
-    def edited(self, name: str, update: bytes) -> None:
+    def edited(self, name: str, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
-        self.groups[name].edited(update)
+        self.groups[name].edited(update, now)
 
     def protocols(self, group: str) -> Sequence[Exchange]:
         """All documents."""
@@ -163,25 +178,27 @@ class DocumentMachine(GroupMachine[Exchange]):
         """Send the digests of all documents to a new peer."""
         super().peer_entered(peer, name, (CLUSTER,), now)
 
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        for exchange in self.groups.values():
+            exchange.passing_on.on_late(peer, now)
+
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of a peer about a document."""
         try:
-            kind, number, name, audience = _read_head(frames)
+            kind, number, name = _read_head(frames)
             if name in self.groups and self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
-                self.groups[name].receive(peer, kind, number, bytes(frames[1]), audience, now)
+                self.groups[name].receive(peer, kind, number, bytes(frames[1]), frames[2:], now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.refused += 1
 
 
-def _read_head(frames: Frames) -> tuple[int, int, str, int | None]:
-    """Decode the first frame of a message: its kind, the number of the sender's last edit, the name of the
-    document, and the audience. Raises DecodeError, struct.error."""
+def _read_head(frames: Frames) -> tuple[int, int, str]:
+    """Decode the first frame of a message: its kind, the number of the sender's last edit, and the name of the
+    document. Raises DecodeError, struct.error."""
     if len(frames) < 2:
         raise DecodeError("message of a document is truncated")
     first = bytes(frames[0])
     version, kind, number = _HEAD.unpack_from(first)
     if version != _VERSION or not _CHECK <= kind <= _CLOSED:
         raise DecodeError(f"message of a document has the unknown version {version} or kind {kind}")
-    fields = Cursor(first, _HEAD.size)
-    name = fields.string("name of a document")
-    return kind, number, name, fields.number4("audience") if fields.left >= _AUDIENCE.size else None
+    return kind, number, Cursor(first, _HEAD.size).string("name of a document")

@@ -68,6 +68,9 @@ class _Relay(ServiceMachine):
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.peer_exited, peer, now))
 
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        self._plan(partial(self._machine.peer_is_late, peer, now))
+
     def messages_lost(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.messages_lost, peer, now))
 
@@ -97,6 +100,9 @@ class Documents:
         node._last_messages.add(self._send_last_edits)
         node._last_messages.after_stop.append(self._complete_files)
 
+    def _send_edit(self, name: str, update: bytes) -> None:
+        self._machine.edited(name, update, self._host.unadjusted_time())
+
     def _on_circle(self, name: str, peer: PeerId) -> None:
         self._jobs.put(partial(self._machine.circle_changed, name, peer, CLUSTER, self._host.unadjusted_time()))
 
@@ -118,7 +124,7 @@ class Documents:
             if is_new:
                 if initial and document.is_empty:
                     document.apply_update(first_update(initial))
-                replica = DocReplica(document, partial(self._machine.edited, name))
+                replica = DocReplica(document, partial(self._send_edit, name))
 
                 def on_change(event: TransactionEvent) -> None:
                     replica.note_change(event.update)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -11,7 +12,7 @@ from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, UsageError
 from zyre.eventlog.disk import Disk
 from zyre.eventlog.reading import Reading, Since
-from zyre.eventlog.receipt import Receipt
+from zyre.eventlog.receipt import KeptReceipts, Receipt
 from zyre.eventlog.replica import Replica
 from zyre.eventlog.wire import MOST_FRAMES, Content
 from zyre.identity import PeerId
@@ -86,6 +87,10 @@ class EventLog(Closable):
         self._was_complete = False
         self._is_over = False
         self._readings: tuple[weakref.ref[Reading], ...] = ()
+        self._receipts = KeptReceipts()
+        self._own_receipt: Receipt | None = None
+        if isinstance(replica, Replica):
+            replica.are_copies_wanted = self._receipts.exist
 
     # -- appending -------------------------------------------------------------------------------------------------
 
@@ -182,7 +187,7 @@ class EventLog(Closable):
         """Do not fetch the records of other members. This is for short programs that only append something: the records
         of thousands of earlier runs would take seconds to arrive."""
         if isinstance(self._replica, Replica):
-            self._replica.only_appends = True
+            self._replica.passing_on.takes_changes = False
 
     def probe(self, number: int) -> None:
         """Ask the other members to confirm now that they have a record of this node."""
@@ -195,6 +200,10 @@ class EventLog(Closable):
     def confirmed(self) -> list[int]:
         """How many of this node's records have copies on other members. The first number is the last record that at
         least one other member has, the second is the last record that at least two others have, and so on."""
+        if self._own_receipt is None:  # members confirm records only while a receipt exists
+            self._own_receipt = Receipt(self, self._number)
+            with suppress(NodeStopped, ObjectClosed):
+                self._own_receipt.wait(len(self.members) + 1, ANSWER_TIME if self._waits and self._number else 0)
         return self._replica.copies
 
     @property

@@ -87,13 +87,20 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
                 flush(now)
         super().handle_timeout(now)
 
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        for replica in self.groups.values():
+            if isinstance(replica, Replica):
+                replica.passing_on.on_late(peer, now)
+
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Pass a message to the log of its group."""
         message = bytes(frames[0])
         try:
             kind, group, start = open_message(message)
             replica = self.groups.get(group)
-            if replica is not None:
+            if isinstance(replica, Replica):
+                replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
+            elif replica is not None:
                 replica.receive(peer, kind, message, start, now, decode_age(frames))
         except DecodeError as error:
             self.refuse(peer, error)

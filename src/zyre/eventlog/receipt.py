@@ -4,13 +4,32 @@ from __future__ import annotations
 
 from functools import partial
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
 from zyre.errors import StoreError
 
 if TYPE_CHECKING:
     from zyre.eventlog.log import EventLog
 
-__all__ = ["Receipt"]
+__all__ = ["KeptReceipts", "Receipt"]
+
+
+class _Token:
+    """Lives as long as one of the receipts that share it."""
+
+
+class KeptReceipts:
+    """Tells whether the program has kept a receipt. Otherwise no member needs to confirm its records. Many receipts
+    share a ``token``, because a weak reference to each would slow ``append`` down."""
+
+    def __init__(self) -> None:
+        self.token = _Token()
+        self._earlier: WeakSet[_Token] = WeakSet()
+
+    def exist(self) -> bool:
+        self._earlier.add(self.token)
+        self.token = _Token()
+        return bool(self._earlier)
 
 
 class Receipt:
@@ -20,17 +39,18 @@ class Receipt:
     await receipt.wait_async(copies=2)      # in asyncio and trio
     """
 
-    __slots__ = ("_log", "number")
+    __slots__ = ("_log", "_token", "number")
 
     def __init__(self, log: EventLog, number: int) -> None:
         self._log = log
+        self._token = log._receipts.token
         self.number = number
         """Number of the record among those that this node has appended since its start."""
 
     @property
     def copies(self) -> int:
         """Number of members that are known to have the record, including this node."""
-        return 1 + sum(number >= self.number for number in self._log.confirmed)
+        return 1 + sum(number >= self.number for number in self._log._replica.copies)
 
     def wait(self, copies: int = 2, timeout: float | None = None) -> bool:
         """Wait until this many members have the record, up to ``timeout`` seconds or without a limit. Returns False
@@ -44,8 +64,8 @@ class Receipt:
         return await self._log.wait_until_async(lambda: self.copies >= copies, timeout)
 
     def _ask(self, copies: int) -> None:
-        """Send the record now, and ask the members to confirm it at once. The request is not repeated if it is lost,
-        because members confirm all records after a moment anyway."""
+        """Send the record now, and ask the members to confirm it at once. While this receipt exists, they are also
+        asked a moment after each record, and after a loss."""
         if self.copies < copies:
             self._log.probe(self.number)
 

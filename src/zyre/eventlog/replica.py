@@ -3,10 +3,9 @@
 A *stream* contains the records that one node has appended during one run, from its start to its stop. When members
 meet, they exchange lists of their streams (HEADS). For each stream with missing records, a member sends a request
 (FETCH): to the writer if it is connected, otherwise to any member that has the records. A writer then also sends its
-new records to this member. ACK confirms received records, so that more can be sent. After a member has got new records,
-it sends a hash of its streams to each other member (DIGEST), one after the other. If this differs from their own, they
-exchange lists again. So records also reach members that have no connection to the writer. A member that has
-fetched such records gets the hash as soon as there are more.
+new records to this member. ACK confirms received records, so that more can be sent. ``PassingOn`` decides when a
+member sends a hash of its streams to another one (DIGEST). If this differs from their own, they exchange lists again.
+So records also reach members that have no connection to the writer.
 """
 
 from __future__ import annotations
@@ -20,7 +19,8 @@ from zyre.eventlog import wire
 from zyre.eventlog.history import History, Stream
 from zyre.eventlog.wire import MOST_RECORDS, Batch, Content, Span, StreamKey
 from zyre.identity import PeerId
-from zyre.services.machine import ANSWER_TIME
+from zyre.services.machine import ANSWER_TIME, Frames
+from zyre.services.passing_on import PassingOn
 from zyre.wire.fields import Cursor
 
 __all__ = ["MESSAGE", "Replica", "cut"]
@@ -33,6 +33,8 @@ _WINDOW: Final = 4 * 1024 * 1024
 #: copies gets its confirmation at once, see ``Replica.probe``.
 _ACK_BYTES: Final = 256 * 1024
 _ACK_DELAY: Final = 0.25
+#: Fewer bytes than this are confirmed only on request, because a confirmation doubles the messages for a record.
+_FEW_BYTES: Final = 16 * 1024
 #: If a member that was asked for records has sent no missing records of any stream for this number of seconds, the
 #: request is repeated, to another member if possible: the first one may be busy, or may not have the records any more.
 _RETRY: Final = 1.0
@@ -44,13 +46,8 @@ _GRACE: Final = 0.1
 #: Seconds after the start in which other members may still connect and bring old records. Until then, missing records
 #: do not count as lost.
 _SETTLE: Final = 1.0
-#: Seconds between two comparisons with other members, while there are new records. So they cost little in a busy log.
+#: Seconds until the next comparison with members that have not sent the records which they claim to have.
 _COMPARE: Final = 5.0
-#: Seconds until the next comparison if no more records come, or if other members may lack records: they came from
-#: another member than their writer, or their writer is gone.
-_COMPARE_SOON: Final = 0.5
-#: Seconds for which records are collected for members that get them only from this node.
-_PASS_ON: Final = 0.1
 #: Shortest time in seconds between two removals of records that are too old, so that many are removed together.
 _TRIM: Final = 5.0
 #: A new record gets a later time than all known records, except for records that are more than this number of seconds
@@ -81,8 +78,6 @@ class _Member:
         """Number of the last record of this node that the member has confirmed."""
         self.answered_at = -NEVER
         """The time at which the member has sent the latest records that this node lacked."""
-        self.is_cut_off = False
-        """Whether another member has fetched the records of this one from this node."""
         self.owed = 0
         """Bytes that were received from the member, and must still be confirmed."""
         self.compared: tuple[int | None, int] | None = None
@@ -134,8 +129,9 @@ class Replica:
         self.old: dict[StreamKey, int] = {}
         """For each stream, the number of its last record when this node started. Readers that want only new records
         skip all records up to this number."""
-        self.only_appends = False
-        """Whether this node does not want the records of other members."""
+        self.passing_on = PassingOn(own[0])
+        self.are_copies_wanted: Callable[[], bool] = lambda: True
+        """Tells whether the program may still look at ``copies``."""
         self.copies: list[int] = []
         """How many of this node's records the other members have: first the number of the last record that at least one
         other member has, then of the last record that at least two others have, and so on."""
@@ -156,11 +152,9 @@ class Replica:
         self._met_at = now
         """The time at which this node has opened the log, or has greeted its latest member."""
         self._compare_at = NEVER
-        self._added_at = self._busy_until = -NEVER
-        self._dependants: dict[StreamKey, set[PeerId]] = {}
-        """For streams of other writers, the members that have fetched records here, and are told of the next one."""
-        self._untold: set[PeerId] = set()
-        self._tell_at = NEVER
+        self._given_up: set[PeerId] = set()
+        """The members that get a digest at ``_compare_at``."""
+        self._probe_at = NEVER
         self._trim_at = NEVER
         self._confirm_at = NEVER
         self._settle_at = now + 2 * _SETTLE
@@ -176,8 +170,8 @@ class Replica:
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        digest_at = min(self._compare_at, self._tell_at)
-        return min(digest_at, self._confirm_at, self._settle_at, self._retries.next_at, self._trim_at)
+        ask_at = min(self._compare_at, self.passing_on.due_at, self._probe_at)
+        return min(ask_at, self._confirm_at, self._settle_at, self._retries.next_at, self._trim_at)
 
     def handle_timeout(self, now: float) -> None:
         """Called when the time of ``next_timeout`` has come."""
@@ -186,16 +180,20 @@ class Replica:
         if self._confirm_at <= now:
             self._confirm_at = NEVER
             for member in self._members.values():
-                if member.owed:
+                if self._expects_ack(member):
                     self._confirm(member)
         for key in self._retries.due(now):
             self._retry(key, now)
-        if self._tell_at <= now:
-            for peer in sorted(self._untold & self._members.keys()):
-                self._send_digest(self._members[peer])
-            self._untold, self._tell_at = set(), NEVER
+        if self._probe_at <= now:
+            self._probe_at = NEVER
+            if self.are_copies_wanted():
+                self.probe(self.history.streams[self.own].last)
+        for peer in self.passing_on.take_due(now):
+            self._send_digest(self._members[peer])
         if self._compare_at <= now:
-            self._compare(now)
+            for peer in sorted(self._given_up & self._members.keys()):
+                self._send_digest(self._members[peer])
+            self._given_up, self._compare_at = set(), NEVER
         if self._trim_at <= now:
             self.trim(now)
         self._request()
@@ -226,6 +224,7 @@ class Replica:
         self._request()
         self._send_digest(member)
         member.unconfirmed = 0  # the confirmations may be lost
+        self._probe_at = min(self._probe_at, now + _ACK_DELAY)
         self._pump(member, now)
 
     def leave(self, peer: PeerId, now: float) -> None:
@@ -240,37 +239,22 @@ class Replica:
                 self._lacking.discard(key)
             if search.asked == peer:
                 self._seek(key, search, now)
-        self._dependants = {key: rest for key, peers in self._dependants.items() if (rest := peers - {peer})}
-        self._compare_soon(now)
+        self.passing_on.remove(peer, now)
         self._request()
 
-    def _compare_soon(self, now: float) -> None:
-        self._compare_at, self._busy_until = min(self._compare_at, now + _COMPARE_SOON), -NEVER
+    def _send_with_reach(self, peer: PeerId, message: bytes, age: float = 0.0) -> None:
+        self._send(peer, message, b"" if age < 1 else wire.encode_age(age), self.passing_on.frame_for(peer))
 
     def _send_heads(self, peer: PeerId, asks: bool) -> None:
         member = self._members.get(peer)
         sends = member is not None and self.own in member.next
         for message in wire.encode_heads(self.group, self.own[1], self.history.spans(), asks=asks, sends=sends):
-            self._send(peer, message)
-
-    def _compare(self, now: float) -> None:
-        """Compare the records with those of one member, if they have changed since the last comparison with it. Then
-        plan the next comparison. It ends when all members were compared."""
-        quiet_at = self._added_at + (_COMPARE if self._lacking else _COMPARE_SOON)
-        if now < (later := min(quiet_at, self._busy_until)):
-            self._compare_at = later
-            return
-        self._busy_until = now + _COMPARE
-        own = self.history.digest()
-        changed = [peer for peer, member in self._members.items() if not member.compared or member.compared[1] != own]
-        if changed:
-            self._send_digest(self._members[self._choose(changed)])
-        self._compare_at = now + _COMPARE_SOON if len(changed) > 1 else NEVER
+            self._send_with_reach(peer, message)
 
     def _send_digest(self, member: _Member) -> None:
         own = self.history.digest()
         member.compared = None, own
-        self._send(member.peer, wire.encode_digest(self.group, own))
+        self._send_with_reach(member.peer, wire.encode_digest(self.group, own))
 
     def _choose(self, peers: Collection[PeerId]) -> PeerId:
         """Return the next of the peers in turn. Different nodes begin with different peers."""
@@ -315,6 +299,7 @@ class Replica:
             batch = wire.encode_records(self.group, self.own, self._name, first, times[start:end], part)
             self._add(batch, now, now)
             start = end
+        self.passing_on.on_sent(now)
         for member in self._members.values():
             number = member.next.get(self.own)
             if number == batch.first == batch.kept and not member.ready and member.unconfirmed < _WINDOW:
@@ -326,11 +311,6 @@ class Replica:
     def _add(self, batch: Batch, born: float, now: float) -> None:
         batch.born = born
         self.history.add(batch)
-        self._added_at = now
-        if self._compare_at == NEVER:
-            self._compare_at, self._busy_until = now + _COMPARE_SOON, now + _COMPARE
-        if batch.key in self._dependants:
-            self._tell_soon(self._dependants.pop(batch.key), now)
         if self._trim_at == NEVER:
             self._trim_at = now + _TRIM
         if self._on_added is not None:
@@ -342,19 +322,6 @@ class Replica:
                 self.latest = batch.time
         if self.history.records > self.history.keep or self.history.size > self.history.most_bytes:
             self.trim(now)
-
-    def _tell_soon(self, peers: Collection[PeerId], now: float) -> None:
-        self._untold.update(peers)
-        self._tell_at = min(self._tell_at, now + _PASS_ON)
-
-    def _add_dependant(self, member: _Member, key: StreamKey, now: float) -> None:
-        """Note that a member fetches the records of another writer. If that one is connected, others may not reach it,
-        either."""
-        self._dependants.setdefault(key, set()).add(member.peer)
-        writer = self._members.get(key[0])
-        if writer is not None and writer.life == key[1] and not writer.is_cut_off:
-            writer.is_cut_off = True
-            self._tell_soon(self._members, now)
 
     def trim(self, now: float) -> None:
         """Remove the oldest records if there are too many, and those that are too old."""
@@ -392,13 +359,11 @@ class Replica:
         return stream.following(batch, MESSAGE, MOST_RECORDS, self._age * _SAME_AGE)
 
     def _send_batch(self, member: _Member, batch: Batch, now: float) -> None:
-        if not member.unconfirmed:
+        if member.unconfirmed < _FEW_BYTES:
             member.confirmed_at = now
-        age = now - batch.born
-        if age < 1:
-            self._send(member.peer, batch.frame)
-        else:
-            self._send(member.peer, batch.frame, wire.encode_age(age))
+        if self._probe_at == NEVER and batch.key == self.own:
+            self._probe_at = now + _ACK_DELAY
+        self._send_with_reach(member.peer, batch.frame, now - batch.born)
         member.unconfirmed += len(batch.frame)
         member.next[batch.key] = batch.end + 1
 
@@ -414,17 +379,21 @@ class Replica:
 
     # -- messages --------------------------------------------------------------------------------------------------
 
-    def receive(self, peer: PeerId, kind: int, frame: bytes, start: int, now: float, age: float = 0.0) -> None:
-        """Process a message of a member. Its fields begin at ``start``. ``age`` is the age of its records in seconds.
-        Raises DecodeError."""
+    def receive(
+        self, peer: PeerId, kind: int, frame: bytes, start: int, now: float, age: float = 0.0, rest: Frames = ()
+    ) -> None:
+        """Process a message of a member. Its fields begin at ``start``. ``age`` is the age of its records in seconds,
+        and ``rest`` has its further frames. Raises DecodeError."""
         member = self._members.get(peer)
         if kind == wire.RECORDS:  # the most frequent messages come first
             if member is not None:
+                self.passing_on.hear(peer, rest, now)
                 self._on_records(member, wire.decode_records(frame), now - age, now)
                 if self._wanted:
                     self._request()
         elif peer in self._present:
             self._on_other(peer, member, kind, Cursor(frame, start), now)
+            self.passing_on.hear(peer, rest, now)
             self._request()
 
     def _on_other(self, peer: PeerId, member: _Member | None, kind: int, cursor: Cursor, now: float) -> None:
@@ -442,8 +411,6 @@ class Replica:
                 member.ready[key] = None
                 if key == self.own:
                     self._note_copies(member, number - 1)
-                elif key in self.history.streams:
-                    self._add_dependant(member, key, now)
             member.unconfirmed = 0
             member.confirmed_at = now
             self._pump(member, now)
@@ -466,10 +433,11 @@ class Replica:
         if member is None or member.life != heads.life:
             member = self._members[peer] = _Member(peer)
             member.life = heads.life
+            self.passing_on.add(peer, now)
             member.confirmed_at = now
         if heads.asks:
             self._send_heads(peer, asks=False)
-        if self.only_appends:
+        if not self.passing_on.takes_changes:
             return
         if now < self._old_until:
             self.old.update((span.key, max(span.last, self.old.get(span.key, 0))) for span in heads.spans)
@@ -536,8 +504,12 @@ class Replica:
         member.owed += size
         if member.owed >= _ACK_BYTES:
             self._confirm(member)
-        elif self._confirm_at == NEVER:
+        elif self._confirm_at == NEVER and self._expects_ack(member):
             self._confirm_at = now + _ACK_DELAY
+
+    def _expects_ack(self, member: _Member) -> bool:
+        """Whether a member is owed a confirmation. Earlier versions expect one for each record."""
+        return member.owed >= (_FEW_BYTES if self.passing_on.takes_part(member.peer) else 1)
 
     def _confirm(self, member: _Member) -> None:
         number = self._last((member.peer, member.life))
@@ -572,6 +544,10 @@ class Replica:
                 self._settle(key, now)
             elif key not in self._searches:
                 self._settle(key, now)
+            if key == (member.peer, member.life):
+                self.passing_on.on_received(member.peer, now)
+            else:
+                self.passing_on.on_fetched(member.peer, now, is_complete=not self._lacking)
             return
         self._owe(member, len(batch.frame), now)
         if batch.first > last + 1:  # records before this batch were lost, or are still on their way
@@ -590,8 +566,6 @@ class Replica:
         if search.asked in search.sources:
             return
         if search.asked != key[0]:
-            if not self._lacking:  # otherwise the lists of all streams would be exchanged again and again
-                self._compare_soon(now)  # others may lack these records, too
             self._seek(key, search, now)
 
     def _on_gone(self, member: _Member, gone: Span, now: float) -> None:
@@ -676,6 +650,7 @@ class Replica:
         self._compare_at = min(self._compare_at, now + _COMPARE)
         for peer in search.sources:
             self._members[peer].compared = None
+        self._given_up.update(search.sources)
         search.sources.clear()
         search.failures = 0
 

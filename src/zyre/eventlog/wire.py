@@ -1,5 +1,4 @@
-"""Messages between the event logs of the members of a group. Each is one frame, except for old records; numbers are
-big-endian.
+"""Messages between the event logs of the members of a group. Numbers are big-endian.
 
     every message  version, 1 byte | kind, 1 | group, string    then the fields of its kind
 
@@ -7,13 +6,15 @@ big-endian.
     DIGEST         hash of all streams and their last numbers, 8
     FETCH          streams                                       each: writer, 16 | life, 8 | number, 8
     RECORDS        writer, 16 | life, 8 | first number, 8 | name, string | records
-                   A second frame has the age of the records in seconds, 8, if they are not new.
     GONE           writer, 16 | life, 8 | first, 8 | last, 8
     ACK            number of received bytes, 4 | number of the last record of the receiver that has arrived, 8
     PROBE          no fields: asks for an ACK
     CLOSED         no fields: the program of the sender has closed the log
 
     records        frames of each, 1 | flags, 1 | count, 2 | sizes, 4 each | times, 8 each | all frames
+
+HEADS, DIGEST and RECORDS have two more frames, which earlier versions may leave out. The first is empty, or has the age
+of old records in seconds, 8. The second is a ``Reach``.
 
 A stream contains the records that one node has appended during one run. They are numbered from 1. ``life`` identifies
 the run. If all frames have the same size, the flag EQUAL is set, and the size is sent only once. A received batch of

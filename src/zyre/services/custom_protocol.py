@@ -25,6 +25,7 @@ from zyre.identity import PeerId
 from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import ANSWER_TIME, Frames
 from zyre.services.service import Service
+from zyre.support.deadline import require_seconds
 from zyre.wire.codec import Codec
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import CUSTOM
@@ -79,6 +80,7 @@ class Exchange:
 
     def call_later(self, seconds: float, function: Callable[..., object], *arguments: Any) -> None:
         """Plan a call."""
+        require_seconds(seconds, "seconds")
         self._services.require_use(self.name)
         self._timers.add(self.clock() + seconds, partial(function, *arguments))
 

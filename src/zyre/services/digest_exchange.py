@@ -1,12 +1,8 @@
 """Makes the copies of all members equal, by comparing digests of their content.
 
 When members meet, or messages between them were lost, they exchange digests. If these differ, a node asks one member
-after the other for what it lacks. Of several members with the same digest, only one is asked. After an exchange with
-something new, a node sends its digest to the next member in the order of their identities. So all members become equal,
-also after several groups of them were separated.
-
-Each message has a hash of its sender and that one's partners, the *audience*. If a change comes with another audience
-than this node has, some partners may not have got it; see ``PassingOn``.
+after the other for what it lacks. Of several members with the same digest, only one is asked.
+``PassingOn`` decides on all further comparisons.
 """
 
 from __future__ import annotations
@@ -14,7 +10,6 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final, Generic, TypeVar
-from zlib import crc32
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -25,7 +20,6 @@ __all__ = ["DigestExchange", "Partner"]
 
 #: If a peer does not answer within this many seconds, another one is asked.
 _PATIENCE: Final = 5.0
-_HASHES: Final = 1 << 32
 
 
 class Partner:
@@ -55,13 +49,12 @@ class DigestExchange(ABC, Generic[P]):
         self.partners: dict[PeerId, P] = {}
         self.members: dict[PeerId, None] = {}
         """All peers that could have the content. Those that have answered are in ``partners``."""
-        self._own, self._new_partner = own, new_partner
+        self._new_partner = new_partner
         self._met_at = now
         """Time at which this node opened the content, or at which the latest member joined."""
         self._asked: PeerId | None = None
         self._asked_until = NEVER
-        self._passing_on = PassingOn(own)
-        self.audience = _hash(own)
+        self.passing_on = PassingOn(own)
 
     # -- for subclasses to define ------------------------------------------------------------------------------------
 
@@ -83,11 +76,11 @@ class DigestExchange(ABC, Generic[P]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._asked_until, self._passing_on.due_at)
+        return min(self._asked_until, self.passing_on.due_at)
 
     def handle_timeout(self, now: float) -> None:
         """Tell partners of received changes, and ask another one if the last one has not answered in time."""
-        for peer in self._passing_on.take_due(self.partners, now):
+        for peer in self.passing_on.take_due(now):
             self.greet(peer, now)
         if now >= self._asked_until:
             silent = self._asked
@@ -114,24 +107,20 @@ class DigestExchange(ABC, Generic[P]):
         self.greet(peer, now)
 
     def leave(self, peer: PeerId, now: float) -> None:
-        """Remove a peer. If it has crashed, its last write may have reached only some members, so this node compares
-        its copy with that of another one."""
-        was_partner = peer in self.partners
+        """Remove a peer."""
         self.members.pop(peer, None)
         self.end_partnership(peer, now)
-        if was_partner and self.partners:
-            self.pass_on(now)
 
     def end_partnership(self, peer: PeerId, now: float) -> None:
         """Exchange nothing more with a peer, because its program has closed the content. It may open it again."""
-        self._remove_partner(peer)
+        self._remove_partner(peer, now)
         if self._asked == peer:
             self._forget_question()
             self.ask_next(now)
 
-    def _remove_partner(self, peer: PeerId) -> None:
-        if self.partners.pop(peer, None) is not None:
-            self.audience = (self.audience - _hash(peer)) % _HASHES
+    def _remove_partner(self, peer: PeerId, now: float) -> None:
+        self.partners.pop(peer, None)
+        self.passing_on.remove(peer, now)
 
     # -- messages ----------------------------------------------------------------------------------------------------
 
@@ -141,7 +130,7 @@ class DigestExchange(ABC, Generic[P]):
         partner = self.partners.get(peer)
         if partner is None:
             partner = self.partners[peer] = self._new_partner()
-            self.audience = (self.audience + _hash(peer)) % _HASHES
+            self.passing_on.add(peer, now)
             partner.is_served = not self.has_written
             self.greet(peer, now)
         return partner
@@ -172,15 +161,6 @@ class DigestExchange(ABC, Generic[P]):
                     self.ask(peer)
                     return
 
-    def on_change(self, source: PeerId, audience: int | None, now: float) -> None:
-        """Note that a partner has sent something new. ``audience`` is None if it has an earlier version."""
-        if len(self.partners) > 1:
-            self._passing_on.note(source, now, is_urgent=audience not in (None, self.audience))
-
-    def pass_on(self, now: float) -> None:
-        """Send the digest to the next partner, because one of the two may have something that the other one lacks."""
-        self.greet(min((peer for peer in self.partners if peer > self._own), default=min(self.partners)), now)
-
     @property
     def is_settled(self) -> bool:
         """Whether this node has everything that its partners are known to have."""
@@ -188,7 +168,3 @@ class DigestExchange(ABC, Generic[P]):
 
     def _forget_question(self) -> None:
         self._asked, self._asked_until = None, NEVER
-
-
-def _hash(peer: PeerId) -> int:
-    return crc32(peer.octets)

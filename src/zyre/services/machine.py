@@ -74,6 +74,10 @@ class ServiceMachine:
         run, and come back."""
         self.peer_exited(peer, now)
 
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        """Called about once a second while a peer does not answer: from one or two seconds after a message that it has
+        not confirmed, or after four seconds of silence. The link may be broken, or the peer only busy."""
+
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         """Called when a peer has joined a group."""
 

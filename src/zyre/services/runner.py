@@ -18,7 +18,7 @@ from operator import itemgetter
 from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.host import Host, Waker
-from zyre.core.messaging.send_queue import MessagesLost
+from zyre.core.messaging.send_queue import MessagesLost, PeerLate
 from zyre.events import Enter, Exit, Join, Leave, Whisper, new_whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
@@ -143,7 +143,7 @@ class Runner(Generic[M]):
                 frames = frames_of(event)
                 if is_service_message(frames) and frames[0] == self._mark:
                     self._arrived.append((self._host.unadjusted_time(), (event.peer, tuple(frames[1:]))))
-            elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost)):
+            elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost, PeerLate)):
                 self._arrived.append((self._host.unadjusted_time(), event))
         if len(self._arrived) != before:
             self._announce()
@@ -339,9 +339,9 @@ class Runner(Generic[M]):
             if members.pop(event.peer, None) is not None:
                 is_silent = event.reason in ("expired", "unreachable")
                 (machine.peer_fell_silent if is_silent else machine.peer_exited)(event.peer, now)
-        elif isinstance(event, MessagesLost):
+        elif isinstance(event, (MessagesLost, PeerLate)):
             if event.peer in members:
-                machine.messages_lost(event.peer, now)
+                (machine.peer_is_late if isinstance(event, PeerLate) else machine.messages_lost)(event.peer, now)
         elif isinstance(event, (Join, Leave)):
             groups = members.get(event.peer)
             if groups is None:

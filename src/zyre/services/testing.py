@@ -257,6 +257,7 @@ class Network:
         if unnoticed:
             noticed = self.now + unnoticed * self.random.uniform(0.9, 1.1)
             self._plan(noticed, way.target, self._fall_silent, way)
+            self._plan(self.now + 2 * _NOTICED, way.target, self._tell_late, way)
         else:
             self._plan(self.now, way.target, self._exit, way)
 
@@ -415,6 +416,12 @@ class Network:
         target = way.target
         if way.is_open and target._known.get(way.source.peer) is way:
             target.machine.messages_lost(way.source.peer, target.now())
+
+    def _tell_late(self, way: _Way) -> None:
+        target = way.target
+        if target._known.get(way.source.peer) is way:
+            target.machine.peer_is_late(way.source.peer, target.now())
+            self._plan(self.now + _NOTICED, target, self._tell_late, way)
 
     def _greet(self, way: _Way, groups: frozenset[str]) -> None:
         """Tell a member of a peer that is new, has restarted, or has a new connection."""

@@ -105,7 +105,7 @@ class GroupSync(DigestExchange[StatePartner]):
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self._flush_at, self._asked_until, self._passing_on.due_at, self._retry_at)
+        return min(self._flush_at, self._asked_until, self.passing_on.due_at, self._retry_at)
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that has left the group."""
@@ -137,7 +137,7 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def refuse(self, peer: PeerId, now: float) -> None:
         """Stop the exchange with a peer that has a wrong clock, and try again a second later."""
-        self._remove_partner(peer)
+        self._remove_partner(peer, now)
         self._refused[peer] = None
         self._retry_at = min(self._retry_at, now + _RETRY)
 
@@ -238,6 +238,7 @@ class GroupSync(DigestExchange[StatePartner]):
         if not self._unsent:
             return
         self._flushed_at = now
+        self.passing_on.on_sent(now)
         body = b""
         if self.partners:
             body = encode_body(self.replica.own_changes(self._unsent, self._sent_upto)._replace(flags=self._flags))
@@ -260,10 +261,12 @@ class GroupSync(DigestExchange[StatePartner]):
         # node knew.
         self.flush(now)
         partner = self.partner(peer, now)
+        self.passing_on.hear(peer, (head.reach,), now)
         digest = self.replica.digest
         if isinstance(body, Check):
             if body.flags & Flag.REPORT:
-                is_deferred = self._requests.defers(peer, head.ticket, has_others=head.audience != self.audience)
+                has_others = head.audience != self.passing_on.audience
+                is_deferred = self._requests.defers(peer, head.ticket, has_others=has_others)
                 self._report(peer, 0 if is_deferred else head.ticket)
             self.compare(partner, body.digest, digest)
         elif isinstance(body, Have):
@@ -276,10 +279,10 @@ class GroupSync(DigestExchange[StatePartner]):
             self._on_listing(peer, partner, body)
         self.ask_next(now)
         self._advance_requests()
-        if self.replica.digest != digest:
-            self.on_change(peer, head.audience, now)
-            if not isinstance(body, Changes) or body.flags & Flag.ANSWER:  # the other members get writes, too
-                self.pass_on(now)
+        if isinstance(body, Changes) and not body.flags & Flag.ANSWER:
+            self.passing_on.on_received(peer, now)
+        elif self.replica.digest != digest:
+            self.passing_on.on_fetched(peer, now)
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
         if ticket in (None, self._ticket):
@@ -338,4 +341,5 @@ class GroupSync(DigestExchange[StatePartner]):
     def _send_encoded(self, peer: PeerId, kind: type[Body], body: bytes, ticket: int = 0) -> None:
         partner = self.partners.get(peer)
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
-        self._send_frames(peer, encode_head(kind, Head(self.group, self._time(), seen, self.audience, ticket)), body)
+        head = Head(self.group, self._time(), seen, self.passing_on.audience, ticket, self.passing_on.frame_for(peer))
+        self._send_frames(peer, encode_head(kind, head), body)

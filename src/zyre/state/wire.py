@@ -83,13 +83,15 @@ class Item(NamedTuple):
 
 class Head(NamedTuple):
     """The first frame of a message. ``time`` is the time of the sender's clock. ``seen`` is the time up to which the
-    sender had all writes of the receiver. For ``audience`` see ``DigestExchange``, for ``ticket`` ``SyncRequests``."""
+    sender had all writes of the receiver. For ``audience`` see ``PassingOn``, for ``ticket`` ``SyncRequests``."""
 
     group: str
     time: int
     seen: int = 0
     audience: int | None = None
     ticket: int = 0
+    reach: bytes = b""
+    """An encoded ``Reach``; empty in earlier versions."""
 
 
 class Check(NamedTuple):
@@ -155,7 +157,8 @@ def encode_head(kind: type[Body], head: Head) -> bytes:
     start = _HEAD.pack(_VERSION, _KINDS[kind], head.time, head.seen) + pack_string(head.group)
     if head.audience is None:
         return start
-    return start + _COUNT.pack(head.audience) + (_NUMBER.pack(head.ticket) if head.ticket else b"")
+    ticket = _NUMBER.pack(head.ticket) if head.ticket or head.reach else b""
+    return start + _COUNT.pack(head.audience) + ticket + head.reach
 
 
 def encode_body(body: Body) -> bytes:
@@ -210,7 +213,8 @@ def decode(frames: Sequence[bytes | memoryview]) -> tuple[Head, Body]:
     fields = Cursor(first, _HEAD.size)
     group = fields.string("group")
     audience = fields.number4("audience") if fields.left >= _COUNT.size else None
-    head = Head(group, time, seen, audience, fields.number8("ticket") if fields.left >= _NUMBER.size else 0)
+    ticket = fields.number8("ticket") if fields.left >= _NUMBER.size else 0
+    head = Head(group, time, seen, audience, ticket, fields.raw(fields.left, "reach"))
     return head, reader(Cursor(bytes(frames[1])))
 
 

@@ -1,8 +1,7 @@
 """The protocol of timelines. A *plan* is the state of one timeline: its commands, such as "play from 0:30 at 12:00".
 
 A node sends each new plan to all others. If two nodes give commands at the same time, the later one is used. When nodes
-meet, or messages between them were lost, they compare their plans. So does a node that has received a new plan, because
-the sender may not reach all others.
+meet, or messages between them were lost, they compare their plans. ``PassingOn`` decides on all further comparisons.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.passing_on import PassingOn
 from zyre.timeline.plan import Cue, Plan, Rank
-from zyre.timeline.wire import CODEC, Digest, NamedPlan
+from zyre.timeline.wire import ANSWER, CODEC, Digest, NamedPlan
 from zyre.wire.services import TIMELINE
 
 __all__ = ["MOST_TIMELINES", "TimelineMachine"]
@@ -91,16 +90,20 @@ class TimelineMachine(ServiceMachine):
         time = self._time()
         if self._is_settled():
             self._add_early(now)
-            self._add(name, cue, self._me, time)
+            self._add(name, cue, self._me, time, now)
         else:
             self._early += (_Early(name, cue._replace(at=cue.at - time + now), now),)
             self._check_at = now + _CHECK
 
-    def _add(self, name: str, cue: Cue, writer: PeerId, time: float) -> None:
+    def _add(self, name: str, cue: Cue, writer: PeerId, time: float, now: float) -> None:
         plan = self.plans[name] = self.plans.get(name, self._empty).with_cue(cue, writer, time)
         self._forget_oldest()
+        self._passing_on.on_sent(now)
         for peer in self._peers:
-            self.send(peer, CODEC.encode(NamedPlan(name, plan)))
+            self._send(peer, NamedPlan(name, plan))
+
+    def _send(self, peer: PeerId, message: Digest | NamedPlan, *rest: bytes) -> None:
+        self.send(peer, CODEC.encode(message), self._passing_on.frame_for(peer), *rest)
 
     def _forget_oldest(self) -> None:
         if len(self.plans) > MOST_TIMELINES:
@@ -118,7 +121,7 @@ class TimelineMachine(ServiceMachine):
     def _add_early(self, now: float) -> None:
         self._drop_future_plans()
         for command in self._early:
-            self._add(command.name, *self._in_common_time(command, now))
+            self._add(command.name, *self._in_common_time(command, now), now)
         self._early, self._check_at = (), NEVER
 
     def _in_common_time(self, command: _Early, now: float) -> tuple[Cue, PeerId, float]:
@@ -155,15 +158,20 @@ class TimelineMachine(ServiceMachine):
             self._waiting[peer] = None
             return
         self._peers[peer] = None
+        self._passing_on.add(peer, now)
         self._compare(peer, True)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._peers.pop(peer, None)
+        self._passing_on.remove(peer, now)
         self._waiting.pop(peer, None)
         if self._waiting and self._limit is not None and not self._limit.is_large_cluster():
             waiting, self._waiting = self._waiting, {}
             for other in waiting:
                 self.peer_entered(other, "", (), now)
+
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        self._passing_on.on_late(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         self._follow_time(now)
@@ -172,7 +180,7 @@ class TimelineMachine(ServiceMachine):
     def _compare(self, peer: PeerId, wants_answer: bool) -> None:
         self._drop_future_plans()
         ranks = {name: plan.rank for name, plan in self.plans.items()}
-        self.send(peer, CODEC.encode(Digest(wants_answer, ranks)))
+        self._send(peer, Digest(wants_answer, ranks))
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         self._follow_time(now)
@@ -180,25 +188,29 @@ class TimelineMachine(ServiceMachine):
             message = CODEC.decode(frames[0])
         except DecodeError:
             return  # the sender has a later version
+        was_known = self._passing_on.takes_part(peer)
+        self._passing_on.hear(peer, frames[1:], now)
         if isinstance(message, NamedPlan):
-            self._on_plan(peer, message.name, message.plan, now)
-        else:
-            self._on_digest(peer, message.ranks, message.wants_answer)
+            self._on_plan(peer, message.name, message.plan, now, is_answer=ANSWER in frames[2:3])
+            return
+        self._on_digest(peer, message.ranks, message.wants_answer)
+        if not was_known and self._passing_on.takes_part(peer) and message.wants_answer and not self.plans:
+            self._compare(peer, False)  # it may have missed the greeting, and would never ask this node for help
 
-    def _on_plan(self, peer: PeerId, name: str, plan: Plan, now: float) -> None:
+    def _on_plan(self, peer: PeerId, name: str, plan: Plan, now: float, *, is_answer: bool) -> None:
         own = self.plans.get(name)
         is_newer = own is None or plan.rank > own.rank or not self._is_possible(own)
         if is_newer and self._is_possible(plan):
             self.plans[name] = plan
             self._forget_oldest()
             if name in self.plans:
-                self._passing_on.note(peer, now, is_urgent=True)
+                (self._passing_on.on_fetched if is_answer else self._passing_on.on_received)(peer, now)
 
     def _on_digest(self, peer: PeerId, ranks: dict[str, Rank], wants_answer: bool) -> None:
         self._drop_future_plans()
         for name, plan in self.plans.items():
             if name not in ranks or plan.rank > ranks[name]:
-                self.send(peer, CODEC.encode(NamedPlan(name, plan)))
+                self._send(peer, NamedPlan(name, plan), ANSWER)
         is_behind = any(name not in self.plans or rank > self.plans[name].rank for name, rank in ranks.items())
         if is_behind and wants_answer:
             self._compare(peer, False)
@@ -211,7 +223,7 @@ class TimelineMachine(ServiceMachine):
 
     def handle_timeout(self, now: float) -> None:
         self._follow_time(now)
-        for peer in self._passing_on.take_due(self._peers, now):
+        for peer in self._passing_on.take_due(now):
             self._compare(peer, True)
         if now >= self._check_at:
             self._check_at = now + _CHECK

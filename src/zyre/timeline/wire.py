@@ -1,9 +1,10 @@
-"""Messages of timelines, in one frame, numbers big-endian.
+"""Messages of timelines, numbers big-endian.
 
     Digest      version, 1 byte | 1 | wants an answer, 1 | count, 2 | for each timeline: name, stamp, 8 | writer, 16
     NamedPlan   version | 2 | name | stamp, 8 | writer, 16 | count, 1 | for each cue: at, 8 | position, 8 | speed, 8
 
-Names are strings with one byte for their length.
+Names are strings with one byte for their length. A second frame has a ``Reach``. A plan that only its receiver gets,
+after a comparison, has ``ANSWER`` as a third one. Earlier versions neither send nor read these frames.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from typing import Annotated, Final, NamedTuple
 from zyre.timeline.plan import Plan, Rank
 from zyre.wire.codec import Codec, Count, ShortStr
 
-__all__ = ["CODEC", "Digest", "NamedPlan"]
+__all__ = ["ANSWER", "CODEC", "Digest", "NamedPlan"]
 
 
 class Digest(NamedTuple):
@@ -31,3 +32,4 @@ class NamedPlan(NamedTuple):
 
 
 CODEC: Final[Codec[Digest | NamedPlan]] = Codec(Digest, NamedPlan, begin=b"\1")  # version 1
+ANSWER: Final = b"\x01"

@@ -23,6 +23,7 @@ __all__ = [
     "MARK",
     "RECORDING",
     "RELAY",
+    "SHARE",
     "STATE",
     "TIMELINE",
     "VITALS",
@@ -48,6 +49,7 @@ JOBS: Final = 12
 DIAGNOSIS: Final = 13
 FILES: Final = 14
 CUSTOM: Final = 15  # services that programs define; see zyre.services
+SHARE: Final = 16
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:

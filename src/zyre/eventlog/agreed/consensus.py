@@ -491,8 +491,9 @@ class Consensus:
                     return
                 self._store(place, entries[place - index - 1 :])
                 break
-        self.commit = max(self.commit, min(message.commit, end))
-        self._promise(sender, Stored(self.term, end, False))
+        before, self.commit = self.commit, max(self.commit, min(message.commit, end))
+        if message.entries or self.commit == before:  # the mere notice of a commit needs no answer
+            self._promise(sender, Stored(self.term, end, False))
 
     def _refuse(self, sender: Member, message: Append) -> None:
         """Refuse entries, because those before them differ from the leader's or are missing. Tell the leader the last
@@ -532,17 +533,18 @@ class Consensus:
         if message.place > match:
             self._match[sender] = message.place
             self._next[sender] = max(self._next.get(sender, 0), message.place + 1)
-            self._commit()
+            self._commit(now)
         if sender != self.own:
             self._send_entries(sender)
 
-    def _commit(self) -> None:
+    def _commit(self, now: float) -> None:
         """Commit the entries that a majority of the voters has on disk. Entries of earlier leaders can only be
         committed together with an entry of the current one."""
         places = sorted((self._match.get(member, 0) for member in self.voters), reverse=True)
         place = places[len(places) // 2]
         if place > self.commit and self._term_at(place) == self.term:
             self.commit = place
+            self._deadline = now + _HEARTBEAT  # this notice serves as a heartbeat
             for member in self.present:
                 self._send_entries(member, is_due=True)
 
