@@ -14,6 +14,7 @@ from zyre.cli.files.paths import reports_itself
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 def test_odd_arguments_of_send_stop_no_other(tmp_path):
     folder, port = write(tmp_path / "sent", note=b"a"), unused_port()
     os.mkfifo(folder / "pipe"), (folder / "link").symlink_to("gone")
@@ -23,6 +24,7 @@ def test_odd_arguments_of_send_stop_no_other(tmp_path):
     assert (code, "pipe (" in error, "link (" in error, (tmp_path / "note").exists()) == (1, True, True, True)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("options", [(), ("--json",)])
 def test_a_subscription_does_not_report_its_own_report(tmp_path, options):
     def copy(**files):
@@ -33,6 +35,7 @@ def test_a_subscription_does_not_report_its_own_report(tmp_path, options):
     assert ["other" in line for line in copy(log=report, other=report)] == [True]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("options", [(), ("--json",)])
 def test_the_report_of_a_shared_folder_is_recognized(tmp_path, options):
     log = write(tmp_path / "source", **{"nohup.out": b""}) / "nohup.out"

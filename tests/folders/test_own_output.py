@@ -15,6 +15,8 @@ from zyre.filemq import subscribe
 from zyre.filemq.inbox import Inbox
 from zyre.files.source import Source
 from zyre.share import SharedFolder
+from zyre.support.disk import syncing
+from zyre.support.folders.walk import Walk
 
 REFUSED = "the server publishes the copies"
 
@@ -29,7 +31,7 @@ def copies(data):
     return sorted(path.parent.relative_to(data.parent).as_posix() for path in data.parent.rglob("a"))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_subscription_through_a_link_into_the_folder_of_another_process(data, tmp_path):
     (data / "copy").mkdir(), (tmp_path / "link").symlink_to(data / "copy")
     with Command("filemq", "publish", data, endpoint := f"tcp://127.0.0.1:{unused_port()}"):
@@ -104,3 +106,11 @@ def test_a_transfer_into_the_sent_folder_does_not_list_its_copy(data):
     source = Source([write(data, **{"data/b": b""})])
     write(data / "inbox", **{"data/a": b"a", ".zyre-1.part": b""})
     assert [entry.name for entry in source.listing(1) if entry.size >= 0] == ["data/a", "data/data/b"]
+
+
+def test_a_file_that_is_being_written_is_in_no_listing(tmp_path, monkeypatch):
+    """A review named the draft of an edited photo as a file that it does not show."""
+    listings = []
+    monkeypatch.setattr(syncing, "sync", lambda descriptor: listings.append(dict(Walk(tmp_path))))
+    syncing.write_file(tmp_path / "a.xmp", "stars")
+    assert listings[0] == {}

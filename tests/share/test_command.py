@@ -13,6 +13,7 @@ from zyre.support.folders.marks import CONTROL
 pytestmark = [pytest.mark.lan, pytest.mark.slow]
 
 
+@pytest.mark.full
 def test_people_see_what_arrives_and_from_whom(place, tmp_path):
     a, b = fill(tmp_path / "a", {"notes.txt": b"1"}), fill(tmp_path / "b")
     with (
@@ -51,6 +52,7 @@ def test_mistakes_are_explained(place, tmp_path):
         assert message in error
 
 
+@pytest.mark.full
 def test_a_misspelled_name_is_noticed(place, tmp_path):
     with Command("share", fill(tmp_path / "a"), "photos", *place) as other:
         other.wait_for("shares")
@@ -58,6 +60,7 @@ def test_a_misspelled_name_is_noticed(place, tmp_path):
             mine.wait_for("no other node shares 'photoz'; they share 'photos'")
 
 
+@pytest.mark.full
 def test_a_film_that_no_node_has_is_reported(place, tmp_path):
     code, _, error = run("share", fill(tmp_path / "a"), "films", "--play", "film.mkv", "--for", "0.5", *place)
     assert code == 1

@@ -10,7 +10,7 @@ from tests.support.nodes import until
 pytestmark = pytest.mark.lan
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_large_files_have_connections_of_their_own_and_survive_broken_ones(hall):
     a, b = hall.share("a"), hall.share("b")
     server = hall.folders[0]._files._data_server

@@ -4,6 +4,7 @@ import asyncio
 import errno
 import os
 import shutil
+import time
 import urllib.request
 from contextlib import suppress
 from unittest.mock import Mock
@@ -37,21 +38,31 @@ def test_files_appear_change_and_vanish_on_all_nodes(hall):
     assert content(c).keys() == {"film", "new"}
 
 
-def test_changes_are_announced_once_and_new_members_are_asked_for_theirs(tmp_path, monkeypatch):
+def test_present_members_are_asked_at_once_after_a_boot(tmp_path, monkeypatch):
+    """The first requests waited until the computer had run for as long as the pause between regular ones."""
+    monkeypatch.setattr("zyre.share.folder._POLL", time.monotonic() + 3600)
+    with Hall(tmp_path) as hall:
+        hall.share("a", {"film": b"film"})
+        first, node = hall.folders[0], hall.node("b")
+        until(lambda: first.status.files and node.peers_in(first._members.group))
+        second = hall.enter_context(SharedFolder(node, fill(tmp_path / "b"), "photos"))
+        until(lambda: content(second.path) == {"film": b"film"})
+
+
+def test_new_members_are_asked_for_their_changes(tmp_path, monkeypatch):
     with SteppedHall(tmp_path, monkeypatch) as hall:
         hall.share("a", {"film": b"film"})
         members = hall.folders[0]._members
-        members.tell = Mock()
-        for _ in range(3):
-            hall.step()
-        members.tell.assert_called_once()
         members.hear([zyre.Join("b", "b", members.group), zyre.Join("c", "c", "zyre.share/music")])
         assert hall.folders[0]._news == {"b"}
 
 
 @pytest.mark.parametrize(("before", "lost", "pause"), [("", "", 60.0), ("", "no drive", 2.0), ("no drive", "", 60.0)])
 def test_a_missing_drive_is_looked_for_often_and_watched_again_when_it_returns(before, lost, pause):
-    folder = Mock(_keeper=Mock(lost=before, scan_seconds=0.0), _closed=Mock(is_set=Mock(side_effect=[False, True])))
+    folder = Mock(
+        _keeper=Mock(lost=before, has_locked_files=False, scan_seconds=0.0),
+        _closed=Mock(is_set=Mock(side_effect=[False, True])),
+    )
     folder._persist = lambda scan: folder._keeper.configure_mock(lost=lost)
     SharedFolder._scan(folder)
     folder._look.wait.assert_called_once_with(pause)

@@ -34,7 +34,14 @@ def test_the_last_state_of_each_file_returns(index):
     assert (again.writer != index.writer) == ON_WINDOWS, "Windows cannot prove that it is no backup"
 
 
-def test_after_a_crash_the_writer_is_new_and_a_torn_line_is_dropped(index):
+def test_after_a_crash_the_writer_is_new_but_the_index_is_no_copy(index):
+    again = Index(index.path)
+    again.load()
+    assert (again.is_copy, again.writer != index.writer) == (False, True)
+
+
+def test_after_a_crash_of_an_earlier_release_a_torn_line_is_dropped(index):
+    index.path.with_name("closed").unlink()
     index.path.write_bytes(index.path.read_bytes()[:-5])
     again = Index(index.path)
     assert [one.path for one in again.load()] == ["a", "größe \udcff"]
@@ -69,7 +76,8 @@ def test_an_index_from_a_backup_gets_a_new_writer(index, tmp_path, monkeypatch, 
         file.write_bytes(data)
     if way.startswith("after"):  # the snapshot of a disk has the same times, too
         again = Index(index.path)
-        again.rewrite(again.load())
+        entries, again.is_copy = again.load(), False
+        again.rewrite(entries)
         again.close()
         (tmp_path / "boot").write_text("another")
         monkeypatch.setattr(index_module, "_BOOT_ID", str(tmp_path / "boot"))

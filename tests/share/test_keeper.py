@@ -6,16 +6,17 @@ import re
 import shutil
 import time
 from collections import defaultdict
-from unittest.mock import Mock
+from unittest.mock import DEFAULT, Mock
 
 import pytest
 
 from tests.share.hall import fill
 from zyre.share.changed_files import Look, Survey
 from zyre.share.disk import Disk
+from zyre.share.folder import _SCAN, _SCAN_WATCHED, SharedFolder
 from zyre.share.ignored_files import IGNORE_FILE, Rules
 from zyre.share.index import Index, _sealed
-from zyre.share.keeper import MEMORY, Keeper
+from zyre.share.keeper import _LOCKED, MEMORY, Keeper
 from zyre.share.local_names import Places
 from zyre.share.replica import Replica, Task
 from zyre.share.versions import Present, Record, Version
@@ -183,6 +184,18 @@ def test_a_file_arrives_when_its_folder_has_become_writable(tmp_path, monkeypatc
     writable.add(str(tmp_path / "trip"))
     keeper._begin(task, waiting)
     assert waiting
+
+
+def test_a_locked_file_is_read_again_without_a_report_of_the_system(tmp_path, monkeypatch):
+    """Closing a file changes nothing on the disk. So both nodes kept their own versions until the regular scan."""
+    keeper = open_keeper(fill(tmp_path, {"plan": b"saved"}))
+    keeper.disk.digest = Mock(wraps=keeper.disk.digest, side_effect=[OSError(_LOCKED, "locked"), DEFAULT])
+    monkeypatch.setattr("zyre.share.folder._SCAN_SHARE", 0)
+    folder = Mock(_keeper=keeper, _persist=lambda step: step(), _watcher=Mock(is_watching=True))
+    folder._closed.is_set.side_effect = [False, False, True]
+    SharedFolder._scan(folder)
+    assert [call.args[0] for call in folder._look.wait.mock_calls] == [_SCAN, _SCAN_WATCHED]
+    assert "plan" in keeper.replica.present
 
 
 @pytest.mark.only_on_linux("has no fscrypt")

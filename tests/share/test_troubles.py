@@ -355,10 +355,10 @@ def test_small_files_arrive_over_a_slow_link(hall, monkeypatch):
     """Below 500 kbit/s, the reply with many small files took longer than its timeout, again and again."""
     request = Members.request
 
-    def request_slowly(self, peer, question, timeout):
+    def request_slowly(self, peer, question, timeout, *rest):
         if question.do == "small" and len(question.digests) > 3:
             raise RequestTimeout(SERVICE, peer, timeout)
-        return request(self, peer, question, timeout)
+        return request(self, peer, question, timeout, *rest)
 
     monkeypatch.setattr(Members, "request", request_slowly)
     a, b = hall.share("a"), hall.share("b")

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from zyre.share.versions import Present
 from zyre.support.folders.settling import Settling
 
-__all__ = ["SETTLE", "Look", "Survey"]
+__all__ = ["SETTLE", "Look", "Survey", "has_earlier_mark", "older_files", "were_put_back"]
 
 #: Seconds for which a file must stay unchanged before it is sent. Programs that are still writing a file make shorter
 #: pauses.
@@ -61,3 +61,20 @@ class Survey(Settling):
 
 def _is(file: Present | None, look: Look) -> bool:
     return file is not None and file[1:4] == look[:3] and (file.mark == look.mark or not file.mark or not look.mark)
+
+
+def has_earlier_mark(file: Present, look: Look) -> bool:
+    """Whether the mark of an earlier release fits the file. These stored only the inode, or nothing."""
+    return file.mark in (0, look.mark >> 64)
+
+
+def were_put_back(known: Mapping[str, Present], seen: Mapping[str, Look]) -> bool:
+    """Whether a backup seems to be restored: of the files with their former size and time, most were written anew."""
+    alike = [(file, look) for path, file in known.items() if (look := seen.get(path)) and file[1:3] == look[:2]]
+    anew = sum(look.mark not in (0, file.mark) and not has_earlier_mark(file, look) for file, look in alike)
+    return 2 * anew > len(alike)
+
+
+def older_files(known: Mapping[str, Present], seen: Mapping[str, Look]) -> list[str]:
+    """Return the files whose modification time has gone back."""
+    return [path for path, look in seen.items() if path in known and look.mtime_ns < known[path].mtime_ns]

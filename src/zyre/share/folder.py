@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import logging
+import math
 import os
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
+from zyre.files.wire import CHANGED, Message
 from zyre.share.changed_files import SETTLE
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
@@ -21,6 +23,7 @@ from zyre.share.ignored_files import Rules
 from zyre.share.index import Index
 from zyre.share.keeper import Keeper
 from zyre.share.local_names import Places
+from zyre.share.notices import Notices
 from zyre.share.own_node import GROUP, Members
 from zyre.share.replica import Replica
 from zyre.share.service import Shares
@@ -53,8 +56,8 @@ _SCAN_SHARE: Final = 20
 #: Seconds between two regular requests to each peer for its changes. Normally, a peer gives notice of its changes, and
 #: is asked at once. The regular requests are only needed if a notice was lost.
 _POLL: Final = 30.0
-#: Seconds between two notices of received changes, while this node still fetches others.
-_PASS_ON: Final = 3.0
+#: Seconds between two attempts to replace a file that a program has open.
+_BUSY_RETRY: Final = 3.0
 #: Seconds that a video player waits for a node that has its file, and the pause between two attempts.
 _SOURCE: Final = 60.0
 _SOURCE_RETRY: Final = 0.5
@@ -111,11 +114,10 @@ class SharedFolder(Closing):
         self._fetcher = Fetcher(
             self._members, self._files.own_node, self.path / CONTROL, self._work.set, self._keeper.old
         )
-        self._seen: dict[PeerId, tuple[str, int]] = {}
+        self._seen: dict[PeerId, tuple[str, int, str]] = {}
         """For each peer, the place up to which its changes are known: ``epoch`` and ``since`` of its last reply; see
-        ``zyre.share.wire``."""
-        self._told, self._tell_at = self._keeper.replica.last, 0.0
-        """Number of the latest change that was announced to the peers."""
+        ``zyre.share.wire``. Then the digest of this node's index at that request."""
+        self._notices = Notices(node.uuid, self._members, self._keeper, self._ask, self._work.set)
         self._news: set[PeerId] = set()
         """Peers that may have changes for this folder."""
         self._closed = threading.Event()
@@ -124,7 +126,7 @@ class SharedFolder(Closing):
         self._watcher = Watcher(self.path, self._look.set)
         self._player: PlayServer | None = None
         self._shares.folders[name] = self
-        self._files.folders[self._members.group] = self._keeper.serve_part
+        self._files.folders[self._members.group] = self._serve_part
         self._members.open()
         self._watcher.start()
         self._threads = [
@@ -260,6 +262,10 @@ class SharedFolder(Closing):
                     pass
 
     def _on_join(self, peer: PeerId) -> None:
+        self._notices.on_join(peer)
+        self._ask(peer)
+
+    def _ask(self, peer: PeerId) -> None:
         self._news.add(peer)
         self._work.set()
 
@@ -274,13 +280,24 @@ class SharedFolder(Closing):
             self._watcher.stop()
             self._put(None)
 
-    def _serve(self, peer: PeerId, question: Question) -> tuple[bytes, ...]:
-        if not self._files.own_node.is_member(peer, self._members.group):  # its certificate may not permit this group
+    def _serve(self, peer: PeerId, question: Question, rest: Sequence[bytes]) -> tuple[bytes, ...]:
+        if not self._members.includes(peer):
             return ()
         if question.do == "news":
-            self._on_join(peer)
+            self._ask(peer)
             return ()
-        return self._keeper.serve(question)
+        if rest:
+            self._notices.on_introduction(peer, rest)
+        arrivals, reply = self._notices.arrivals, self._keeper.serve(question)
+        if len(reply) < len(question.digests):
+            self._notices.on_unserved(peer, arrivals)
+        return reply
+
+    def _serve_part(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
+        arrivals, reply = self._notices.arrivals, self._keeper.serve_part(message)
+        if reply == (CHANGED,):
+            self._notices.on_unserved(peer, arrivals)
+        return reply
 
     # -- threads --------------------------------------------------------------------------------------------------
 
@@ -297,7 +314,8 @@ class SharedFolder(Closing):
             if is_moving:
                 self._closed.wait(max(SETTLE, took))
                 continue
-            is_calm = self._watcher.is_watching and not self._keeper.lost  # the system may miss a returning drive
+            # The system may miss a returning drive, and does not report that a file was closed.
+            is_calm = self._watcher.is_watching and not self._keeper.lost and not self._keeper.has_locked_files
             self._look.wait(max(_SCAN_WATCHED if is_calm else _SCAN, _SCAN_SHARE * took))
             self._closed.wait(min(took, 10.0))
 
@@ -317,7 +335,7 @@ class SharedFolder(Closing):
 
     def _exchange(self) -> None:
         """Get the changes of peers, and change the folder accordingly, until sharing ends. Runs in its own thread."""
-        polled = 0.0
+        polled = -math.inf  # not 0: the clock is near 0 after a boot, and the first requests must not wait
         try:
             while not self._closed.is_set():
                 if time.monotonic() - polled > _POLL:
@@ -325,7 +343,8 @@ class SharedFolder(Closing):
                     self._news.update(peer.uuid for peer in self._members.peers)
                 self._work.clear()
                 self._persist(self._turn)
-                self._work.wait(_PASS_ON if self._keeper.is_waiting or self._keeper.has_busy_files else _POLL)
+                due_at = min(polled + _POLL, self._notices.passing_on.due_at)
+                self._work.wait(min(due_at - time.monotonic(), _BUSY_RETRY if self._keeper.has_busy_files else _POLL))
         except NodeStopped:
             pass
         self._threads[0].join(10.0)
@@ -333,6 +352,9 @@ class SharedFolder(Closing):
 
     def _turn(self) -> None:
         keeper, fetcher = self._keeper, self._fetcher
+        if self._notices.take():
+            keeper.retry()
+            fetcher.retry()
         while self._news and not self._members.is_too_large():
             keeper.retry()
             fetcher.retry()
@@ -340,35 +362,30 @@ class SharedFolder(Closing):
         ready, missing = fetcher.take()
         for digest in ready:
             keeper.supply(digest, fetcher.path(digest))
-            self._told = -1  # peers may have asked for this content before it was here
+            self._notices.arrivals += 1
         for digest in missing:
             keeper.lack(digest)
         if missing or not keeper.is_waiting or (keeper.is_outdated and not ready):
             fetcher.want(keeper.plan())
-        keeper.save()
-        is_due = not keeper.is_waiting or time.monotonic() > self._tell_at
-        if is_due:
-            self._tell_at = time.monotonic() + _PASS_ON
-        is_relay = is_due and keeper.replica.last != self._told
-        # Some peers may reach only this node, so tell them of others' changes, too.
-        if (keeper.has_news or is_relay) and not self._members.is_too_large():
-            keeper.has_news = False
-            self._told = keeper.replica.last
-            self._members.tell()
+        self._notices.send()
 
     def _pull(self, peer: PeerId) -> None:
         """Get the changes of a peer: the records of all files that have changed there since the last call."""
         while not self._closed.is_set():
-            epoch, since = self._seen.get(peer, ("", 0))
+            epoch, since, before = self._seen.get(peer, ("", 0, ""))
+            digest = self._keeper.replica.digest
+            question = Question("changes", self.name, epoch, since, () if digest == before else (digest,))
             try:
-                frames = self._members.request(peer, Question("changes", self.name, epoch, since), _POLL)
+                frames = self._members.request(peer, question, _POLL, *self._notices.introduction(peer))
                 page = decode_page(frames[0]) if frames else None
             except (CallError, DecodeError):
                 return
-            if page is None or not page.records:
+            if page is None:
                 return
-            self._keeper.learn(page)
-            self._seen[peer] = page.epoch, page.since
+            self._notices.on_page(peer, page)
+            self._seen[peer] = page.epoch, page.since, digest
+            if not page.records:
+                return
 
 
 class _SharedFile:

@@ -8,8 +8,8 @@ The changes of a writer are numbered, and no number may be used twice. Otherwise
 one, and silently replace changes that this folder does not know any more. An index can go back to an earlier state: by
 a crash, a backup, or a snapshot of the disk. A copy of the folder on a USB stick uses the same numbers, too. So each
 start uses a new writer, unless ``closed`` proves that the index is as the last program left it. This second file is
-written when sharing ends. It has the time at which the index was last changed, which no copy has, and an identifier of
-the time since the computer was started.
+written after each change of the index. It has the time of that change and its own inode, which no copy has. When
+sharing ends, it also gets an identifier of the time since the computer was started.
 
 Damaged lines are left out. For their files, the index has then gone back to an earlier state: no file is deleted, but
 files that other nodes have deleted can come back. The damaged file is kept.
@@ -24,6 +24,7 @@ import secrets
 import sys
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from io import FileIO
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -35,7 +36,8 @@ from zyre.share.wire import decode_record, encode_record
 from zyre.support.disk.busy_files import replace_file
 from zyre.support.disk.checked_text import checksum_of
 from zyre.support.disk.damage import keep_copy, report_damage
-from zyre.support.disk.syncing import replace_text, sync
+from zyre.support.disk.syncing import sync
+from zyre.support.folders.changes import change_time
 
 __all__ = ["Entry", "Index"]
 
@@ -43,10 +45,10 @@ _FORMAT: Final = "zyre shared folder"
 _VERSION: Final = 1
 #: Earlier releases wrote this as the last line when sharing ended.
 _END: Final = "end"
-#: The first line is shorter than this number of bytes.
-_HEAD: Final = 200
 #: Changes when the computer is started.
 _BOOT_ID: Final = "/proc/sys/kernel/random/boot_id"
+#: Stands for the inode in the first line of a copy. No file has it, so the next start recognizes the copy, too.
+_NO_INODE: Final = -1
 
 
 class Entry(NamedTuple):
@@ -66,6 +68,7 @@ class Index:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._seal_path = path.with_name("closed")
         self.writer = ""
         """Random text that identifies the changes made in this folder on this computer."""
         self.damage = ""
@@ -73,10 +76,12 @@ class Index:
         self.is_copy = False
         """Whether the index comes from another disk or a backup. Then the missing files of the folder were perhaps not
         deleted, but never copied. Disks without lasting inodes, such as USB drives with FAT, always look like
-        copies."""
+        copies. ``rewrite`` stores this."""
         self.written = 0.0
         """Time at which the last run has written the index, by the clock of the computer; 0 if there was none."""
         self._lines = 0
+        self._head, self._size = b"", 0
+        """The first line and the size of the index, as this program has written it."""
         self._age, self._opened = 1, time.monotonic()
 
     @property
@@ -91,7 +96,7 @@ class Index:
 
         The result is empty if the index file is missing.
         """
-        self.writer = secrets.token_hex(8)
+        self.change_writer()
         try:
             self.written = self.path.stat().st_mtime
             data = self.path.read_bytes()
@@ -99,19 +104,28 @@ class Index:
             return []
         about, entries, why = _read(data)
         closed, seal = self._closed(), self._seal(str(about.get("writer")))
-        size = _number(closed.pop("size", 0))
-        if not why and closed.get("writer") == seal["writer"] and len(data) < size:
+        if not why and closed.get("writer") == seal["writer"] and len(data) < _number(closed.get("size")):
             why = "its end is missing"
-        inode = self.path.stat().st_ino
-        is_replaced = closed.get("writer") == seal["writer"] and closed.get("changed") != seal["changed"]
-        self.is_copy = is_replaced or about.get("inode", inode) != inode
-        self._age = max(1, _number(about.get("age")), _number(closed.pop("age", 0)))
+        self.is_copy = (
+            any(closed.get(name, seal[name]) != seal[name] for name in seal)
+            or _has_other_inode(self.path, about)
+            or _has_other_inode(self._seal_path, closed)
+        )
+        self._age = max(1, _number(about.get("age")), _number(closed.get("age")))
         if why:
             self._report(why)
             self.is_copy |= data.endswith(b"\n")  # a torn last line is usual after a crash
-        elif closed == seal and sys.platform != "win32":  # there, a copy or a backup can have all times of its original
+        # On Windows, a copy or a backup can have all times of its original.
+        elif not self.is_copy and closed.get("boot") == _boot() and sys.platform != "win32":
             self.writer = seal["writer"]
+        if not self.is_copy:  # a copy keeps its evidence, because this start may fail
+            with suppress(OSError):
+                self._seal_path.unlink()
         return entries
+
+    def change_writer(self) -> None:
+        """Choose a new writer, whose changes replace none of the earlier one unseen. ``rewrite`` stores it."""
+        self.writer = secrets.token_hex(8)
 
     def _report(self, why: str) -> None:
         kept = keep_copy(self.path)
@@ -120,18 +134,25 @@ class Index:
         report_damage(self.path, why, loss=loss, remedy="Delete them again; no file is lost", kept=kept)
 
     def _closed(self) -> dict[str, Any]:
-        """Read and delete the file ``closed``. The result is empty if the last program did not end normally."""
-        file = self.path.with_name("closed")
+        """Read the file ``closed``. The result is empty if it is missing or damaged."""
         try:
-            closed = _read_object(file.read_bytes())
-            file.unlink()
+            return _read_object(self._seal_path.read_bytes())
         except OSError:
             return {}
-        return closed
 
     def _seal(self, writer: str) -> dict[str, Any]:
-        with self.path.open("rb") as file:  # on Windows, only fstat tells the time of the last change
-            return {"writer": writer, "changed": os.fstat(file.fileno()).st_ctime_ns, "boot": _boot()}
+        return {"writer": writer, "changed": change_time(self.path)}
+
+    def _write_seal(self, **ending: object) -> None:
+        """Write the file ``closed``. If that fails, the next start takes the index for a copy, and deletes nothing."""
+        fresh = self._seal_path.with_suffix(".new")
+        with suppress(OSError):
+            with open(fresh, "wb", buffering=0) as file:
+                fields = self._seal(self.writer) | {"inode": os.fstat(file.fileno()).st_ino} | ending
+                write_at(file, 0, _format_object(fields).encode())
+                if ending:
+                    sync(file.fileno())
+            replace_file(fresh, self._seal_path)
 
     @property
     def is_there(self) -> bool:
@@ -149,13 +170,10 @@ class Index:
 
     def _open(self) -> FileIO:
         """Open the index file, but never create it. Raises FileNotFoundError if it is missing, because its drive may be
-        disconnected, or if it is the index of another folder, because a drive was connected in the meantime."""
+        disconnected, or if it is another index: a drive was connected in the meantime, or a backup was restored."""
         file = open(self.path, "r+b", buffering=0)  # noqa: SIM115
-        try:
-            if json.loads(file.read(_HEAD).partition(b"\n")[0])["writer"] == self.writer:
-                return file
-        except (ValueError, KeyError, TypeError):
-            pass
+        if self._head and file.read(len(self._head)) == self._head and file.seek(0, os.SEEK_END) >= self._size:
+            return file
         file.close()
         raise FileNotFoundError(errno.ENOENT, "this is the index of another folder", str(self.path))
 
@@ -163,16 +181,20 @@ class Index:
         """Replace the index file by one with these entries."""
         fresh = self.path.with_name("index.new")
         with open(fresh, "wb") as file:
-            inode = os.fstat(file.fileno()).st_ino
+            inode = _NO_INODE if self.is_copy else os.fstat(file.fileno()).st_ino
             head = {"format": _FORMAT, "version": _VERSION, "writer": self.writer, "inode": inode, "age": self.age}
-            file.write(_format_object(head).encode() + b"\n")
+            first_line = _format_object(head).encode() + b"\n"
+            file.write(first_line)
             self._lines = 0
             for entry in entries:
                 file.write(_encode(entry))
                 self._lines += 1
             file.flush()
             sync(file.fileno())
+            size = file.tell()
         replace_file(fresh, self.path)
+        self._head, self._size = first_line, size
+        self._write_seal()
 
     def append(self, entries: Iterable[Entry], files: int) -> bool:
         """Append the new state of some shared files to the index. Returns whether ``rewrite`` should be called, because
@@ -185,15 +207,21 @@ class Index:
             except OSError:
                 file.truncate(end)  # if the disk is full, the file ends with a part of a line
                 raise
+        self._size = end + sum(map(len, lines))
+        self._write_seal()
         self._lines += len(lines)
         return self._lines > 2 * files + 1000
 
     def close(self) -> None:
-        """Write the file ``closed``. It tells the next start that the program has not crashed."""
+        """Tell the next start that the program has not crashed."""
         with self._open() as file:
             sync(file.fileno())
-        closed = self._seal(self.writer) | {"age": self.age, "size": self.path.stat().st_size}
-        replace_text(self.path.with_name("closed"), _format_object(closed))
+        self._write_seal(boot=_boot(), age=self.age, size=self.path.stat().st_size)
+
+
+def _has_other_inode(path: Path, fields: dict[str, Any]) -> bool:
+    """Whether a file may not be the one into which its ``fields`` were written. On some drives, all inodes are 0."""
+    return "inode" in fields and (not fields["inode"] or fields["inode"] != path.stat().st_ino)
 
 
 def _boot() -> str:

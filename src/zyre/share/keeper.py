@@ -9,11 +9,14 @@ could crash and forget a change that other nodes know.
 from __future__ import annotations
 
 import errno
+import logging
 import secrets
+import sys
 import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -21,7 +24,7 @@ from typing import Final, NamedTuple
 from zyre.errors import InvalidConfig
 from zyre.files.checksums import checksum, without_zeros
 from zyre.files.wire import CHANGED, Message
-from zyre.share.changed_files import Look, Survey
+from zyre.share.changed_files import Look, Survey, has_earlier_mark, older_files, were_put_back
 from zyre.share.disk import Disk
 from zyre.share.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
@@ -54,6 +57,10 @@ _LONGEST_DELAY: Final = 3600.0
 _MOST_COPIES: Final = 20
 _MOST_COPIES_AN_HOUR: Final = 5
 _HOUR_NS: Final = 3600 * 10**9
+#: The error for a file that a program on Windows lets no other one read. Other systems meet it on network drives.
+_LOCKED: Final = errno.EACCES if sys.platform == "win32" else errno.EBUSY
+
+_log = logging.getLogger("zyre")
 
 
 class _Refusal(NamedTuple):
@@ -82,6 +89,8 @@ class Keeper:
         """For each deleted file, the age of the index when this node learned of the deletion."""
         self._unread: dict[str, str] = {}
         """Files that cannot be shared, and the reasons: they cannot be read, or have the same name as another file."""
+        self.has_locked_files = False
+        """Whether a program has kept the last scan from reading a file. No system reports when that ends."""
         self._refused: dict[str, _Refusal] = {}
         """Files that cannot be written."""
         self.lost = ""
@@ -124,7 +133,10 @@ class Keeper:
         elif "" in walk.empty:
             self.lost = f"{root} is empty: is its drive connected?"
         elif CONTROL in walk.own and (self.disk.control / "index").exists():
-            self.lost = f"{root} is not the folder that was shared: start to share it again, or connect the other drive"
+            self.lost = (
+                f"{root} is not the folder that was shared, or is an earlier state of it: start to share it again, or "
+                "connect the other drive"
+            )
         else:
             self.lost = (
                 f"{root} has lost its hidden folder {CONTROL}. If this is the right folder, start to share it again. "
@@ -149,8 +161,16 @@ class Keeper:
                 self.disk.places.remember(path, place or path)
         # The clock may be wrong now, or may have been wrong in the last run.
         self.disk.clean(min(time.time(), self.index.written) - _LEFTOVER)
+        self._rewrite()
+
+    def _rewrite(self) -> None:
         self.index.rewrite(self._entries(self.replica.records.keys() | self.replica.present.keys()))
         self.replica.touched.clear()
+
+    def _require_index(self) -> None:
+        with self._guard:  # another thread may be rewriting it
+            if not self.index.is_there:
+                raise FileNotFoundError
 
     def _entries(self, paths: Iterable[str]) -> Iterable[Entry]:
         replica, places = self.replica, self.disk.places
@@ -172,7 +192,7 @@ class Keeper:
                 return
             try:
                 if self.index.append(self._entries(self.replica.touched), len(self.replica.records)):
-                    self.index.rewrite(self._entries(self.replica.records.keys() | self.replica.present.keys()))
+                    self._rewrite()
                 self.replica.touched.clear()
             except OSError:
                 self._lose()
@@ -198,8 +218,7 @@ class Keeper:
         was_held, was_confirmed = bool(self.held), self.confirmed
         began = time.monotonic()
         try:
-            if not self.index.is_there:
-                raise FileNotFoundError
+            self._require_index()
             if self.disk.rules.refresh():
                 self._reconsider()
             known = dict(self.replica.present)
@@ -208,8 +227,10 @@ class Keeper:
             if self.disk.rules.settle():
                 self._reconsider()
                 seen = {path: look for path, look in seen.items() if not self.disk.rules.ignores(path)}
-            if not self.index.is_there:  # a drive was connected during the scan
-                raise FileNotFoundError
+            self._require_index()  # a drive may have been connected during the scan
+            if self._is_first:
+                self._recognize(known, seen)
+                self._is_first = False
         except InvalidConfig as error:
             self.lost = str(error)
             return False
@@ -217,9 +238,6 @@ class Keeper:
             self._lose()
             return False
         self.lost = ""
-        if self._is_first:
-            self._is_first = False
-            self._recognize(known, seen)
         if self._original is None:
             self._original = set(seen)
         stable, is_moving = self._survey.compare(known, seen, time.monotonic())
@@ -237,19 +255,45 @@ class Keeper:
 
         On a copy of the folder, and on a drive that gives its files new inodes when it is connected, size and time must
         suffice. Files that a copy lacks were perhaps never copied. So they are not reported as deleted, but fetched.
+        So are those that a backup lacks which was restored around the index; its older files replace no newer ones.
         """
         is_copy = self.index.is_copy
+        is_restored = not is_copy and were_put_back(known, seen)
+        lacking = self._vanished(known, seen) if is_copy or is_restored else []
+        older = older_files(known, seen) if is_restored else []
         with self._guard:
+            for path in (*lacking, *older):
+                self.replica.hide(path)
+                del known[path]
             for path, file in list(known.items()):
                 look = seen.get(path)
-                if look is None:
-                    if is_copy and self.disk.has_inodes:
-                        self.replica.hide(path)
-                        del known[path]
-                # Earlier releases stored only the inode as the mark.
-                elif file[1:4] == look[:3] and (is_copy or file.mark in (0, look.mark >> 64)):
+                if look and file[1:4] == look[:3] and (is_copy or has_earlier_mark(file, look)):
                     known[path] = self.replica.present[path] = file._replace(mark=look.mark)
                     self.replica.touched.add(path)
+            if older:
+                self.index.change_writer()
+                self.replica.writer = self.index.writer
+            if (is_copy or older) and not self.closed:
+                self.index.is_copy = False
+                self._rewrite()
+        if lacking:
+            _log.warning(
+                "%s may be a copy or a backup, so the other nodes keep the files that it lacks (%d, such as %s). "
+                "To delete a file everywhere, delete it while the folder is shared",
+                self.disk.root,
+                len(lacking),
+                min(lacking),
+            )
+
+    def _vanished(self, known: dict[str, Present], seen: dict[str, Look]) -> list[str]:
+        """Return the missing files, except those that have a new name."""
+        missing = {path: file for path, file in known.items() if path not in seen}
+        sizes, moved = {file.size for file in missing.values()}, set()
+        for path in seen.keys() - known.keys():
+            if seen[path].size in sizes and not self.closed:
+                with suppress(Changed, OSError, ValueError):
+                    moved.add(self.disk.digest(path, seen[path])[:3])
+        return [path for path, file in missing.items() if file[:3] not in moved]
 
     def _reconsider(self) -> None:
         with self._guard:
@@ -271,6 +315,7 @@ class Keeper:
         portion: dict[str, Present | None] = {}
         began = time.monotonic()
         self._unread = self.disk.clashes | dict.fromkeys(self._survey.long_writes, STILL_WRITTEN)
+        self.has_locked_files = False
         for path, look in stable.items():
             if look is None:
                 continue
@@ -282,6 +327,7 @@ class Keeper:
                 self._unread[path] = "has changed while it was read, and is read again"
             except OSError as error:
                 self._unread[path] = f"cannot be read: {error.strerror}"
+                self.has_locked_files |= error.errno == _LOCKED
                 if error.errno == getattr(errno, "ENOKEY", None):
                     locked.add(next((folder for folder in folders_of(path) if folder in folders), ""))
             if time.monotonic() - began > _REPORT_INTERVAL:
@@ -317,6 +363,13 @@ class Keeper:
                 continue
             kind = "deleted" if changes[path] is None else "changed" if path in before else "added"
             self._on_change(Change(path, kind, replica.name, True))
+
+    def take_news(self, since: int, most: int) -> tuple[int, Page | None]:
+        """Return the number of the latest record. With ``has_news``, also return up to ``most`` after ``since``."""
+        with self._guard:
+            self.save()
+            has_news, self.has_news = self.has_news, False
+            return self.replica.last, Page(self.epoch, *self.replica.changes(since, most)) if has_news else None
 
     # -- records of peers -----------------------------------------------------------------------------------------
 
@@ -549,6 +602,8 @@ class Keeper:
             with self._guard:
                 self.save()
                 since = question.since if question.epoch == self.epoch else 0
+                if self.replica.digest in question.digests:  # the peer has got all records from others
+                    since = self.replica.last
                 last, records = self.replica.changes(since, PAGE)
             return (encode_page(Page(self.epoch, last, records)),)
         if question.do == "small":

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Collection
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
-from zyre.errors import CallError, ZyreError
+from zyre.errors import ZyreError
 from zyre.events import Join
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
+from zyre.services.sending import send_to
 from zyre.share.wire import SERVICE, Question, encode_question
+from zyre.wire.services import MARK, SHARE
 
 if TYPE_CHECKING:
     from zyre.identity import PeerId
@@ -41,6 +45,8 @@ class Members:
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
         self._was_too_large = False
+        self.first: PeerId | None = None
+        """The member that probably has the contents that are wanted now."""
 
     def is_too_large(self) -> bool:
         """Whether the group has too many members for an exchange. Logs a warning when that begins."""
@@ -67,27 +73,39 @@ class Members:
 
     @property
     def peers(self) -> list[Peer]:
-        """The other nodes that share the folder. Their order is random, so that requests are spread over them."""
+        """The other nodes that share the folder. After ``first``, their order is random, to spread requests."""
         peers = [peer for peer in self._node.peers.in_group(self.group) if self._circles.admits(self.group, peer.uuid)]
         random.shuffle(peers)
-        return peers
+        return sorted(peers, key=lambda peer: peer.uuid != self.first)
 
-    def request(self, peer: PeerId, question: Question, timeout: float) -> tuple[bytes, ...]:
+    def includes(self, peer: PeerId) -> bool:
+        """Whether a peer is a member. Its certificate or its circle may not permit that."""
+        return self._node.files.own_node.is_member(peer, self.group)
+
+    def request(self, peer: PeerId, question: Question, timeout: float, *rest: bytes) -> tuple[bytes, ...]:
         """Send a request and return the frames of the reply. Raises CallError, NodeStopped."""
-        return requests.request(self._node._calls, peer, SERVICE, (encode_question(question),), timeout).content
+        return requests.request(self._node._calls, peer, SERVICE, (encode_question(question), *rest), timeout).content
 
-    def tell(self) -> None:
-        """Tell all members that files have changed here. They then ask for the changes."""
-        question = encode_question(Question("news", self.name))
-        try:
-            requests.Answers(self._node._calls, self.group, SERVICE, (question,), None, _NOTICE_TIMEOUT).all()
-        except (CallError, ZyreError):  # members that miss the notice ask for changes every 30 s
-            pass
+    def send(self, peer: PeerId, *frames: bytes) -> bool:
+        """Send a notice. Returns False if the queue to the peer is full."""
+        return send_to(self._node._host, peer, (MARK + bytes([SHARE]), self.name.encode(), *frames))
+
+    def tell(self, peers: Collection[PeerId]) -> None:
+        """Let members ask for the changes of this node, by a request that all versions know."""
+        threads = [threading.Thread(target=self._tell, args=(peer,), name="zyre-share", daemon=True) for peer in peers]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+
+    def _tell(self, peer: PeerId) -> None:
+        with suppress(ZyreError):  # members that miss the request ask for changes every 30 s
+            self.request(peer, Question("news", self.name), _NOTICE_TIMEOUT)
 
     def _on_circle(self, group: str, peer: PeerId) -> None:
         if group == self.group and self._circles.admits(group, peer):
             self._on_join(peer)
-            self._node._host.spawn(self.tell)  # the peer may have asked before it was admitted
+            self._node._host.spawn(partial(self._tell, peer))  # the peer may have asked before it was admitted
 
     # -- called by the node, under its lock -----------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from hashlib import blake2b
 from typing import NamedTuple
 
 from zyre.share.mass_deletion import is_mass_deletion
@@ -68,6 +69,7 @@ class Replica:
         """Increases with each change of a record (what this node knows of a file). With this number, ``changes`` finds
         the records that a peer lacks."""
         self._sends, self._receives, self._keeps_deleted = sends, receives, keeps_deleted
+        self._digest = 0
         self._latest: dict[str, int] = {}
         self._numbers: list[int] = []
         self._paths: list[str] = []
@@ -85,6 +87,11 @@ class Replica:
         self._edited: set[str] = set()
         """Files that a user has changed in this folder, although it must only receive changes. ``tasks`` undoes these
         changes."""
+
+    @property
+    def digest(self) -> str:
+        """A hash of all records."""
+        return f"{self._digest:x}"
 
     # -- changes of the folder ------------------------------------------------------------------------------------
 
@@ -188,6 +195,7 @@ class Replica:
         if record == before:
             return False
         self.records[path] = record
+        self._digest ^= _hash(path, before) ^ _hash(path, record)
         if bool(record.versions) != bool(before.versions):
             for folder in folders_of(path):
                 self._folders[folder] += 1 if record.versions else -1
@@ -325,6 +333,13 @@ class Replica:
                 self._learn(task.path, without(record, before.digest))
         self._edited.discard(task.path)
         self._place(task.path, file)
+
+
+def _hash(path: str, record: Record) -> int:
+    if record == NOTHING:
+        return 0
+    text = ascii((path, sorted(record.context.items()), [tuple(version) for version in record.versions]))
+    return int.from_bytes(blake2b(text.encode(), digest_size=8).digest())
 
 
 def _copy_of(version: Version) -> Version:

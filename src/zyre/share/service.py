@@ -1,26 +1,57 @@
-"""Answers the requests of peers about the shared folders of a node."""
+"""Passes the requests and notices of peers to the shared folders of a node."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from zyre.errors import DecodeError
-from zyre.share.wire import SERVICE, decode_question
+from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.runner import Runner
+from zyre.share.wire import SERVICE, decode_page, decode_question
+from zyre.wire.services import SHARE
 
 if TYPE_CHECKING:
     from zyre.calls.values import Request
+    from zyre.identity import PeerId
     from zyre.node.base import BaseNode
     from zyre.share.folder import SharedFolder
 
 __all__ = ["Shares"]
 
 
-class Shares:
+class Shares(ServiceMachine):
     """The shared folders of one node, by name."""
 
+    service = SHARE
+
     def __init__(self, node: BaseNode) -> None:
+        super().__init__()
         self.folders: dict[str, SharedFolder] = {}
         node.service(SERVICE)(self._serve)
+        Runner(node._host, self)
+
+    def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
+        try:
+            name, page, digest, *rest = map(bytes, frames)
+            if (folder := self.folders.get(name.decode())) is not None:
+                folder._notices.on_notice(peer, decode_page(page) if page else None, digest, rest)
+        except ValueError as error:
+            self.refuse(peer, error)
+
+    def messages_lost(self, peer: PeerId, now: float) -> None:
+        for folder in list(self.folders.values()):
+            folder._notices.on_loss(peer)
+
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        for folder in list(self.folders.values()):
+            folder._notices.on_late(peer)
+
+    def peer_exited(self, peer: PeerId, now: float) -> None:
+        for folder in list(self.folders.values()):
+            folder._notices.on_leaving(peer)
+
+    def peer_left(self, peer: PeerId, group: str, now: float) -> None:
+        self.peer_exited(peer, now)
 
     def _serve(self, request: Request) -> tuple[bytes, ...]:
         try:
@@ -28,4 +59,4 @@ class Shares:
         except DecodeError:
             return ()
         folder = self.folders.get(question.folder)
-        return () if folder is None else folder._serve(request.peer, question)
+        return () if folder is None else folder._serve(request.peer, question, request.content[1:])

@@ -51,7 +51,7 @@ def write_file(
     A file that is not ``private`` keeps its mode. Without ``replace``, an existing file gives FileExistsError. The only
     writer of a file can name the temporary file as ``draft``, so that crashes leave at most one behind.
     """
-    draft = draft or path.with_name(f".{path.name[:40]}.{os.urandom(4).hex()}")
+    draft = draft or path.with_name(f".zyre-{os.urandom(6).hex()}.part")  # listings of folders pass over such names
     try:
         remove_file(draft)
         with open(create_private(draft) if private else os.open(draft, _CREATE, 0o666), "wb") as file:

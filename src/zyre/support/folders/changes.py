@@ -8,7 +8,7 @@ import sys
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-__all__ = ["Changed", "State", "file_state", "is_unchanged", "read_part", "state_of"]
+__all__ = ["Changed", "State", "change_time", "file_state", "is_unchanged", "read_part", "state_of"]
 
 #: Size, modification time in nanoseconds, and a stamp. Some programs set back the time of a file that they have
 #: changed, such as npm, Nix and VeraCrypt. So the stamp has the time at which the inode was changed, which no program
@@ -21,6 +21,8 @@ _TIME: Final = (1 << 64) - 1
 _READ: Final = os.O_RDONLY | getattr(os, "O_BINARY", 0) | getattr(os, "O_NONBLOCK", 0)
 #: Parts of fewer bytes are read without the search for a hole, which takes as long.
 _SMALLEST_HOLE: Final = 1 << 16
+#: The beginning of 1970 as Windows counts it, in units of 100 ns since 1601.
+_WINDOWS_1970: Final = 11_644_473_600 * 10**7
 
 
 class Changed(Exception):
@@ -41,6 +43,22 @@ def file_state(path: str | os.PathLike[str]) -> tuple[int, ...]:
     except OSError:
         return ()
     return about.st_ino, *state_of(about)
+
+
+def change_time(path: str | os.PathLike[str]) -> int:
+    """Return the time in nanoseconds at which a file was last written or got other attributes. Raises OSError."""
+    with open(path, "rb") as file:
+        # There, ``st_ctime`` is the time of creation, except in ``fstat`` from Python 3.12 on.
+        if sys.platform == "win32" and os.name == "nt":
+            import ctypes
+            import msvcrt
+
+            handle = ctypes.c_void_p(msvcrt.get_osfhandle(file.fileno()))
+            # FILE_BASIC_INFO, class 0: times of creation, access, write and change, then the attributes.
+            info = (ctypes.c_int64 * 5)()
+            if ctypes.windll.kernel32.GetFileInformationByHandleEx(handle, 0, info, ctypes.sizeof(info)):
+                return int(info[3] - _WINDOWS_1970) * 100
+        return os.fstat(file.fileno()).st_ctime_ns
 
 
 def is_unchanged(about: os.stat_result, size: int, mtime_ns: int, stamp: int = 0) -> bool:
