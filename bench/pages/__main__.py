@@ -106,9 +106,14 @@ def compare_lists(kinds: list[str], pages: int, changes: int, rounds: int) -> No
 
 def compare_maps(keys: int, changes: int) -> None:
     """Print the time of each kind of write to a large and to a small map."""
+    _compare_maps("follow", "goal: at most 2", keys, changes)
+    _compare_maps("subscribe", "no goal: each change copies all keys", keys, changes)
+
+
+def _compare_maps(call: str, goal: str, keys: int, changes: int) -> None:
     with serving("zyre") as first, serving("zyre") as second:
-        small, large = run_pages("maps.js", changes, first, SMALL_MAP, second, keys)
-    print(f"a write to a map of {keys:,} keys / of {SMALL_MAP} keys   (goal: at most 2)")
+        small, large = run_pages("maps.js", call, changes, first, SMALL_MAP, second, keys)
+    print(f"a write to a map of {keys:,} keys / of {SMALL_MAP} keys, with {call}   ({goal})")
     for kind in small:
         slow, fast = median(large[kind]), median(small[kind])
         late = f"p99 {p99(large[kind]):.1f} / {p99(small[kind]):.1f} ms"

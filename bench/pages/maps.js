@@ -1,10 +1,11 @@
-// node maps.js CHANGES PORT KEYS PORT KEYS: one page writes to a map, and another one follows it. Both subscribe.
+// node maps.js CALL CHANGES PORT KEYS PORT KEYS: one of two pages writes to a map. Both use CALL: follow or subscribe.
 // Prints, for each map and each kind of write, the milliseconds until the write is confirmed and both have seen it.
 // Each map has a gateway of its own. They take turns, so that other load on the computer affects both.
 import { setTimeout as pause } from "node:timers/promises";
 import { join } from "./zyre/zyre-node.js";
 
-const [changes, smallPort, smallKeys, largePort, largeKeys] = process.argv.slice(2).map(Number);
+const call = process.argv[2];
+const [changes, smallPort, smallKeys, largePort, largeKeys] = process.argv.slice(3).map(Number);
 const WARM_UP = 20; // writes of each kind
 const PAUSE = 6; // ms after each write: a gateway reads 100 frames of a page in a second
 
@@ -20,10 +21,11 @@ async function openPage(port) {
   const room = await join([], { url: `http://127.0.0.1:${port}/#bench` });
   const map = (await room.state()).map("cells");
   let look = () => {};
-  map.subscribe((data) => look(data));
+  if (call === "follow") map.follow((changes) => look(changes));
+  else map.subscribe((_data, changes) => look(changes));
   const sees = (key, value) =>
     new Promise((resolve) => {
-      look = (data) => data[key] === value && resolve();
+      look = (changes) => changes.some((one) => one.key === key && one.value === value) && resolve();
     });
   return { map, sees };
 }

@@ -53,8 +53,15 @@ def loaded_by(page: Page) -> Load:
 
 
 def measure(browser: Browser, url: str) -> Load:
-    """Open a page with an empty cache, join if it asks for a name, and wait until it loads no further file."""
+    """Visit a page with an empty cache."""
     page = browser.open("about:blank")
+    load = visit(page, url)
+    page.go("about:blank")
+    return load
+
+
+def visit(page: Page, url: str) -> Load:
+    """Open a page, join if it asks for a name, and wait until it loads no further file."""
     page.call("Page.enable")
     page.call("Page.addScriptToEvaluateOnNewDocument", source="window.prompt = () => 'Mia'")
     page.go(url)
@@ -66,7 +73,6 @@ def measure(browser: Browser, url: str) -> Load:
             page.fill("#name", "Mia")
             page.press()
         elif loaded_by(page) == before:
-            page.go("about:blank")
             return before
     raise TimeoutError(f"{url} does not finish loading")
 

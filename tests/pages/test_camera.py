@@ -73,6 +73,7 @@ def test_a_page_without_a_certificate_shows_and_plays_the_room(web, browser):
     phone.says("No picture since")
 
 
+@pytest.mark.full
 def test_a_phone_is_the_camera(web):
     with Browser("--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream", "--mute-audio") as browser:
         url = web("--only", "camera,chat").url.replace("/#", "/camera/#")  # loopback counts as encrypted

@@ -15,6 +15,7 @@ SCORES = """Object.fromEntries([...document.querySelectorAll("#scores li")].map(
 PAINTS = """[...document.querySelectorAll("#scores i")].map((one) => [one.style.backgroundColor, one.dataset.shape])"""
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("players", [3, pytest.param(7, marks=pytest.mark.full)])
 def test_colour_blind_players_tell_their_paints_apart(web, browser, players):
     host = web("game")

@@ -83,7 +83,7 @@ def test_compressed_notes_of_a_png_are_removed(tmp_path):
         picture.verify()  # the checksums
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @needs_ffmpeg
 @pytest.mark.parametrize(
     ("name", "flags"), [("a.mp4", "faststart"), ("a.mov", "faststart"), ("a.mov", "use_metadata_tags")]
@@ -148,7 +148,7 @@ def test_each_kind_of_note_loses_only_the_place(tmp_path):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_real_films_play_as_before(tmp_path):
     for path in cases.real_films(tmp_path):
         before = cases.played(path)

@@ -44,7 +44,7 @@ def test_only_answers_of_guests_count():
     assert count_answers(question | {"kind": "several"}, answers) == {"pizza": 2, "ramen": 1}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("options", [["Yes"], ["Yes", "Yes"], ["Yes", ""]])
 def test_a_vote_needs_two_options(options):
     code, _, error = run("web", "vote", "Q", *options, "--interface", "lo", "--port", 0)

@@ -6,7 +6,8 @@ import pytest
 
 import zyre
 from tests.web import engines
-from tests.web.browser import CHROMIUM, Browser
+from tests.web.browser import CHROMIUM
+from tests.web.kept_browser import kept_browser
 
 #: A name of this computer in the browser. Over plain HTTP it is no secure context, like the address of a real server.
 PARTY = "party.test"
@@ -33,11 +34,12 @@ def node(port):
 def browser(request):
     """Chromium, or the engine that `engines.in_engines` or the variable ZYRE_TEST_BROWSER names."""
     name = getattr(request, "param", os.environ.get("ZYRE_TEST_BROWSER", "chromium"))
-    with _chromium() if name == "chromium" else engines.start(name) as browser:
+    with kept_browser(request.node, *chromium_options()) if name == "chromium" else engines.start(name) as browser:
         yield browser
 
 
-def _chromium():
+def chromium_options():
+    """Skips the test without Chromium."""
     if CHROMIUM is None and not os.environ.get("CI"):
         pytest.skip("Chromium is not installed")
-    return Browser(f"--host-resolver-rules=MAP {PARTY} 127.0.0.1", "--mute-audio")
+    return f"--host-resolver-rules=MAP {PARTY} 127.0.0.1", "--mute-audio"

@@ -56,6 +56,7 @@ def test_phones_and_a_projector_chat(browser, port):
         assert [mia.run("document.title"), evil.run("document.title")] == ["Chat", "Chat"]
 
 
+@pytest.mark.full
 def test_a_chat_keeps_lines_and_links_and_sends_no_blank_text(browser, node):
     with serve(node, PAGES / "chat", groups=["CLASS"]) as site:
         mia = enter(browser, site.url, "Mia")
@@ -75,6 +76,7 @@ def test_a_chat_keeps_lines_and_links_and_sends_no_blank_text(browser, node):
         assert mia.run("document.querySelector('#room input').value.length") == 100_000
 
 
+@pytest.mark.full
 def test_a_message_looks_unsent_until_the_computer_has_it(browser, node):
     with serve(node, PAGES / "chat", groups=["CLASS"]) as site:
         mia = enter(browser, site.url, "Mia")
@@ -117,6 +119,7 @@ def lines(page, selector):
     return page.run("new Set([...range.getClientRects()].map((box) => Math.round(box.top))).size")
 
 
+@pytest.mark.full
 def test_texts_fit_on_a_phone(browser, node, tmp_path):
     buttons = "".join(f"<button>{dish}</button>" for dish in ("soup", "pizza", "salad", "lasagne", "dumplings"))
     (tmp_path / "index.html").write_text(f"""<!doctype html><meta name=viewport content="width=device-width">
@@ -131,6 +134,7 @@ def test_texts_fit_on_a_phone(browser, node, tmp_path):
         assert lines(page, "h1") == 1
 
 
+@pytest.mark.full
 def test_a_page_says_that_it_connects(browser, node, tmp_path):
     (tmp_path / "index.html").write_text("""<!doctype html><header></header><main id=room></main><script type=module>
         window.WebSocket = class { close() {} }; // a connection that does not come about
@@ -160,6 +164,7 @@ def own_page(tmp_path):
     return tmp_path
 
 
+@pytest.mark.full
 def test_a_phone_that_slept_gets_what_it_missed(browser, node, own_page):
     with serve(node, own_page, groups=["CLASS"]) as site:
         page = browser.open(site.url)
@@ -177,6 +182,7 @@ def test_a_phone_that_slept_gets_what_it_missed(browser, node, own_page):
         page.until("events[0] === 'offline' && events[1] === 'resumed'")
 
 
+@pytest.mark.full
 def test_a_phone_that_slept_too_long_gets_the_whole_state(browser, node, own_page):
     with serve(node, own_page, groups=["CLASS"], limits=WebLimits(patience=0.1)) as site:
         page = browser.open(site.url)
@@ -200,7 +206,9 @@ def test_the_pages_in_the_manual_work(browser, node, tmp_path):
     (tmp_path / "state.html").write_text(vote.replace("</script>", f"{state}</script>"))
     node.service("state", codec="json")(lambda request: {"ticket 1": "toaster"})
     with serve(node, tmp_path, groups=["CLASS"]) as site:
-        mia, other = browser.open(site.url), browser.open(site.url)
+        mia = browser.open(site.url)
+        until(lambda: node.peers)  # all three are called Mia, and only the first gets no number
+        other = browser.open(site.url)
         wall = browser.open(site.url.replace("#", "state.html#"))
         wall.until(SAYS('{"ticket 1":"toaster"}'))
         until(lambda: len(node.peers) == 3)
@@ -212,6 +220,7 @@ def test_the_pages_in_the_manual_work(browser, node, tmp_path):
         wall.until(SAYS('{"ticket 2":"lamp"}'))
 
 
+@pytest.mark.full
 def test_a_map_shows_peers_and_traffic(browser, node, port):
     command, url = start("map", port=port)
     with command:
@@ -264,6 +273,7 @@ def test_an_upload_continues_after_its_page_was_closed(browser, node, tmp_path):
     assert sizes == dict.fromkeys(["film.bin", *names], 12_000_000)
 
 
+@pytest.mark.full
 def test_an_upload_continues_at_a_restarted_server(browser, node, tmp_path):
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "index.html").write_text(UPLOADS)

@@ -15,7 +15,7 @@ from zyre.web.pages.map.traffic import Traffic
 from zyre.web.pages.vote.program import _Vote
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_result_has_all_votes_and_the_code_stays_on_the_screen(port):
     """Programs vote with a shout."""
     with ExitStack() as stack:

@@ -58,7 +58,7 @@ def test_the_script_follows_the_doctype_and_changes_nothing_else(node, tmp_path,
     (tmp_path / "ü.png").write_text("")
     with serve(node, page, develop=True) as site:
         version = Sources(tmp_path).version(page)
-        script = f'<script src="zyre-develop.js" data-page="/PAGE.HTM" data-version="{version}"></script>'
+        script = f'<script src="zyre-develop.js?zyre-library" data-page="/PAGE.HTM" data-version="{version}"></script>'
         expected = f"{beginning}{script}\r\n<h1>Grüße</h1><img src='ü.png'>"
         assert get(site, accept="text/html").content.decode(encoding) == expected
         assert get(site).content == page.read_bytes()
@@ -76,7 +76,7 @@ def test_a_version_changes_with_scripts_but_not_with_data(tmp_path):
     assert sources.version(tmp_path / "missing.html") == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_mistakes_in_the_command_name_their_remedy(tmp_path):
     (tmp_path / "game.html").write_text("")
     (tmp_path / "game.html.txt").write_text("")

@@ -51,6 +51,7 @@ def exchange(host, document, typed=""):
     return str(document["text"])
 
 
+@pytest.mark.full
 def test_open_editors_begin_empty_and_the_edition_changes_only_with_the_flag(web):
     mia, tom = new_editor(), new_editor()
     with web() as host, Guest(host.url) as first:

@@ -36,6 +36,7 @@ from zyre.valid_names import check_collection, check_group, check_headers, check
 from zyre.wire.extensions import application_headers
 
 if TYPE_CHECKING:
+    from zyre.core.guests.table import GuestRecord
     from zyre.node.base import BaseNode
 
 __all__ = ["Guests"]
@@ -57,6 +58,8 @@ class Guests:
         self._feed = EventFeed(self._host)
         self._here: dict[PeerId, Guest] = {}
         """Guests by identity. Changed only with the node's lock held, so that each event reaches the right guests."""
+        self._at_brokers: dict[PeerId, Guest] = {}
+        """The guests of bridges to brokers that a program has listed. Their events go to the bridge."""
         self._listeners: dict[str, tuple[Guest, ...]] = {}
         """The guests in each group; the empty name stands for all guests. Created when needed, and cleared after each
         change."""
@@ -105,10 +108,26 @@ class Guests:
         return guest
 
     def __iter__(self) -> Iterator[Guest]:
-        return iter(tuple(self._here.values()))
+        return iter(self._all())
 
     def __len__(self) -> int:
-        return len(self._here)
+        return len(self._all())
+
+    def _all(self) -> list[Guest]:
+        """The added guests, then the brokers of this node's bridges and the peers behind them."""
+        try:
+            with self._host.calling("guests") as driver:
+                records = driver.machine.guests.table.of(driver.machine.identity)
+                bridged = [one for uuid, one in records.items() if one.is_at_broker and uuid not in self._here]
+                return [*self._here.values(), *map(self._at_broker, bridged)]
+        except NodeStopped:
+            return []
+
+    def _at_broker(self, record: GuestRecord) -> Guest:
+        present = Guest(self, record.peer, record.name, record.headers, record.groups, record.claim, None)
+        guest = self._at_brokers.setdefault(record.peer, present)
+        guest.headers, guest.groups, guest.claim = present.headers, present.groups, present.claim
+        return guest
 
     @property
     def dropped(self) -> int:
@@ -174,7 +193,7 @@ class Guests:
     def _end(self, uuid: PeerId) -> None:
         """Mark a guest of this node as removed, if there is one with this identity. Called with the node's lock
         held."""
-        if (guest := self._here.pop(uuid, None)) is not None:
+        if (guest := self._here.pop(uuid, None) or self._at_brokers.pop(uuid, None)) is not None:
             guest.is_here = False
             self._listeners.clear()
 
@@ -187,6 +206,10 @@ class Guests:
         if self._here:
             for event in events:
                 self._pass_on(event)
+        for event in events if self._at_brokers else ():
+            guest = self._at_brokers.get(event.peer) if isinstance(event, (Exit, Updated)) else None
+            if guest is not None and (isinstance(event, Exit) or event.via != guest.uuid.via):
+                self._end(guest.uuid)
 
     def _pass_on(self, event: Any) -> None:
         if isinstance(event, ForGuests) and event.guest is not None:
@@ -217,7 +240,7 @@ class Guests:
                 self._end(uuid)
 
     def ended(self, defect: BaseException | None) -> None:
-        for uuid in tuple(self._here):
+        for uuid in (*self._here, *self._at_brokers):
             self._end(uuid)
         self._feed.close()
 

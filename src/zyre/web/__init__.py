@@ -16,9 +16,9 @@ try:
     from zyre.web.site.page import Caller, Obstacle, Page, Refusal
     from zyre.web.site.server import Link, Site, app, serve
 except ModuleNotFoundError as error:
-    from zyre.support.installation import how_to_install
+    from zyre.support.installation import missing_module
 
-    raise ImportError(f"zyre.web needs {error.name}; {how_to_install('web')}") from error
+    raise ImportError(f"zyre.web needs {missing_module(error.name, 'web')}") from error
 
 __all__ = ["Caller", "Invitation", "Link", "Obstacle", "Page", "Refusal", "Site", "WebLimits", "app", "serve"]
 

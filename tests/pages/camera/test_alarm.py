@@ -22,6 +22,7 @@ BACKGROUND = """for (const name of ["setTimeout", "setInterval"]) {
     window.hide = () => void Object.defineProperty(document, "hidden", { value: true });"""
 
 
+@pytest.mark.full
 def test_a_killed_computer_raises_the_alarm_without_any_timer(web, browser):
     host = web("camera", *QUIET_ROOM)
     phone = armed_viewer(browser, host.url, BACKGROUND)

@@ -43,7 +43,7 @@ esac
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_new_phone_finds_the_page_and_passes_after_one_tap(hotel, stack):
     door, phone, other = hotel.door(), hotel.phone(), hotel.phone()
     for name, path in CHECKS.items():
@@ -70,7 +70,7 @@ def test_a_new_phone_finds_the_page_and_passes_after_one_tap(hotel, stack):
     assert [row[1:] for row in table(door.record("saved")["path"])][1:] == [["Mia", phone.host.address]]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_further_devices_share_a_place_and_leave_with_their_guest(hotel):
     door = hotel.door("--places", 1, "--run", 'test "$ZYRE_GUEST_NAME" = Mia && echo Room 214')
     phone, laptop, console = devices = [hotel.phone() for _ in range(3)]
@@ -104,7 +104,7 @@ def test_further_devices_share_a_place_and_leave_with_their_guest(hotel):
     assert all(device.passes() for device in devices)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_killed_door_stays_closed_and_a_restart_keeps_its_guests(hotel):
     hotel.nft(OWN_RULES)
     before = hotel.nft("list ruleset")

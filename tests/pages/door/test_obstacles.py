@@ -110,14 +110,14 @@ def test_the_page_claims_no_internet_that_is_not_there(hotel):
     after_tries("None")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_lost_default_route_is_found_before_a_guest_tries(hotel):
     door = hotel.door()
     hotel.router.run("ip", "route", "delete", "default")
     assert "has no Internet" in door.record("obstacle")["text"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_host_is_told_of_its_home_network_and_the_manual_closes_it(hotel):
     for host, address in ((hotel.internet, "192.168.1.50/24"), (hotel.router, "192.168.1.2/24")):
         host.run("ip", "address", "add", address, "dev", "eth0")

@@ -120,8 +120,11 @@ def films(phone, party):
     phone.run(f"{VIDEO}.currentTime = 150")
     plays_after(phone, 150.2)
     phone.tap("Keep on this device")
+    is_kept = f"{VIDEO}.src.startsWith('blob:')"
+    for percent in (25, 50, 75):  # on a busy machine, the conversion takes longer than one wait
+        phone.until(rf"document.body.innerText.match(/Converting: (\d+)/)?.[1] > {percent} || {is_kept}")
     phone.says("It plays without the computer")
-    phone.until(f"{VIDEO}.src.startsWith('blob:')")
+    phone.until(is_kept)
     plays_after(phone, 151)
 
 

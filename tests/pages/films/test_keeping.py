@@ -43,6 +43,7 @@ def switch_off(host):
     host.end()
 
 
+@pytest.mark.full
 @in_engines("chromium", *(pytest.param(name, marks=pytest.mark.full) for name in ("webkit", "firefox")))
 def test_a_kept_folder_opens_and_plays_with_the_computer_off(web, browser, tmp_path):
     first = bilingual(tmp_path / "Pippi" / "Episode 1.mkv")

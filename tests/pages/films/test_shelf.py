@@ -42,6 +42,7 @@ CHOICES = [
 ]
 
 
+@pytest.mark.full
 def test_titles_and_the_first_subtitles(web, browser, tmp_path):
     host = web("films", tmp_path)
     assert "No films yet" in str(host.record("obstacle"))

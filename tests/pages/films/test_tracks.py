@@ -36,6 +36,7 @@ def frames(data):
     return [line.split()[-1] for line in lines if not line.startswith(b"#")]
 
 
+@pytest.mark.full
 @CONTAINERS
 def test_each_conversion_has_the_wanted_sound_and_copies_lose_no_frame(web, guest, tmp_path, name):
     path = bilingual(tmp_path / name)
@@ -54,6 +55,7 @@ def test_each_conversion_has_the_wanted_sound_and_copies_lose_no_frame(web, gues
     assert {round(later - second, 3) for second, later in pairwise(seconds)} == {0.021}  # no gap, and no overlap
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("has_streams", [True, pytest.param(False, marks=pytest.mark.full)])
 def test_a_choice_keeps_the_place_and_holds_for_the_next_episode(web, browser, tmp_path, has_streams):
     (tmp_path / "Sea.S01E02.mkv").write_bytes(bilingual(tmp_path / "Sea.S01E01.mkv").read_bytes())
@@ -110,6 +112,7 @@ def test_each_browser_changes_tracks_and_shows_one_subtitle(web, browser, tmp_pa
     reads(phone, "I <3 <you>")
 
 
+@pytest.mark.full
 def test_unreadable_files_are_named_on_the_page_and_in_the_terminal(web, browser, tmp_path):
     film(tmp_path / "Whole.mp4")
     (tmp_path / "Whole.en.srt").write_bytes(bytes(range(256)))
@@ -129,6 +132,7 @@ def test_unreadable_files_are_named_on_the_page_and_in_the_terminal(web, browser
     assert "Whole.pl.txt" not in terminal
 
 
+@pytest.mark.full
 @CONTAINERS
 def test_a_film_without_its_end_is_noticed(tmp_path, name):
     path = film(tmp_path / name, 60, "libx264", "aac", "-movflags", "+faststart")
@@ -147,6 +151,7 @@ def test_open_gops_are_not_copied(web, guest, tmp_path):
     assert ["copy" in mia.post("playlist", name=name, copy=True).text for name in ("0.mkv", "1.mkv")] == [True, False]
 
 
+@pytest.mark.full
 def test_unused_conversions_make_room(tmp_path, monkeypatch, stack):
     whole = conversion.WholeFilms(tmp_path / "converted", frees_space=True)
     stack.callback(whole.close)

@@ -49,7 +49,7 @@ def test_each_ready_page_has_one_heading():
     assert sorted(name for names in HEADINGS.values() for name in names) == sorted(READY_PAGES)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_tiles_are_grouped_and_name_an_obstacle_while_it_lasts(web, browser, tmp_path):
     (folder := tmp_path / "bell").mkdir()
     (folder / "index.html").write_text('<title>Bell</title><meta name="description" content="Call all">')
@@ -99,7 +99,7 @@ def test_a_read_only_folder_stops_only_the_pages_that_need_it(home, port, is_new
     assert sorted(map(str.title, re.findall(r"starts without (\w+)", done.stderr))) == names * is_new
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_start_loads_no_reader_of_files(web, guest, tmp_path):
     (folder := tmp_path / "probe").mkdir()
     (folder / "index.html").touch()
@@ -109,7 +109,7 @@ def test_the_start_loads_no_reader_of_files(web, guest, tmp_path):
     assert {"charset_normalizer", "pysubs2", "tinytag", "pypdfium2"}.isdisjoint(loaded)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     (folder := tmp_path / "My Page").mkdir()
     (folder / "index.html").write_bytes("<TITLE>K\u00e4se &amp; wine</TITLE>".encode("cp1252"))
@@ -129,7 +129,7 @@ def test_calls_check_the_guest_and_the_arguments(web, guest, tmp_path):
     assert host.stop() == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("arguments", "cause"),
     [

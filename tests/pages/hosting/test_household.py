@@ -78,7 +78,7 @@ def test_only_nodes_with_the_secret_of_the_household_meet_its_pages(web, port):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(not (CHROMIUM and shutil.which("certutil")), reason="needs Chromium, and certutil of libnss3-tools")
 def test_after_the_steps_camera_position_and_offline_use_work(web, home, tmp_path):
     film(tmp_path / "films" / "Sea.mp4", 20)

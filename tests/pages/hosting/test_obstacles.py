@@ -8,7 +8,7 @@ from zyre.web.pages.door.command import obstacle_of
 pytestmark = pytest.mark.not_on_windows("has no POSIX shell")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_computer_without_programs_marks_the_pages_that_need_them(web, guest, tmp_path, monkeypatch):
     (films := tmp_path / "films").mkdir()
     (films / "Holiday.avi").write_bytes(b"RIFF")

@@ -92,6 +92,7 @@ def test_neither_a_neighbour_nor_a_program_reaches_a_page_with_files(person, gue
     assert [file["name"] for file in hers["photos"].file().json()] == ["ann.jpg"]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("tie", ["--key", pytest.param("--cluster", marks=pytest.mark.full)])
 def test_tied_computers_share_all_but_private_pages(person, guest, tie, tmp_path):
     desk, attic = (with_own_files(person, name, tie, "family") for name in ("desk", "attic"))

@@ -26,7 +26,7 @@ def test_two_codes_stand_side_by_side_in_80_columns():
     assert side_by_side(codes, 60).endswith(qr_text(LINK))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.not_on_windows("has no pseudo-terminals")
 def test_guests_change_only_the_live_line(stack, guest, port):
     terminal, device = os.openpty()

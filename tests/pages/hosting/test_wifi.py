@@ -47,7 +47,7 @@ def test_the_code_escapes_its_separators():
     assert Wifi("Library").code == "WIFI:T:nopass;S:Library;;"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_without_network_manager_there_is_no_code_and_a_sentence(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     assert current_wifi() is None
@@ -66,7 +66,7 @@ def test_only_pages_with_the_link_get_the_password(web):
     assert wifi_of(host.url + "x") is None
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_wifi_of_the_computer_is_found_and_shown_only_to_the_host(network_manager, stack):
     network_manager("home")
     assert current_wifi() == Wifi("Caf\u00e9: 2;4", "back\\slash:1")
@@ -74,7 +74,7 @@ def test_the_wifi_of_the_computer_is_found_and_shown_only_to_the_host(network_ma
     assert (wifi_of(host.url), wifi_of(host.host_url)["name"]) == (None, "Caf\u00e9: 2;4")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("kind", "cause"), [("none", "has no Wi-Fi"), ("off", "switched off"), ("client", "access point")]
 )

@@ -50,6 +50,7 @@ def is_running(process):
         return False
 
 
+@pytest.mark.full
 @needs_rclone
 @pytest.mark.parametrize("end", ["pulled", pytest.param("killed", marks=pytest.mark.full)])
 def test_a_running_copy_stops_and_goes_on_later(web, guest, cloud, tmp_path, stack, end):

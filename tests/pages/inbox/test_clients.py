@@ -148,6 +148,7 @@ def app_for_owncloud(dav):
     return SECONDS
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "steps", [finder, explorer, gnome, davfs2, office, preview, cyberduck, app_with_a_temporary_name, app_for_owncloud]
 )
@@ -157,6 +158,7 @@ def test_a_client_leaves_only_its_file(dav, steps):
     assert date in (None, (dav.inbox / "Mia" / NAME).stat().st_mtime)
 
 
+@pytest.mark.full
 def test_both_forms_of_an_accent_are_one_name(dav):
     dav("MKCOL", "Zo\u00eb")
     dav("PUT", "Zoe\u0308/a\u0308", PHOTO)
@@ -165,12 +167,14 @@ def test_both_forms_of_an_accent_are_one_name(dav):
     assert files(dav.inbox) == {"Mia/Zo\u00eb/\u00e4": PHOTO}
 
 
+@pytest.mark.full
 def test_the_page_adds_files_by_their_content(dav):
     sent = (("a.jpg", b"1"), ("a.jpg", b"2"), ("a.jpg", b"2"), ("tempImageAb12Cd.jpg", b"1"))
     answers = [dav("PUT", *file, X_Zyre_Add="1", X_OC_Mtime="7").headers["X-Zyre-Add"] for file in sent]
     assert (answers, files(dav.inbox)) == (["new", "new", "known", "known"], {"Mia/a.jpg": b"1", "Mia/a (2).jpg": b"2"})
 
 
+@pytest.mark.full
 def test_a_full_disk_is_named(dav, monkeypatch, caplog):
     def fail(descriptor):
         raise OSError(errno.ENOSPC, "No space left on device")

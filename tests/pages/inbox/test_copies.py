@@ -141,7 +141,7 @@ def computers(tmp_path, cloud):
 @pytest.mark.parametrize(
     "moment",
     [
-        pytest.param(("PUT", "jpg"), marks=pytest.mark.slow),
+        pytest.param(("PUT", "jpg"), marks=pytest.mark.full),
         *(pytest.param((method, "claim"), marks=pytest.mark.full) for method in ("PUT", "GET", "DELETE")),
     ],
     ids=" ".join,

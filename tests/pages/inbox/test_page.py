@@ -12,6 +12,7 @@ from tests.support.nodes import until
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 @needs_rclone
 def test_photos_go_to_the_cloud_and_stay_safe_after_a_crash(web, browser, cloud, tmp_path):
     photos = [photo(tmp_path / str(number) / "image.jpg", (60 + number, 40)) for number in range(19)]

@@ -69,7 +69,7 @@ def test_a_broken_upload_leaves_no_file_and_replaces_none(web, tmp_path):
     assert host.stop() == ""
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(shutil.which("rclone") is None, reason="rclone is not installed")
 def test_rclone_backs_up_with_the_dates(web, tmp_path):
     for number in range(12):

@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.slow, needs_ffmpeg]
 HAS_COVER = "document.querySelector('#cover img').naturalWidth === 480"
 
 
+@pytest.mark.full
 def test_tags_names_play_next_and_a_tv_that_has_no_vote(web, browser, tmp_path):
     url = web("music", "--silent").url
     tv, phone = browser.open(url, PROJECTOR), browser.open(url)

@@ -51,7 +51,7 @@ def test_unicode_is_not_guessed_again_and_a_text_is_one_bounded_line(tmp_path):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("ending", ["mp3", "m4a", "flac", "ogg", "opus", "wav"])
 def test_each_format(tmp_path, ending):
     path = tagged(tmp_path / f"a.{ending}", "Été 夏", "Zoë", has_cover=ending != "wav")
@@ -62,7 +62,7 @@ def test_each_format(tmp_path, ending):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("real", "ending"), [("m4a", "mp3"), ("mp3", "m4a"), ("opus", "mp3"), ("mp3", "flac")])
 def test_a_wrong_ending(tmp_path, real, ending):
     path = tagged(tmp_path / f"a.{real}", "Été", "Zoë").rename(tmp_path / f"a.{ending}")
@@ -71,7 +71,7 @@ def test_a_wrong_ending(tmp_path, real, ending):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_ffmpeg_reads_the_tags_and_the_cover_of_matroska(tmp_path):
     webm = tagged(tmp_path / "a.webm", "Été", "Zoë", has_cover=False)
     assert measure(webm).tags == {"title": "Été", "artist": "Zoë"}

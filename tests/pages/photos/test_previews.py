@@ -95,7 +95,7 @@ def test_a_ramp_stays_a_ramp(kind):
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["rgb48be.png", "rgba64be.png", "ya16be.png", "rgba64le.tif", "ya16le.tif"])
 def test_16_bits_with_colour_or_alpha(tmp_path, name):
     ramp().save(tmp_path / "ramp.png")

@@ -141,7 +141,7 @@ def test_sidecars_follow_a_deleted_photo_unless_its_raw_file_needs_them(shot, tm
     assert [path.read_bytes() for path in paths] == [xmp(4).encode()] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_phone_adds_a_photo_and_sees_what_other_programs_do(web, browser, tmp_path):
     mine = photo(tmp_path / "mine.jpg", xmp=xmp(2).encode())
     phone = browser.open(web("review", folder := tmp_path / "shots").url)

@@ -47,7 +47,7 @@ def test_obstacles_of_a_folder(tmp_path, monkeypatch):
     assert "cannot be written" in folder_obstacle(tmp_path).sentence
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("page", ["photos", "review"])
 def test_only_the_content_makes_a_duplicate(web, guest, tmp_path, page):
     hosts = photo(tmp_path / "host.jpg").read_bytes()
@@ -59,7 +59,7 @@ def test_only_the_content_makes_a_duplicate(web, guest, tmp_path, page):
     assert mia.post("remove", name="host.jpg").is_error
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_sender_reads_what_has_become_of_each_file(web, browser, tmp_path):
     first, second, third = album(tmp_path, 3)
     phone = browser.open(web("photos", tmp_path / "wall").url)
@@ -78,7 +78,7 @@ def test_the_sender_reads_what_has_become_of_each_file(web, browser, tmp_path):
     assert not phone.run("performance.getEntriesByType('resource').some(({ name }) => name.includes('000.jpg?id='))")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_selected_pictures_are_downloaded_or_shared(web, browser, tmp_path):
     """Chromium drops the eleventh download of a burst, and shares at most ten files."""
     *wanted, _ = album(tmp_path / "wall", 13)
@@ -122,7 +122,7 @@ def test_an_iphone_learns_the_way_to_its_gallery_and_the_files_that_failed(web, 
     phone.until("document.querySelector('#originals img').naturalWidth === 60")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_best_and_newest_on_a_narrow_phone(web, browser, tmp_path):
     album(tmp_path, 2)
     phone = browser.open(web("photos", tmp_path, "--hearts").host_url, (320, 568))

@@ -15,6 +15,7 @@ from zyre.web.site.page import Refusal
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("noted", [page("One", comment="secret"), page("One", (1920, 540), right="secret")])
 def test_notes_are_neither_in_the_picture_nor_in_its_text(tmp_path, noted):
     path = pdf(tmp_path / "a.pdf", page("One"), noted, creator="LaTeX with Beamer class")
@@ -22,12 +23,14 @@ def test_notes_are_neither_in_the_picture_nor_in_its_text(tmp_path, noted):
     assert (text.text, text.notes, pictures == plain) == ("One", "secret", True)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [(16, 9), (1_600_000, 900_000)])
 def test_a_page_of_any_size_gets_the_pixels_of_a_screen(tmp_path, size):
     _, *pictures = draw_page(pdf(tmp_path / "a.pdf", page("One", size)), 0)
     assert [Image.open(io.BytesIO(picture)).width for picture in pictures] == pytest.approx([1920, 3840], abs=1)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("write", "cause"),
     [
@@ -44,6 +47,7 @@ def test_an_unreadable_pdf_is_named_with_its_cause(open_deck, tmp_path, write, c
         open_deck(tmp_path / "a.pdf")
 
 
+@pytest.mark.full
 def test_a_damaged_page_costs_only_itself(open_deck, tmp_path, caplog):
     pages = open_deck(pdf(tmp_path / "a.pdf", page("One"), None, page("Three"))).pdf
     with pytest.raises(Refusal, match="page 2 cannot be read: it is damaged"):
@@ -51,6 +55,7 @@ def test_a_damaged_page_costs_only_itself(open_deck, tmp_path, caplog):
     assert (pages.text(2).text, "a.pdf, page 2" in caplog.text) == ("Three", True)
 
 
+@pytest.mark.full
 def test_only_the_next_pages_are_drawn_in_advance(open_deck, tmp_path):
     pages = open_deck(pdf(tmp_path / "a.pdf", *[page("One")] * 9)).pdf
     for _ in range(9):
@@ -58,6 +63,7 @@ def test_only_the_next_pages_are_drawn_in_advance(open_deck, tmp_path):
     assert sorted(path.name[0] for path in tmp_path.rglob("*-small.jpg")) == ["4", "5", "6"]
 
 
+@pytest.mark.full
 def test_guests_get_the_pages_up_to_the_current_one_as_they_were_last_saved(web, guest, tmp_path):
     path = pdf(tmp_path / "a.pdf", page("One", comment="secret"), *[page("secret")] * 4)
     host = web("talk", path)

@@ -55,7 +55,7 @@ def test_unreadable_files_are_named_until_they_are_there(open_deck, tmp_path, ca
 
 
 @needs_ffmpeg
-@pytest.mark.slow
+@pytest.mark.full
 def test_films_are_converted_if_needed_and_sent_without_their_place(web, guest, tmp_path):
     codecs = {"new.mov": "libx264", "old.mov": "mpeg4"}
     for name, codec in codecs.items():

@@ -35,7 +35,7 @@ def test_a_question_follows_its_slide(titles, index):
     assert Typed(1, "B", {}, []).place(titles) == index
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_question_outlasts_a_crash_and_a_round_and_its_answers_outlast_its_removal(web, guest, tmp_path):
     (path := tmp_path / "a.md").write_text("# One\n---\n# Two")
     host = web("talk", path)

@@ -25,7 +25,6 @@ from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.new_links import new_invitation
 from zyre.web.access.ties import ties_of
 from zyre.web.files.site_files import SiteFiles
-from zyre.web.site.app import PAGES
 from zyre.web.site.page import Surroundings
 from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Listening
@@ -112,7 +111,7 @@ def test_every_route_ends_with_its_link_or_has_only_the_pages_themselves(request
         guest = guests[page] = guests.get(page) or stack.enter_context(Guest(site.url, page))
         name = route.path.lstrip("/")
         if isinstance(route.app, Public):
-            assert isinstance(route.app.app, SiteFiles) or (PAGES / "shared" / name).is_file()
+            assert isinstance(route.app.app, SiteFiles)
         elif isinstance(route, WebSocketRoute):
             urls.append(f"{guest.base}{name.replace('{name:path}', 'name')}?key=secret")
         elif name == "zyre.qr":

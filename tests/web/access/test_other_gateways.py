@@ -224,7 +224,7 @@ def test_neither_a_restart_with_the_same_link_nor_a_stranger_ends_a_pass():
     assert other.opens(word) == BOTH
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_many_restarts_and_links_displace_no_running_gateway():
     ann, bob = Computer("ann"), Computer("bob")
     for number in range(50):

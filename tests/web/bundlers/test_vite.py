@@ -91,6 +91,7 @@ def test_react_as_in_the_manual(project, browser, port):
     assert not [path for path in project.dist.rglob("*.*") if url.partition("#")[2] in path.read_text()]
 
 
+@pytest.mark.full
 def test_hooks_in_strict_mode(probe, browser, node, tmp_path, caplog):
     with (
         serve(node, groups=["LUNCH", "OTHER"], files=tmp_path / "in") as site,
@@ -135,6 +136,7 @@ def test_hooks_in_strict_mode(probe, browser, node, tmp_path, caplog):
             connect(f"ws{link[4:].partition('#')[0]}@zyre/zyre.ws", origin=f"http://{PARTY}", proxy=None)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("browser", "base", "path"),
     [
@@ -256,6 +258,7 @@ def order_twice(page, node):
     assert page.run("[sockets.length, errors]") == [1, []]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["Vue", "Svelte"])
 def test_a_recipe_is_built(project, browser, node, name):
     use_recipe(project, name)
@@ -299,6 +302,7 @@ def test_a_recipe_is_hot_reloaded(project, browser, node, name):
         assert page.run("[window.isOld, sockets.length, errors]") == [True, 1, []]
 
 
+@pytest.mark.full
 def test_the_types_accept_the_apps_and_find_mistakes(project):
     project.write({"chat.tsx": recipe("A name and a chat")["src/App.tsx"]})
     project.write({"probe.tsx": (BUNDLERS_SOURCE / "probe.tsx").read_text()})

@@ -6,7 +6,7 @@ from tests.web import storm
 from tests.web.cuts import run
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_pages_that_lose_their_connection_miss_nothing():
     pages = run(guests=10, cuts=5, messages=300, rate=60)
     assert [page.read for page in pages] == [list(range(300))] * 10

@@ -1,6 +1,7 @@
 """The tabs of one guest share its fields, headers and name, and old knowledge never replaces newer."""
 
 import json
+import time
 from itertools import permutations
 
 import pytest
@@ -86,6 +87,38 @@ async def test_a_page_of_an_earlier_version_changes_only_the_fields_that_it_has_
     assert new.shown == {"team": "blue", "x": True, "hat": 1}
 
 
+@pytest.mark.parametrize("how", ["reloaded", "closed", "crashed"])
+async def test_fields_end_with_their_page_and_those_of_other_tabs_count_again(gateway, how):
+    staying, ending = Tab(gateway, "1", merges=True), Tab(gateway, "2", merges=True)
+    staying.send("show", changes=[["seat", 1, 1], ["team", 1, "red"]])
+    ending.send("show", changes=[["seat", 5, 1], ["team", 5, "blue"], ["typing", 5, True]])
+    staying.read("shown")
+    if how == "closed":
+        ending.send("show", hidden=True)
+        ending.send("bye")
+    ending.cut()
+    if how == "reloaded":
+        Tab(gateway, "2", page="reloaded")
+    for seconds in (0, 10):
+        gateway.look_after(time.monotonic() + seconds, 0)
+    assert staying.shown == {"seat": 1, "team": "red"}
+    assert staying.read("shown")[0]["changes"] == [["team", 6, "red"], ["typing", 6]]
+
+
+async def test_a_sleeping_tab_keeps_its_fields_as_long_as_its_session_and_shows_them_again(gateway):
+    awake, asleep = Tab(gateway, "1", merges=True), Tab(gateway, "2", merges=True)
+    asleep.send("show", changes=[["team", 1, "red"]], hidden=True)
+    asleep.cut()
+    for seconds, fields in [(0, {"team": "red"}), (30, {"team": "red"}), (200, {})]:
+        gateway.look_after(time.monotonic() + seconds, 0)
+        assert awake.shown == fields
+    awake.send("show", changes=awake.read("shown")[0]["changes"])  # as a page of 8a5a45de does
+    asleep = Tab(gateway, "2", merges=True, since=1)
+    asleep.read("shown")
+    asleep.send("show", changes=[["team", 1, "red"]])
+    assert [tab.read("shown")[0]["changes"] for tab in (awake, asleep)] == [[["team", 3, "red"]]] * 2
+
+
 async def test_the_later_name_and_headers_count_whichever_tab_returns_first(gateway):
     early = {"name": "Mia", "since": 1, "headers": {"team": "red"}, "stamps": {"team": 1}}
     late = {"name": "Tom", "since": 2, "headers": {"team": "blue"}, "stamps": {"team": 2}}
@@ -108,7 +141,7 @@ async def test_a_new_tab_keeps_the_headers_of_a_sleeping_tab_but_not_of_a_closed
         tab.send("bye")
         tab.cut()
     third = Tab(gateway, "3")
-    assert (third.guest.headers, third.shown) == ({}, {"x": 1})
+    assert (third.guest.headers, third.shown) == ({}, {})
     third.cut()
     assert Tab(gateway, "4", name="Tom").shown == {}
 

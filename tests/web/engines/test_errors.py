@@ -65,7 +65,8 @@ def test_each_mistake_is_logged_with_its_place(browser, node, tmp_path, caplog):
 @pytest.mark.full
 @in_engines()
 def test_watched_modules_run_once_and_in_their_turn(browser, node, tmp_path):
-    (tmp_path / "own.js").write_text("steps.push('file'); export const word = 'inline';")
+    """The first module loads longest, so that all get their turn in one task. There, the last one overtook another."""
+    (tmp_path / "own.js").write_text("import './zyre.js'; steps.push('file'); export const word = 'inline';")
     (tmp_path / "index.html").write_text("""<!doctype html><meta name=zyre content=CLASS><script>steps = []</script>
         <script type=importmap>{"imports": {"own": "/own.js"}}</script>
         <script type=module src=own.js></script><script defer src="data:,steps.push('deferred')"></script>

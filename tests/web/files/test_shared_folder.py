@@ -96,7 +96,7 @@ def test_nothing_is_overwritten_and_the_hidden_folder_of_uploads_may_be_deleted(
     assert names == ["a.txt", "a (2).txt"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_uploads_of_one_name_at_the_same_time_all_stay(pages, tmp_path):
     """All phones call their photos ``image.jpg``."""
     with ThreadPoolExecutor(8) as threads:

@@ -44,7 +44,7 @@ def http(node, tmp_path):
         yield client
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_only_the_parts_of_a_page_are_compressed(http, tmp_path):
     noise = random.Random(1).randbytes(200_000)
     parts = dict.fromkeys(("a.html", "a.CSS", "a.svg", "a.json", "a.wasm"), TEXT) | {"long.js": noise.hex().encode()}
@@ -165,7 +165,7 @@ def test_a_mounted_application_is_compressed_once(node, tmp_path, outer_compress
         assert all(is_compressed(http.get(name)) for name in ("", "zyre.js"))
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_ready_page_is_compressed_but_nothing_behind_its_link(port, tmp_path):
     (tmp_path / "a.html").write_bytes(TEXT)
     with Host("photos", tmp_path, port=port) as host, Guest(host.url) as mia:

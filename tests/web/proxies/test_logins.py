@@ -36,8 +36,8 @@ def test_a_page_asks_to_sign_in_and_continues(answer, start_proxy, behind, brows
 
 def test_the_first_upload_of_a_page_waits_too(start_proxy, behind, browser, tmp_path):
     page = joined(browser, behind(start_proxy("nginx", with_login(expired := tmp_path / "expired", ANSWERS[0]))).url)
-    for module in ("zyre-upload.js", "zyre-metadata.js"):  # they load just after the welcome
-        page.until(f"performance.getEntriesByName(new URL('{module}', location)).length")
+    # The modules for uploads load just after the welcome.
+    page.until("performance.getEntriesByType('resource').some(({ name }) => name.endsWith('-files.js'))")
     expired.touch()
     page.run(f"void (window.sent = {UPLOAD})")
     page.says("Sign in again")

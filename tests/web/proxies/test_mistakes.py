@@ -33,6 +33,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.full
 def test_a_page_names_the_missing_upgrade_and_joins_after_the_repair(start_proxy, behind, browser, terminal):
     proxy = start_proxy("nginx", {".*Upgrade.*": ""})
     page = browser.open(behind(proxy).url)
@@ -86,6 +87,7 @@ def test_a_page_can_show_a_blocked_socket_itself(node, pages, browser, terminal)
         assert "WebSocket does not open" in terminal()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "setup",
     [

@@ -55,6 +55,7 @@ def welcome(stack, proxy, key, page="", number=1):
     return json.loads(connection.recv(PATIENCE))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("setup", SETUPS)
 def test_a_page_joins_uploads_and_invites(setup, start_proxy, behind, browser, pages, stack, terminal):
     proxy = start_proxy(*setup)
@@ -75,6 +76,7 @@ def test_a_page_joins_uploads_and_invites(setup, start_proxy, behind, browser, p
     assert terminal() == ""
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("setup", SETUPS)
 def test_the_command_serves_webdav_and_knows_its_guests(setup, start_proxy, web, stack):
     proxy = start_proxy(*setup)

@@ -81,15 +81,16 @@ def test_texts_reach_other_pages_and_survive_a_restart(browser, port, tmp_path):
 
 
 @pytest.mark.slow
-def test_stores_inherit_no_keys_and_programs_get_valid_text(browser, node, tmp_path):
+def test_decisions_inherit_no_keys_and_programs_get_valid_text(browser, node, tmp_path):
     (page := tmp_path / "class.html").write_text(PAGE)
     state = node.state("CLASS")
     state["words"] = {"a": 1}
     with serve(node, page) as site:
         mia = open_phone(browser, site.url)
         assert mia.run("game.data.words.constructor === Object && game.map('copy').set(game.data)")
-        objects = "[game.data, game.map('copy').data, room.me, room.peers.get(room.gateway).headers]"
-        assert mia.run(f"{json.dumps(INHERITED)}.filter((t) => {objects}.some((one) => one[t] || t in one))") == []
+        for word in INHERITED * 2:
+            mia.run(f"game.map('count').set((now) => ({{ [{word!r}]: (now[{word!r}] ?? 0) + 1 }}))")
+        assert dict(mia.run("Object.entries(game.map('count').data)")) == dict.fromkeys(INHERITED, 2)
         uses = "[`${words}`, words.hasOwnProperty('a'), words instanceof Object, structuredClone(words)]"
         assert mia.run(f"window.words = game.data.words, {uses}") == ["[object Object]", True, True, {"a": 1}]
 
@@ -100,7 +101,7 @@ def test_stores_inherit_no_keys_and_programs_get_valid_text(browser, node, tmp_p
         until(lambda: "Tom" in [peer.name for peer in node.peers])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_texts_reach_the_program_of_a_page_and_return(browser, port, tmp_path):
     (folder := tmp_path / "echo").mkdir()
     (folder / "index.html").write_text(PAGE)

@@ -99,6 +99,7 @@ def test_two_tabs_are_one_guest_and_both_work(browser, node, site):
     assert second.run("join([], { single: false }).then(({ uuid }) => uuid !== room.uuid)")
 
 
+@pytest.mark.full
 def test_tabs_at_two_gateways_settle_on_one(browser, node, page, port):
     """Otherwise, the gateways take the guest from each other without end."""
     with zyre.Node("b", interface="lo", port=port) as other, serve(other, page):
@@ -177,6 +178,7 @@ def test_pages_and_programs_share_an_event_log(browser, node, site, port):
         assert mia.run("log.data.map(({ value }) => value)") == [{"a": 1}, {"points": 1}, "last"]
 
 
+@pytest.mark.full
 def test_the_shared_folder_is_a_store(browser, node, page, tmp_path):
     with serve(node, page, files=tmp_path / "inbox") as site:
         mia, wall = open_phone(browser, site.url), open_phone(browser, site.invite(read_only=True).url, "Wall")

@@ -200,6 +200,7 @@ def test_links_write_all_only_their_own_or_nothing(browser, node, site):
     shows(tom, "game", {"bench": 1, "title": "Trip"})
 
 
+@pytest.mark.full
 def test_pages_go_on_when_the_program_closes_the_state(browser, node, site, tmp_path):
     mia = open_phone(browser, site.url)
     with node.state("CLASS") as state:

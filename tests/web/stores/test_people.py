@@ -70,7 +70,7 @@ async def test_the_common_frame_goes_only_to_pages_that_lack_nothing_else():
     assert (sent, json.loads(page.next_frame())["items"]) == (["0", "1"], [1, 2])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_page_keeps_up_with_a_crowd_and_an_earlier_one_gets_whole_fields(browser, node, page):
     with serve(node, page) as site, PageClient(site, "Old", backlog=None) as old:
         tom = open_phone(browser, site.url, "Tom")
@@ -115,10 +115,11 @@ def test_fields_of_two_tabs_merge_through_cuts_a_sleep_a_reload_and_the_limit(br
         first.run("sleep(), room.show({ y: 4 }), mend()")
         all_see(pages, team="blue", y=4)
 
-        first.run("room.close()")
         reload(second)
-        assert second.run("room.show({ x: 5 }), room.me.team") == "blue"
-        all_see([second, tom], team="blue", x=5, y=4)
+        second.run("room.show({ x: 5 })")
+        all_see(pages, team="red", x=5, y=4)
+        first.run("room.close()")
+        all_see([second, tom], x=5)
 
 
 @pytest.mark.full

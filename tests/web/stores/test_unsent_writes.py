@@ -135,7 +135,7 @@ def test_nothing_from_before_a_fresh_start_returns(browser, page, port):
         assert tom.run("game.data") == {}
 
 
-def test_snapshots_of_a_large_map_stay_as_they_were_and_inherit_no_key(browser, node, page):
+def test_snapshots_of_a_large_map_stay_as_they_were_and_take_any_key(browser, node, page):
     node.state("CLASS").update({f"k{number}": number for number in range(6000)})
     with serve(node, page) as site:
         mia = open_phone(browser, site.url)
@@ -146,7 +146,7 @@ def test_snapshots_of_a_large_map_stay_as_they_were_and_inherit_no_key(browser, 
         assert mia.run("all.every((data, at) => data.a === at && !(`k${at}` in data) && data[`k${at + 1}`])")
         expected = {"a": 300} | {f"k{number}": number for number in range(301, 6000)}
         assert mia.run("Object.entries(all[300])") == sorted(map(list, expected.items()))
-        assert mia.run("Object.isFrozen(all[1]) && all[2].hasOwnProperty('a') && !all[3].constructor")
+        assert mia.run("Object.isFrozen(all[1]) && all[2].hasOwnProperty('a') && all[3].constructor === Object")
         for word in ("constructor", "__proto__", "hasOwnProperty"):
             assert mia.run(f"game.set((now) => !now.hasOwnProperty('b') && {{ a: '{word}' }})")
             claim = f"game.set((now) => !now['{word}'] && {{ ['{word}']: 1 }})"

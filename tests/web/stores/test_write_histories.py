@@ -97,6 +97,7 @@ class History:
         self.prepare(tab)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", seeds(range(100), lab=8))
 def test_each_accepted_write_is_delivered_once(browser, node, tmp_path, seed):
     (tmp_path / "class.html").write_text(PAGE)

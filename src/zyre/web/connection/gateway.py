@@ -113,11 +113,12 @@ class Gateway:
         right = self.access.right(grant)
         if page is not None:
             hello = hello._replace(groups=hello.groups or (page.group,))
-        known = self._visitors.get(hello.uuid)  # its fields stay if it enters again with other groups or headers
-        shown = known.shown if known and known.is_called(hello.name) else ShownFields(self.limits.shown)
-        visit = self._find(hello, grant, right) or self._admit(hello, grant, right, shown)
+        visit = self._find(hello, grant, right) or self._admit(hello, grant, right)
         self.access.use(grant, holder)
         visit.greet(hello)
+        for other in visit.visitor.visits.values():
+            if other.session.has_left:  # a new tab must not find the fields of one that was just closed
+                other.end_fields()
         make_stores = partial(PageStores, self.node, self.stores, visit, self.limits)
         connection = Connection(hello.page, make_stores, partial(self.next_frame, visit))
         earlier, visit.connection = visit.connection, connection
@@ -147,8 +148,8 @@ class Gateway:
             self._end(visit, NOT_ADMITTED, "This page is open in too many tabs.")
         return None
 
-    def _admit(self, hello: Hello, grant: Grant, right: Right, shown: ShownFields) -> Visit:
-        own, make = hello.uuid, partial(self._make_session, hello, grant, right.invitation, shown)
+    def _admit(self, hello: Hello, grant: Grant, right: Right) -> Visit:
+        own, make = hello.uuid, partial(self._make_session, hello, grant, right.invitation)
         taken = [self.node.name, *(peer.name for peer in self.node.peers if peer.uuid != own)]
         taken += [name for uuid, name in self.stores.authors().items() if uuid != own]
         with self._admitting:
@@ -160,14 +161,16 @@ class Gateway:
         return visit
 
     def _make_session(
-        self, hello: Hello, grant: Grant, invitation: Invitation, shown: ShownFields, name: str, groups: frozenset[str]
+        self, hello: Hello, grant: Grant, invitation: Invitation, name: str, groups: frozenset[str]
     ) -> Session:
         page, files = self.pages.get(hello.prefix), self.stores.files.get(hello.prefix)
         fields = {
             "edition": self.stores.edition.name,
+            "proxied": hello.is_proxied,
             **(files.places(self.access, grant) if files else {}),
             **(page.welcome(hello.uuid, grant) if page else {}),
         }
+        shown = ShownFields(self.limits.shown)
         try:
             visitor = self._visitors.get(hello.uuid) or Visitor(self.node, hello, name, groups, self._on_event, shown)
             tab = visitor.new_tab(hello, groups)
@@ -312,6 +315,7 @@ class Gateway:
         """Remove each page that has been disconnected for too long, or that has joined with a link that has ended.
         Send the keep-alive frames that are due."""
         for visit in self._visits:
+            visit.notice_crash(now)
             session = visit.session
             with visit.lock:
                 session.on_time(now)
@@ -333,6 +337,7 @@ class Gateway:
             self.sessions.remove(visit.session)
             with visitor.lock:
                 del visitor.visits[visit.tab]
+            visit.end_fields()
             visit.session.guest.close()
             visitor.publish()
             if not visitor.visits:

@@ -56,6 +56,8 @@ class Hello(NamedTuple):
     stamps: Mapping[str, int] = MappingProxyType({})
     """For a page that returns: the stamps that a gateway has given to ``headers``."""
     is_hidden: bool = False
+    is_proxied: bool = False
+    """Whether the request for the WebSocket may have passed a proxy."""
 
     @property
     def is_returning(self) -> bool:

@@ -1,8 +1,8 @@
 """Merges the fields that the tabs of one guest show.
 
 Each field has a *stamp*: the cluster's time of its last change in microseconds, raised above all stamps that its tab
-knew. The higher stamp wins. Each tab has a copy of all fields, including the removed ones, so a new gateway gets the
-same result whichever tab returns first. zyre-shown.js is the side of the page.
+knew. The higher stamp wins. The changes of a page end with it, and those of the other tabs then count again. Each tab
+repeats its own changes on a new connection. zyre-shown.js is the side of the page.
 """
 
 from __future__ import annotations
@@ -59,10 +59,14 @@ class ShownFields:
         """Rises with each change."""
         self.latest = 0
         """The highest stamp."""
+        self.corrected = 0
+        """The last version in which a change got another stamp than its tab had given it."""
         self._limit = limit
         self._values: dict[str, Any] = {}
         self._changes: dict[str, tuple[int, Change]] = {}
         """The last change of each field, with the version that it has made."""
+        self._made: dict[str, dict[str, Change]] = {}
+        """For each field, the last change of each living tab."""
 
     @property
     def values(self) -> Mapping[str, Any]:
@@ -73,18 +77,45 @@ class ShownFields:
         """Return the changes after a version, for a frame."""
         return [[name, stamp, *value] for made, (name, stamp, value) in self._changes.values() if made > version]
 
-    def merge(self, changes: Iterable[Change]) -> bool:
-        """Make the changes that are later than the known ones. Returns False if values do not fit. Their fields then
-        keep their values with a higher stamp, so that the tab takes its own ones back."""
-        known = self._changes
-        new = [one for one in changes if one.name not in known or one.stamp > known[one.name][1].stamp]
+    def merge(self, changes: Iterable[Change], tab: str = "") -> bool:
+        """Make the changes of a tab that are later than the known ones. Returns False if values do not fit. Their
+        fields then keep their values with a higher stamp, so that the tab takes its own ones back."""
+        own = [one for one in changes if self._is_new(one, tab)]
+        new = [one for one in own if all(one.stamp > other.stamp for other in self._made.get(one.name, {}).values())]
         removals = [one for one in new if not one.value]
         fits = self._apply(new)
         if not fits:
             self._apply(removals + [change_of(name, stamp + 1, self._values) for name, stamp, value in new if value])
+        for change in own:
+            # A removal is final for older values. So only the fields that are shown keep any, which bounds their size.
+            if change.name not in self._values and not change.value:
+                self._keep_only_removals(change.name)
+            if not change.value or (fits and change.name in self._values):
+                self._made.setdefault(change.name, {})[tab] = change
         if removals or not fits:
             self._forget_removed()
         return fits
+
+    def end(self, tab: str) -> None:
+        """Take back the changes of a tab, because its page has ended."""
+        following = []
+        for name, made in self._made.items():
+            if made.pop(tab, None) is not None:
+                change = max(made.values(), key=lambda one: one.stamp, default=Change(name, 0))
+                if repr(change.value) != repr(change_of(name, 0, self._values).value):  # 1 == True
+                    following.append(change)
+        if not self._apply(following):  # the values of the other tabs are larger
+            self._apply([Change(one.name, 0) for one in following])
+        self._forget_removed()
+
+    def _is_new(self, change: Change, tab: str) -> bool:
+        if (before := self._made.get(change.name, {}).get(tab)) is not None:
+            return change.stamp > before.stamp
+        # Pages of 8a5a45de repeat the gateway's removals, which would keep a tab that returns from showing its field.
+        return bool(change.value) or change.name not in self._changes or change != self._changes[change.name][1]
+
+    def _keep_only_removals(self, name: str) -> None:
+        self._made[name] = {tab: one for tab, one in self._made.get(name, {}).items() if not one.value}
 
     def _apply(self, changes: list[Change]) -> bool:
         values = dict(self._values)
@@ -100,10 +131,14 @@ class ShownFields:
         if len(text.encode()) > self._limit:
             return False
         self._values, self.text = values, text
-        for change in changes:
+        for name, given, value in changes:
             self.version += 1
-            self.latest = max(self.latest, change.stamp)
-            self._changes[change.name] = self.version, change
+            # An older change counts again after the end of a page, but the tabs take only higher stamps.
+            stamp = max(given, self._changes[name][1].stamp + 1) if name in self._changes else given
+            if stamp != given:
+                self.corrected = self.version
+            self.latest = max(self.latest, stamp)
+            self._changes[name] = self.version, Change(name, stamp, value)
         return True
 
     def _forget_removed(self) -> None:
@@ -113,3 +148,4 @@ class ShownFields:
             room -= len(name) + _OVERHEAD
             if room < 0:
                 del self._changes[name]
+                self._made.pop(name, None)

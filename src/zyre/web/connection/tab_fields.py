@@ -43,8 +43,8 @@ class TabFields:
         changes = read_changes(record["changes"]) if "changes" in record else self._compare(record["fields"], is_first)
         shown = self._visitor.shown
         was_told = self._told == shown.version
-        fits = shown.merge(changes)
-        if was_told and fits:
+        fits = shown.merge(changes, self._visit.tab)
+        if was_told and fits and shown.corrected <= self._told:
             self._told = shown.version
         self._visitor.wake_tabs(self._visit)
         if not fits:

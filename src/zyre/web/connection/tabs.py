@@ -33,6 +33,8 @@ __all__ = ["Connection", "Visit", "Visitor"]
 
 #: Frames that are sent to one page before the other pages get their turn.
 _IN_A_ROW: Final = 4
+#: Seconds after which a missing tab counts as crashed. A living one tries to connect at least every 7.5 s.
+_CRASHED_AFTER: Final = 8.0
 
 
 class Connection:
@@ -98,12 +100,32 @@ class Visit:
         self.fields: Record | None = None
         """The fields that a page of an earlier version has last shown."""
         self._first = hello
+        self._missing_since: float | None = None
 
     def greet(self, hello: Hello) -> None:
         """Begin a new connection."""
         if hello.page != self.hello.page:
-            self.fields = None
+            self.end_fields()
         self.hello, self.is_hidden = hello, hello.is_hidden
+
+    def end_fields(self) -> None:
+        """Remove the fields that the page has shown. If it lives after all, it shows them again when it returns."""
+        self.fields = None
+        self.visitor.shown.end(self.tab)
+        self.visitor.wake_tabs()
+
+    def notice_crash(self, now: float) -> None:
+        """End the fields of a crashed page before its session ends. It is neither asleep nor out of reach if it was
+        visible, and another tab of its browser is connected."""
+        is_missing = self.connection is None and not self.is_hidden
+        if not (is_missing and any(visit.connection for visit in self.visitor.visits.values())):
+            self._missing_since = None
+        elif self._missing_since is None:
+            self._missing_since = now
+        elif now >= self._missing_since + _CRASHED_AFTER:
+            self._missing_since = None
+            self.end_fields()
+            self.visitor.publish()
 
     def differs_from(self, hello: Hello) -> bool:
         """Whether the page was loaded again, and now joins with another name, other groups or other headers. If so, it

@@ -16,6 +16,7 @@ from zyre.web.connection.hello import read_hello
 from zyre.web.connection.tabs import Connection, Visit
 from zyre.web.frames import Frame, decode_frame
 from zyre.web.http.direct_socket import direct_socket_of
+from zyre.web.http.proxy import arrival_of
 
 __all__ = ["HELLO_TIME", "close_socket", "read_frame", "serve_page", "write_frame"]
 
@@ -27,12 +28,13 @@ _LONGEST_REASON: Final = 120
 
 async def serve_page(gateway: Gateway, prefix: str, websocket: WebSocket) -> None:
     """Exchange frames with one page until its connection ends. ``prefix`` is its path below a home page."""
-    entry = entry_of(websocket.scope)
+    entry, arrival = entry_of(websocket.scope), arrival_of(websocket.scope)
+    is_proxied = arrival.is_forwarded or arrival.is_named
     await websocket.accept()
     try:
         async with asyncio.timeout(HELLO_TIME):
             record, _ = decode_frame(await read_frame(websocket))
-        hello = read_hello(record)._replace(prefix=prefix, browser=entry.browser)
+        hello = read_hello(record)._replace(prefix=prefix, browser=entry.browser, is_proxied=is_proxied)
         entry.with_key(hello.key, hello.uuid)
         visit, connection, welcome = gateway.connect(hello)
     except (DecodeError, TimeoutError) as error:

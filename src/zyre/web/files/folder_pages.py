@@ -49,23 +49,15 @@ class FolderPages(SiteFiles):
         found = await asyncio.to_thread(self._resolve, Path(path), scope) if may_be_page else path
         return found if isinstance(found, Response) else await super()._uncompressed(found, scope)
 
-    def _real(self, path: Path) -> str:
-        """Return the real path of a file that is served, or an empty text."""
-        try:
-            found, about = self.lookup_path(str(path))
-        except (OSError, ValueError):  # a name that no file can have
-            return ""
-        return found if about is not None and os.path.isfile(found) else ""
-
     def _resolve(self, asked: Path, scope: Scope) -> Response | str:
         """Return the page of an app, or the path of the file to serve."""
         path, base = asked, Path(*self._mark.base) if self._mark else Path()
-        if path.is_relative_to(base) and not self._real(path):
+        if path.is_relative_to(base) and not self.real_path(path):
             path = path.relative_to(base)
-        if has_private_name(path) or (path.name != _INDEX and self._real(path)) or not _wants_page(path, scope):
+        if has_private_name(path) or (path.name != _INDEX and self.real_path(path)) or not _wants_page(path, scope):
             return str(path)
         for folder in (path, *path.parents)[-_DEEPEST:]:
-            if page := self._real(folder / _INDEX):
+            if page := self.real_path(folder / _INDEX):
                 return self._app_page(Path(page), folder, _depth(asked, scope), scope) or str(path)
         if self._mark is None:
             return str(path)

@@ -100,7 +100,8 @@ def module_part(text: str, file: str, part: str) -> str:
         if part == f"{number}.start.js":
             return f'import "{parts}.watch.js"; import {address};'
         if part == f"{number}.watch.js":
-            return f"const run = import({address}); window.zyreWatch?.(run); await new Promise(() => {{}});"
+            watch = "(window.zyreWatch ?? ((start) => start()))"
+            return f"{watch}(() => import({address})); await new Promise(() => {{}});"
         if part == f"{number}.code.js":
             return re.sub(r"[^\r\n]+", "", text[: module.start]) + text[module.start : module.end]
     raise FileNotFoundError(part)

@@ -86,6 +86,8 @@ class SharedFolder:
         self._fresh_until = 0.0
         self.hidden: Collection[Path] = ()
         """Files that no guest may get, also if they lie in the folder."""
+        self.reserved: Collection[str] = ()
+        """Names, in lower case, that no upload may have."""
         self.unlisted, self.withheld = LeftOut(f"not shown from {self.folder}"), LeftOut(f"not sent from {self.folder}")
         self._partial = self.folder / _PARTIAL
         self._writers: dict[str, _Writer] = {}
@@ -204,7 +206,7 @@ class SharedFolder:
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]
         path = self.find(name)
-        if path is None:
+        if path is None or path.name.casefold() in self.reserved:
             return PlainTextResponse("A file with this name is not accepted: choose another name.\n", 400)
         if asked is None or not _ID.match(id):
             return PlainTextResponse("An upload needs an id, and the header Content-Range.\n", 400)

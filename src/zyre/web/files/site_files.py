@@ -58,10 +58,14 @@ class SiteFiles(LocalFiles):
         super().__init__(directory=folder, html=True)
         self.edit_page: Callable[[Path, Request], bytes] | None = None
         """Returns the content that a browser gets in place of an HTML file."""
+        self.edits_always = False
+        """Whether a script that fetches a page gets that content, too, as it must to store the page for later."""
         self.hidden: Collection[Path] = ()
         """Further private files."""
         self._folder = folder
         self._uploads = None if uploads is None else Path(os.path.realpath(uploads))
+        self.takes_uploads = self._uploads == Path(os.path.realpath(folder))
+        """Whether guests add files to this very folder."""
         self._sources = Sources(folder)
         self._compressor = Compressor()
         self._has_warned = False
@@ -83,7 +87,8 @@ class SiteFiles(LocalFiles):
     async def _uncompressed(self, path: str, scope: Scope) -> Response:
         request = Request(scope)
         is_module = MODULE_QUERY in request.query_params
-        edit = self.edit_page if is_module or "text/html" in request.headers.get("accept", "") else None
+        is_fetched = self.edits_always and Path(path).suffix in ("", *PAGE_TYPES)
+        edit = self.edit_page if is_module or is_fetched or "text/html" in request.headers.get("accept", "") else None
         try:
             # An edited page can change although its file does not, so the browser's copy is never good enough.
             headers = [pair for pair in scope["headers"] if not (edit and pair[0] in _CONDITIONS)]
@@ -110,6 +115,14 @@ class SiteFiles(LocalFiles):
             self._has_warned = True
             _log.warning("%r is not served: it looks like a hidden or shared file, a backup, a key or a store", found)
         return "", None
+
+    def real_path(self, path: Path) -> str:
+        """Return the real path of a file that is served, or an empty text."""
+        try:
+            found, about = self.lookup_path(str(path))
+        except (OSError, ValueError):  # a name that no file can have
+            return ""
+        return found if about is not None and os.path.isfile(found) else ""
 
     def _is_private(self, path: str, found: str) -> bool:
         """Whether a file may not leave this computer. ``path`` is its name in the request, and ``found`` its real path,

@@ -12,6 +12,7 @@ import gzip
 import hashlib
 import os
 import re
+from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -46,9 +47,11 @@ class _Compressed(NamedTuple):
 
 
 class Compressor:
-    """Compresses the answers for one folder, and each version of a file only once."""
+    """Compresses the answers for one folder, and each version of a file only once. ``is_repeated`` says that
+    there are few different generated answers, so that these are kept, too."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_repeated: bool = False) -> None:
+        self._compress_generated = _compress_once if is_repeated else _compress
         self._cache: dict[Path, _Compressed] = {}
         self._lock = asyncio.Lock()  # one compression at a time bounds memory and processor load
 
@@ -61,7 +64,7 @@ class Compressor:
             return response
         if not isinstance(response, FileResponse):
             async with self._lock:
-                compressed = await asyncio.to_thread(_compress, bytes(response.body))
+                compressed = await asyncio.to_thread(self._compress_generated, bytes(response.body))
         elif (path := Path(response.path)).suffix.lower() in _ENDINGS:
             compressed = await self._cached(path)
         else:
@@ -127,6 +130,11 @@ def _accepts_gzip(request: Headers) -> bool:
 def _digest_of(path: Path) -> bytes:
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").digest()
+
+
+@lru_cache
+def _compress_once(content: bytes) -> _Compressed:
+    return _compress(content)
 
 
 def _compress(content: bytes) -> _Compressed:

@@ -7,7 +7,8 @@ route sees them.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Final, NamedTuple
 from urllib.parse import quote, unquote, urlsplit
@@ -17,6 +18,7 @@ from starlette.types import Scope
 
 from zyre.engine.network.dns_lookup import without_mapping
 from zyre.errors import InvalidConfig
+from zyre.support.environment import from_environment
 from zyre.valid_names import check_collection
 
 __all__ = ["Arrival", "Proxy", "arrival_of", "host_name", "origin_of"]
@@ -71,6 +73,8 @@ class Proxy:
 
     def __init__(self, addresses: Iterable[str] = (), url: str | None = None, is_mounted: bool = False) -> None:
         self._networks = [network for one in check_collection("proxies", addresses) for network in _networks(one)]
+        if not self._networks and not is_mounted:
+            self._networks = list(_named_for_uvicorn())
         self.url = "" if url is None else _public_url(url)
         """The public address without its last slash, or an empty text."""
         self.host, self.prefix = urlsplit(self.url).netloc, unquote(urlsplit(self.url).path)
@@ -185,6 +189,13 @@ def _networks(address: str) -> list[IPv4Network | IPv6Network]:
             f"a proxy is named by the IP address from which it connects, such as 127.0.0.1 or 172.17.0.0/16, not by "
             f"{address!r}; the address for browsers belongs in --public-url (public_url=)"
         ) from None
+
+
+def _named_for_uvicorn() -> Iterator[IPv4Network | IPv6Network]:
+    """The proxies in uvicorn's variable. Its "*" is left out, because each guest could choose its own address."""
+    for address in from_environment("FORWARDED_ALLOW_IPS").split(","):
+        with suppress(InvalidConfig):
+            yield from (network for network in _networks(address.strip()) if network.prefixlen)
 
 
 def _public_url(url: str) -> str:

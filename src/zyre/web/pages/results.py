@@ -67,7 +67,7 @@ def replace_file(path: Path, data: bytes) -> None:
     """Write a file in one step, so that it is never incomplete. Raises OSError."""
     path = path.resolve()  # a link stays a link
     path.parent.mkdir(parents=True, exist_ok=True)
-    write_file(path, data, private=False, draft=path.with_name(f".zyre-{os.urandom(6).hex()}.part"))
+    write_file(path, data, private=False)
 
 
 def _cell(value: object) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 
 from zyre.core.own_addresses import Interface, is_loopback
 from zyre.endpoint import Endpoint
-from zyre.engine.network.interfaces import connected_interfaces, selected, selection_words, selects_loopback
+from zyre.engine.network.interfaces import has_carrier, list_interfaces, selected, selection_words, selects_loopback
 from zyre.errors import NetworkError
 from zyre.node.base import BaseNode
 
@@ -30,13 +30,15 @@ class SiteAddresses:
         self.is_confined = is_confined or is_loopback(self.bound)
         """Whether the site is meant only for this computer."""
         self._connected: tuple[Interface, ...] = ()
+        self._present: tuple[Interface, ...] = ()
         self.look()
 
     def look(self) -> None:
         """Read the present addresses of the computer."""
         if not is_loopback(self.bound):
             with suppress(NetworkError):  # for example without free descriptors: the next call tries again
-                self._connected = tuple(one for one in connected_interfaces("*") if not one.is_loopback)
+                self._present = tuple(one for one in list_interfaces() if not one.is_ipv6 and not one.is_loopback)
+                self._connected = selected("*", (one for one in self._present if has_carrier(one.name)))
 
     @property
     def networks(self) -> list[Interface]:
@@ -62,9 +64,17 @@ class SiteAddresses:
         return list(dict.fromkeys((*self._given, *found)))
 
     @property
+    def inner_hosts(self) -> list[str]:
+        """The other addresses of the server, which no phone reaches: of container bridges and unplugged interfaces."""
+        if self.bound not in _EVERYWHERE or self.is_waiting:
+            return []
+        hosts = self.hosts
+        return list(dict.fromkeys(one.address for one in self._present if one.address not in hosts))
+
+    @property
     def all_hosts(self) -> list[str]:
         """The hosts for a certificate: also those that only containers and this computer reach."""
-        others = [*(one.address for one in self._connected), _LOOPBACK] if self.bound in _EVERYWHERE else []
+        others = [*(one.address for one in self._present), _LOOPBACK] if self.bound in _EVERYWHERE else []
         return list(dict.fromkeys((*self.hosts, *others)))
 
     def host_beside(self, client: str, reached: str) -> str:

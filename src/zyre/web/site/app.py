@@ -4,6 +4,7 @@ cluster."""
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
@@ -13,7 +14,7 @@ from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute, request_response
+from starlette.routing import BaseRoute, Mount, Route, WebSocketRoute
 from starlette.types import Receive, Scope, Send
 
 from zyre.engine.network.dns_lookup import without_mapping
@@ -26,6 +27,7 @@ from zyre.web.connection.documents import Documents
 from zyre.web.connection.gateway import Gateway
 from zyre.web.connection.websocket import serve_page
 from zyre.web.files.folder_pages import FolderPages
+from zyre.web.files.library import LIBRARY_NAMES, Library, LibraryRoute
 from zyre.web.files.page_sources import Sources
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.files.single_page import SinglePage
@@ -42,8 +44,6 @@ __all__ = ["PAGES", "WebApp"]
 
 #: Folder with the JavaScript module zyre.js and the web pages that come with this package.
 PAGES: Final = Path(__file__).parents[1] / "pages"
-#: Files in this folder that every site serves in addition to its own files.
-_SHARED: Final = tuple(path.name for path in (PAGES / "shared").iterdir() if path.suffix in (".js", ".css", ".ts"))
 
 
 class WebApp:
@@ -70,7 +70,9 @@ class WebApp:
         newest, kept = frozenset(check_collection("latest", latest)), None if store is None else Path(user_path(store))
         self.gateway = Gateway(node, invitations, limits, newest, shared_folder, kept)
         self._invite_dialog = InviteDialog(self.gateway.access, self.proxy)
-        self._shared, self._documents = SiteFiles(PAGES / "shared"), Documents(self.gateway)
+        self._documents = Documents(self.gateway)
+        self._libraries: dict[str, Library] = defaultdict(Library)
+        """By the prefix of their page."""
         found = [*self.common_routes(""), *(() if shared_folder is None else shared_folder.routes)]
         if folder is not None:
             found += self._page_routes(Path(user_path(folder)), None if files is None else user_path(files), develop)
@@ -96,12 +98,17 @@ class WebApp:
         return [
             WebSocketRoute("/zyre.ws", partial(serve_page, self.gateway, prefix)),
             WebSocketRoute("/documents/{name:path}", self._documents.serve),
-            *(
-                Route(f"/{name}", Public(request_response(partial(_send_shared, self._shared, name))))
-                for name in _SHARED
-            ),
+            LibraryRoute(Public(self._libraries[prefix])),
             Route("/zyre.qr", self._invite, methods=["POST"]),
         ]
+
+    def mount_files(self, prefix: str, pages: SiteFiles) -> Mount:
+        """Return the route for the files of the page at ``prefix``, and let them come before those of the library."""
+        self._libraries[prefix].own_files = pages
+        shared_folder = self.gateway.stores.files.get(prefix)
+        if shared_folder is not None and pages.takes_uploads:
+            shared_folder.reserved = LIBRARY_NAMES  # otherwise a guest could replace a script that the page imports
+        return Mount("/", Public(pages))
 
     def _page_routes(self, path: Path, uploads: str | None, develop: bool) -> list[BaseRoute]:
         """Return the routes for a folder with pages, or for a single one."""
@@ -114,10 +121,10 @@ class WebApp:
         else:
             sources, pages = Sources(path), FolderPages(path, uploads, access.set_app_groups)
         if not develop:
-            return [Mount("/", Public(pages))]
+            return [self.mount_files("", pages)]
         development = Development(sources, first)
         pages.edit_page = development.with_script
-        return [WebSocketRoute("/zyre.develop", development.serve), Mount("/", Public(pages))]
+        return [WebSocketRoute("/zyre.develop", development.serve), self.mount_files("", pages)]
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request."""
@@ -132,7 +139,3 @@ class WebApp:
             )
         problem = self.guard.setup.check_sender(arrival_of(request.scope))
         return await self._invite_dialog.answer(request, host, self.wifi, problem)
-
-
-async def _send_shared(files: SiteFiles, name: str, request: Request) -> Response:
-    return await files.get_response(name, request.scope)

@@ -48,7 +48,7 @@ _LONGEST_LINE: Final = 76
 _MOST_ERRORS: Final = 1000
 #: The script must follow the doctype, or browsers use the rules of old pages.
 _DOCTYPE: Final = re.compile(
-    r"\ufeff?(?:\s*(?:<!--.*?-->\s*|<\?xml[^>]*>\s*)*+<!doctype[^>]*>)?", re.IGNORECASE | re.DOTALL
+    r"\ufeff?(?:\s*(?><!--.*?-->\s*|<\?xml[^>]*>\s*)*+<!doctype[^>]*>)?", re.IGNORECASE | re.DOTALL
 )
 #: A wrong name in an import, for which WebKit and Chromium tell no place.
 _IMPORTED: Final = re.compile(r"""(?:binding name|Module name,|[Mm]odule specifier,?) ['"]([^'"]{1,200})""")
@@ -85,7 +85,7 @@ class Development:
         doctype = _DOCTYPE.match(text)
         end = 0 if doctype is None else doctype.end()
         script = html(
-            '<script src="{root}zyre-develop.js" data-page="/{name}" data-version="{version}"></script>',
+            '<script src="{root}zyre-develop.js?zyre-library" data-page="/{name}" data-version="{version}"></script>',
             root=root,
             name=name,
             version=version,

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import read_bytes
-from zyre.support.installation import how_to_install
+from zyre.support.installation import missing_module
 from zyre.web.access.ties import PAGE, digest_of
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
@@ -50,7 +50,7 @@ def start_program(page: Page, **options: Any) -> None:
         try:
             module = importlib.import_module(f"zyre.web.pages.{page.name}.program")
         except ModuleNotFoundError as error:
-            raise InvalidConfig(f"the page {page.name} needs {error.name}; {how_to_install('web')}") from None
+            raise InvalidConfig(f"the page {page.name} needs {missing_module(error.name, 'web')}") from None
     elif path.is_file() and (spec := importlib.util.spec_from_file_location(f"zyre_page_{page.name}", path)):
         module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
         assert spec.loader is not None

@@ -16,12 +16,13 @@ from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from zyre.support.markup import url_part
-from zyre.web.access.gate import Public, entry_of
+from zyre.web.access.gate import entry_of
 from zyre.web.access.invitation import Invitation
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.link_validity import Grant, NotAdmitted
 from zyre.web.files.app_pages import app_groups
 from zyre.web.files.folder_pages import FolderPages
+from zyre.web.files.library import linked_page
 from zyre.web.files.page_sources import Sources
 from zyre.web.files.single_page import SinglePage
 from zyre.web.files.site_files import SiteFiles
@@ -53,7 +54,7 @@ class _Mounted:
     """A page in a site."""
 
     def __init__(self, page: Page, prefix: str, app: WebApp, is_household: bool) -> None:
-        self.group, self._page, self._app = page.group, page, app
+        self.group, self._page, self._app, self._prefix = page.group, page, app, prefix
         self._about = {
             "name": page.name,
             "hasHome": bool(prefix),
@@ -78,9 +79,12 @@ class _Mounted:
             pages = SinglePage(source, Sources(source.parent), None, lambda groups: None)
         else:
             pages = _PageFiles(source, None if files is None else files.folder)
+        if source.parent == PAGES:
+            pages.edit_page, pages.edits_always = linked_page, True
         pages.hidden = self._page.hidden
         mounts = [FolderMount(f"/{path}", self._with_link(app)) for path, app in self._page.mounts.items()]
-        return [self._calls.route, *mounts, *(() if files is None else files.routes), Mount("/", Public(pages))]
+        own_files = self._app.mount_files(self._prefix, pages)
+        return [self._calls.route, *mounts, *(() if files is None else files.routes), own_files]
 
     def _with_link(self, app: ASGIApp) -> ASGIApp:
         """Let an application that has passwords of its own end with the link for guests."""

@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 import io
+from typing import Final
 
 import segno
 
-__all__ = ["qr_svg", "qr_text"]
+from zyre.support.system.terminal_encoding import as_shown
+
+__all__ = ["has_blocks", "qr_svg", "qr_text"]
+
+_BLOCKS: Final = "▀▄█"
+
+
+def has_blocks() -> bool:
+    """Whether standard output can encode the characters of a compact code."""
+    return as_shown(_BLOCKS) == _BLOCKS
 
 
 def qr_text(url: str) -> str:
-    """Return the QR code as text for a terminal. Each character shows two of its squares."""
+    """Return the QR code as text for a terminal. Each character shows two of its squares. Without blocks, a square
+    is two spaces, and escape sequences invert the light ones."""
     text = io.StringIO()
-    segno.make(url, micro=False).terminal(text, compact=True, border=2)
+    segno.make(url, micro=False).terminal(text, compact=has_blocks(), border=2)
     return text.getvalue().rstrip("\n")
 
 

@@ -149,14 +149,29 @@ class Site(Link, Closing):
         gateway, access, ties = app.gateway, app.gateway.access, ties or ties_of(app.gateway.node)
         ties.private |= private
         access.site = ServedSite(name, (), access.invitations, ties, history or LinkHistory(), gateway.on_gateways)
-        self.urls: tuple[str, ...] = ()
-        """The link to the site, once for each network of this computer. ``url`` is the first one."""
+        self._phone_urls: tuple[str, ...] = ()
+        """The ``urls`` that other devices can reach."""
+        self._assigned_urls: tuple[str, ...] | None = None
         self.name_url = ""
         """With ``name``: the link for bookmarks, which has a name with ``.local`` in the place of the address."""
         self._move(hosts)
         largest = max(2 * gateway.limits.frame, gateway.limits.edit)
         self._server = ServerThread(app, sockets[0], tls, largest, self._begin, self._end, self._follow)
         self._announce()
+
+    @property
+    def urls(self) -> tuple[str, ...]:
+        """The link to the site, once for each address of this computer. ``url`` is the first one, and those of
+        container bridges and unplugged interfaces are the last. An assigned value lasts until the site moves."""
+        if self._assigned_urls is not None:
+            return self._assigned_urls
+        addresses = self._app.addresses
+        inner = [] if addresses is None or self._app.proxy.url else addresses.inner_hosts
+        return tuple(dict.fromkeys((*self._phone_urls, *(_url(place, self._key) for place in self._places(inner)))))
+
+    @urls.setter
+    def urls(self, urls: tuple[str, ...]) -> None:
+        self._assigned_urls = urls
 
     def _follow(self) -> None:
         """Give the certificate and the links the present addresses of the computer."""
@@ -183,7 +198,8 @@ class Site(Link, Closing):
                 link.url = _url(places[0], key)
         if names:
             self._app.guard.local_name, self.name_url = names[0], _url(named[0], self._key)
-        self.url, self.urls = _url(places[0], self._key), tuple(_url(place, self._key) for place in public or places)
+        self._phone_urls = tuple(_url(place, self._key) for place in public or places)
+        self.url, self._assigned_urls = self._phone_urls[0], None
         gateway.on_gateways()
 
     def _places(self, hosts: list[str]) -> tuple[str, ...]:

@@ -67,7 +67,7 @@ def show_codes(
 ) -> None:
     """Print the codes and the links. ``end`` is added to each link. Advice comes first, so that it leaves a small
     terminal first. It recommends the option ``encryption``."""
-    urls = [url + end for url in site.urls]
+    urls = [url + end for url in site._phone_urls]
     if site.upstream:
         screen.hint(f"The proxy must pass requests on to port {site.port} of this computer.")
     if site.url.startswith("http://") and not end:
@@ -81,7 +81,7 @@ def show_codes(
     codes = [Code(f"{number}. {words}" if steps[1:] else words, text) for number, (words, text) in enumerate(steps, 1)]
     codes += [Code(host.caption, host.link.url)] if host and host.caption else []
     lines = [side_by_side(codes, shutil.get_terminal_size().columns), urls[0]]
-    fields: dict[str, Any] = {"url": urls[0], "urls": urls}
+    fields: dict[str, Any] = {"url": urls[0], "urls": [url + end for url in site.urls]}
     if site.upstream:
         fields["upstream"] = site.upstream
     if site.name_url:
@@ -109,7 +109,7 @@ def follow(
 ) -> None:
     """Pass the events of the node to the pages, and keep the live line up to date. ``show`` prints the links, at first
     and after each change. Closes the site at the end."""
-    shown = site.urls, site.name_url
+    shown = site._phone_urls, site.name_url
     obstacles = ObstacleReport(screen, pages)
     if len(pages) > 1 and not screen.as_json:  # below the code, those of many pages would push it out of the terminal
         obstacles.update()
@@ -123,7 +123,7 @@ def follow(
     try:
         with site:
             while deadline is None or time.monotonic() < deadline:
-                if shown != (present := (site.urls, site.name_url)):
+                if shown != (present := (site._phone_urls, site.name_url)):
                     shown = present
                     screen.hint("The network has changed. These links are valid now:")
                     show()

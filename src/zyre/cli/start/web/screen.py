@@ -19,8 +19,8 @@ from zyre.cli.common.output import JsonOutput, make_output
 from zyre.cli.common.terminal import line_eraser
 from zyre.guests.fields import is_internal
 from zyre.overview.lines import fit
-from zyre.support.plain_text import safe, safe_join
-from zyre.web.site.qr import qr_text
+from zyre.support.plain_text import SafeText, safe, safe_join
+from zyre.web.site.qr import has_blocks, qr_text
 
 __all__ = ["Code", "Screen", "side_by_side"]
 
@@ -36,6 +36,8 @@ class Code(NamedTuple):
 
 def side_by_side(codes: Sequence[Code], columns: int) -> str:
     """Return codes in rows that fit into a terminal. The last codes are in the lowest row, which stays visible."""
+    if not has_blocks():
+        return _stacked(codes, columns)
     rows: list[list[list[str]]] = []
     for caption, text in reversed(codes):
         lines = qr_text(text).splitlines()
@@ -49,6 +51,14 @@ def side_by_side(codes: Sequence[Code], columns: int) -> str:
             cells = (set_cell_size(part, cell_len(block[0])) for part, block in zip(parts, row, strict=True))
             result.append(_GAP.join(cells))
     return safe_join(result)
+
+
+def _stacked(codes: Sequence[Code], columns: int) -> str:
+    """Return the large form of the codes. A pipe or a narrow terminal would garble it, and gets advice instead."""
+    lines = [line for caption, text in codes for line in (caption, *map(SafeText, qr_text(text).splitlines()))]
+    if not sys.stdout.isatty() or any(line.count(" ") > columns for line in lines):
+        return "QR codes need UTF-8, or a wider terminal."
+    return safe_join(lines)
 
 
 class Screen:

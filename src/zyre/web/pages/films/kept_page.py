@@ -7,25 +7,26 @@ from pathlib import Path
 from starlette.responses import Response
 from starlette.types import Scope
 
-from zyre.web.files.site_files import LocalFiles
-from zyre.web.http.media_types import media_type
+from zyre.web.files.library import Library, is_in_library, linked_page
+from zyre.web.files.site_files import SiteFiles
 from zyre.web.site.fallback_page import LASTING
 
 __all__ = ["KeptPage"]
 
 
-class KeptPage(LocalFiles):
+class KeptPage(SiteFiles):
     """The page's own files and the shared ones. Browsers use their copies without asking the computer."""
 
     def __init__(self) -> None:
-        own = Path(__file__).parent
-        super().__init__(directory=own)
-        self.all_directories.append(own.with_name("shared"))
+        super().__init__(Path(__file__).parent)
+        self.edit_page, self.edits_always = linked_page, True
+        self._library = Library()
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a page, script or style."""
         if not path.endswith((".html", ".js", ".css")):
             return Response(status_code=404)
-        response = await super().get_response(path, scope)
-        response.headers.update({"Cache-Control": LASTING, "Content-Type": f"{media_type(Path(path))}; charset=utf-8"})
+        answer = self._library.get_response if is_in_library(path) else super().get_response
+        response = await answer(path, scope)
+        response.headers["Cache-Control"] = LASTING
         return response

@@ -18,7 +18,7 @@ _WINDOWS: Final = "http://ns.microsoft.com/photo/1.0"
 _USUAL: Final = {"xmp": _BASIC, "xap": _BASIC, "MicrosoftPhoto": _WINDOWS}
 
 _COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
-_TAG: Final = re.compile(r"""<([\w.:-]++)((?:[^<>"']|"[^<"]*"|'[^<']*')*+)>([^<]*)""")
+_TAG: Final = re.compile(r"""<([\w.:-]++)((?>[^<>"']|"[^<"]*"|'[^<']*')*+)>([^<]*)""")
 _ATTRIBUTE: Final = re.compile(r"""\s([\w.:-]++)\s*+=\s*+(["'])(.*?)\2""", re.DOTALL)
 _END: Final = re.compile(r"</([\w.-]+):RDF\s*>")
 _EMPTY_RATING: Final = re.compile(r"<([\w.-]+:Rating)\s*/>")

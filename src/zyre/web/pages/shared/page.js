@@ -91,12 +91,14 @@ const askName = () =>
     input.focus();
   });
 
+const SILENCE = 5000; // ms; the clock of a connected page gets an answer every four seconds
+
 // A browser without network may reach a server on its own computer. Otherwise, people must know that nothing is sent.
-const watch = async () => {
-  if (!navigator.onLine && notice.hidden) {
+const watch = async (room) => {
+  if (!navigator.onLine && notice.hidden && room.places.silence() > SILENCE) {
     await fetch(new URL("zyre.css", siteUrl()), { method: "HEAD", cache: "no-store" }).catch(() => dispatchEvent(new Event("offline")));
   }
-  setTimeout(watch, 1000);
+  setTimeout(watch, 1000, room);
 };
 
 let isOver = false; // whether the link is not valid, or its host has stopped
@@ -149,7 +151,7 @@ const showConnection = (room) => {
     isOver = false;
     lock();
   });
-  watch();
+  watch(room);
 };
 
 /** Names the computers of other people that take part in this page. */
@@ -164,7 +166,7 @@ const showPartners = (room) => {
 
 /** Lets a page of a household open without its computer, with the files that it has loaded. */
 const keepOffline = async () => {
-  await navigator.serviceWorker.register(new URL("zyre-worker.js", siteUrl()));
+  await navigator.serviceWorker.register(new URL("zyre-worker.js?zyre-library", siteUrl()));
   const files = performance.getEntriesByType("resource").map(({ name }) => name).filter((name) => /\.(m?js|css)$/.test(name));
   (await navigator.serviceWorker.ready).active.postMessage([location.href.split("#")[0], ...files]);
 };

@@ -1,5 +1,6 @@
 // room.clock: the cluster's time in a page, in seconds.
 import { random } from "./zyre-connection.js";
+import { mayBeIgnored } from "./zyre-farewell.js";
 import { RoomError, safely } from "./zyre-store.js";
 import { ClusterTime, localTime } from "./zyre-time.js";
 
@@ -31,7 +32,7 @@ export function makeClock({ link }, group, onMeasured) {
   };
 
   const clock = {
-    now: () => time.now(),
+    now: () => time.now() + time.presumedSleep,
     get error() { return time.error; },
     at(moment, act) {
       if (typeof act !== "function" || typeof moment !== "number" || !(Math.abs(moment - clock.now()) < YEAR)) {
@@ -50,7 +51,7 @@ export function makeClock({ link }, group, onMeasured) {
       return cancel;
     },
     barrier: (name, size, { timeout = 0, group: within = group() } = {}) =>
-      new Promise((resolve, reject) => {
+      mayBeIgnored(link, new Promise((resolve, reject) => {
         if (`${name}${within}`.length > 510 || !Number.isSafeInteger(size) || !(timeout >= 0 && timeout < YEAR)) {
           throw new RangeError("barrier() takes a name, the number of guests and nodes that wait, and { timeout } in seconds");
         }
@@ -60,9 +61,9 @@ export function makeClock({ link }, group, onMeasured) {
         const expire = () => barriers.delete(frame.id) && reject(new RoomError("barrier", "The time is over, and the computer does not answer."));
         if (frame.timeout) clock.at(clock.now() + Math.min(frame.timeout + GRACE, YEAR - 1), expire);
         link.tell("barrier", frame);
-      }),
+      })),
   };
-  link.listen("visibilitychange", () => (time.noticeJump(), alarms.forEach((look) => look())));
+  link.listen("visibilitychange", () => (time.onVisibility(), alarms.forEach((look) => look())));
 
   return {
     clock,

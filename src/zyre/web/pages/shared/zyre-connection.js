@@ -154,6 +154,7 @@ export function connect({ home, key, single, guest, WebSocket, hello, on, mirror
     if (message.fresh) seen = acked = 0;
     attempt(() => (identity.phone["zyre-gateway"] = link.url));
     ({ rights } = message);
+    diagnosis.onWelcome(message);
     link.isOpen = wasOpen = true;
     tries = taken = takenSize = 0;
     end = undefined;
@@ -184,6 +185,7 @@ export function connect({ home, key, single, guest, WebSocket, hello, on, mirror
     identity,
     isOpen: false,
     get problem() { return diagnosis.problem; },
+    get silence() { return performance.now() - diagnosis.heardAt; },
     get isHome() { return link.url === home; },
     get isForeign() { return !owners.has(link.url); },
     /** The error for further calls, after the room was closed or refused. */

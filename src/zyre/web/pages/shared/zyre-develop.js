@@ -3,7 +3,7 @@
 (() => {
   const MOST_ERRORS = 20;
   const PLACE = /(https?:\/\/\S+?):(\d+):\d+/g;
-  const OURS = /\/(zyre(-[\w-]+)?|page|files)\.js$/;
+  const OURS = /\/(zyre(-develop|-[\da-f]{12}-[\w-]+)?|page|files)\.js$/;
 
   const script = /** @type {HTMLScriptElement} */ (document.currentScript);
   const { version, page } = script.dataset;
@@ -18,7 +18,8 @@
   let socket;
   let pause = 200;
   let refusals = 0;
-  let starting = 0;
+  /** @type {(() => Promise<unknown>)[]} */
+  const starting = [];
   /** @type {Event[]} */
   const held = [];
 
@@ -126,14 +127,19 @@
 
   /**
    * Gives WebKit the event "error" for a module that fails: see module_scripts.py. Such a module starts at the end of
-   * this task, so the events of loading, for which it may listen, wait for the next one.
-   * @param {Promise<unknown>} run
+   * this task, so later modules and the events of loading, for which it may listen, wait for the next one.
+   * @param {() => Promise<unknown>} start
    */
-  function zyreWatch(run) {
-    run.catch((error) => reportError(error));
-    starting++;
+  function zyreWatch(start) {
+    starting.push(start);
+    if (starting.length === 1) startNext();
+  }
+
+  function startNext() {
+    starting[0]().catch((error) => reportError(error));
     setTimeout(() => {
-      if (--starting) return;
+      starting.shift();
+      if (starting.length) return startNext();
       for (const { type, bubbles } of held.splice(0)) {
         (type === "load" ? window : document).dispatchEvent(new Event(type, { bubbles }));
       }
@@ -142,7 +148,7 @@
 
   /** @param {Event} event */
   function hold(event) {
-    if (!starting) return;
+    if (!starting.length) return;
     event.stopImmediatePropagation();
     held.push(event);
   }

@@ -25,7 +25,8 @@ export const persons = (room) => room.people.data.filter((guest) => !guest[FIELD
 
 /** @param {Room} room @param {"screen" | "camera" | undefined} device */
 function show(room, device) {
-  if (room.rights !== "nothing" && room.me[FIELD] !== device) room.show({ [FIELD]: device });
+  // An equal value may be that of another tab, and end with it.
+  if (room.rights !== "nothing" && (device || room.me[FIELD])) room.show({ [FIELD]: device });
 }
 
 /** Call this when the guest votes or takes part in another way: a laptop looks like a TV. @param {Room} room */

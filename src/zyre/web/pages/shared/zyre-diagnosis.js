@@ -139,6 +139,7 @@ export class Diagnosis {
   #show;
   #ended;
   #opened = 0;
+  #hasToldAddress = false;
   #isChecking = false;
   #isBlocked = false;
   /** Checks in a row that the gateway has answered since a WebSocket was open. */
@@ -189,6 +190,12 @@ export class Diagnosis {
     });
   }
 
+  /** Lets the gateway check the address of its proxy. Earlier versions do not say whether they have one. */
+  onWelcome({ proxied = true }) {
+    if (proxied && !this.#hasToldAddress && globalThis.document) check(this.#present, "address");
+    this.#hasToldAddress = true;
+  }
+
   /** @param {boolean} isNeeded */
   #onLogin(isNeeded) {
     if (isNeeded || this.problem === SIGN_IN) this.#set(isNeeded ? SIGN_IN : "");
@@ -197,7 +204,7 @@ export class Diagnosis {
   /** @param {string} url */
   #onOpen(url) {
     this.#present = url;
-    if (!this.#opened++ && globalThis.document) check(url, "address");
+    this.#opened++;
     this.#reached = 0;
     this.#set("");
   }

@@ -1,6 +1,6 @@
 // The list behind room.people. Thousands of positions can arrive in a second, so the object for a person is made only
 // when the page asks for it.
-import { dictionary, freeze } from "./zyre-values.js";
+import { freeze } from "./zyre-values.js";
 
 /** @typedef {import("./zyre-shown.js").Fields} Fields */
 /** @typedef {{ name: string, color: number, since: number, away: boolean, number?: number }} About */
@@ -89,7 +89,7 @@ export class Entry {
     for (let place = 0; place < this.moving.length; place++) {
       person[this.moving[place]] = freeze(this.values[place + 1]);
     }
-    this.#person = Object.freeze(dictionary(person));
+    this.#person = Object.freeze(person);
     return this.#person;
   }
 
@@ -99,7 +99,7 @@ export class Entry {
    * @param {string} name
    */
   ownPerson(fields, name) {
-    this.#person ??= freeze(dictionary({ ...fields(), ...this.#about, name: this.name ?? name }));
+    this.#person ??= freeze({ ...fields(), ...this.#about, name: this.name ?? name });
     return this.#person;
   }
 }

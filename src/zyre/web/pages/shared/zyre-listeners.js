@@ -1,6 +1,6 @@
 // The listeners of a store. This runs for each frame, so it makes few objects.
 
-/** @typedef {{ listener: (data: any, changes: any[]) => void, changes: any[] | null }} Subscription */
+/** @typedef {{ listener: (changes: any[]) => void, changes: any[] | null }} Subscription */
 
 const READY = Promise.resolve(); // in Node.js, its then() takes a fraction of the time of queueMicrotask()
 
@@ -17,11 +17,12 @@ export function safely(action) {
 }
 
 /**
- * Returns a store, and a function that announces changes. Listeners are called once for all changes of one step.
- * @param {() => any} read returns the data. Only a list is frozen here, because freezing would fill a large snapshot
+ * Returns a store, a function that announces changes, and one that subscribes to the changes without the data.
+ * Listeners are called once for all changes of one step.
+ * @param {() => any} read makes the data, when it is first read after a change
  * @param {() => any[]} everything returns the changes for a new listener
  * @param {() => void} [onChange]
- * @returns {[import("./zyre.js").Store<any, any>, (changes?: any[]) => void]}
+ * @returns {[import("./zyre.js").Store<any, any>, (changes?: any[]) => void, (listener: Subscription["listener"]) => () => void]}
  */
 export function makeStore(read, everything = () => [], onChange = undefined) {
   /** @type {Subscription[]} replaced with each new or ended one, which can happen while they are called */
@@ -31,17 +32,16 @@ export function makeStore(read, everything = () => [], onChange = undefined) {
   let isDue = false;
 
   const current = () => {
-    if (data !== undefined) return data;
-    data = read();
-    return Array.isArray(data) ? Object.freeze(data) : data;
+    data ??= Object.freeze(read());
+    return data;
   };
 
   /** @param {Subscription["listener"]} listener */
-  const subscribe = (listener) => {
+  const follow = (listener) => {
     /** @type {Subscription} */
     const own = { listener, changes: null };
     subscriptions = [...subscriptions, own];
-    safely(() => listener(current(), everything()));
+    safely(() => listener(everything()));
     return () => {
       own.changes = null;
       subscriptions = subscriptions.filter((other) => other !== own);
@@ -53,7 +53,7 @@ export function makeStore(read, everything = () => [], onChange = undefined) {
     for (const own of subscriptions) {
       const { listener, changes } = own;
       own.changes = null;
-      if (changes) safely(() => listener(current(), changes));
+      if (changes) safely(() => listener(changes));
     }
   };
 
@@ -75,7 +75,34 @@ export function makeStore(read, everything = () => [], onChange = undefined) {
     get data() {
       return current();
     },
-    subscribe,
+    /** @param {(data: any, changes: any[]) => void} listener */
+    subscribe: (listener) => follow((changes) => listener(current(), changes)),
   };
-  return [store, touch];
+  return [store, touch, follow];
+}
+
+/**
+ * Returns room.subscribe, and the functions that announce a change of any store, and one of the unsent writes.
+ * @param {() => number} unsent returns the number of unsent writes
+ */
+export function makeRoomListeners(unsent) {
+  const [, touch, follow] = makeStore(() => ({}));
+  let version = 0;
+
+  /** @param {() => void} listener */
+  const subscribe = (listener) => {
+    let wroteAt = -1;
+    return follow(() => {
+      // A decision or a record shows in no store before its answer. So its writer would repeat it, and freeze the page.
+      if (wroteAt === version) return;
+      const [before, calledAt] = [unsent(), version];
+      listener();
+      if (unsent() > before) wroteAt = calledAt;
+    });
+  };
+  const onChange = () => {
+    version++;
+    touch();
+  };
+  return { subscribe, onChange, onUnsent: () => touch() };
 }

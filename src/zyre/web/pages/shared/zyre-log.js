@@ -1,4 +1,5 @@
 // room.log(): the latest records in the event log of a group, and those of this page that have not arrived there.
+import { mayBeIgnored } from "./zyre-farewell.js";
 import { fromBase64, Mirror, makeStore, RoomError } from "./zyre-store.js";
 import { checked, freeze } from "./zyre-values.js";
 
@@ -20,7 +21,7 @@ const byTime = (one, other) => (one.rank ?? one.time) - (other.rank ?? other.tim
  * @param {number} latest
  */
 export async function openLog(context, group, latest) {
-  const { room, outbox, time, onChange } = context;
+  const { room, link, outbox, time, onChange, onUnsent } = context;
   /** @type {LogRecord[]} */
   let records = [];
   /** @type {Map<string, unknown>} the unsent values, by the id that their record will have: see record_ids.py */
@@ -30,7 +31,7 @@ export async function openLog(context, group, latest) {
     () => [...records],
     onChange,
   );
-  const [unsent, touchUnsent] = makeStore(() => [...waiting.values()], undefined, onChange);
+  const [unsent, touchUnsent] = makeStore(() => [...waiting.values()], undefined, onUnsent);
 
   /** @param {Write} write */
   const idOf = ({ page, id, index = 0 }) => `${room.uuid} ${page} ${id} ${index}`;
@@ -65,18 +66,19 @@ export async function openLog(context, group, latest) {
       for (const write of ended.keys()) hide(idOf(/** @type {Write} */ (write)));
     },
   });
+  /** @param {unknown} record */
+  const append = async (record) => {
+    outbox.checkOpen();
+    if (record instanceof Uint8Array) throw new RoomError("value", "A record of a page is JSON. Send bytes as a file.");
+    const [value, size] = checked("record", record);
+    const [write, promise] = writes.add({ value, size, latest, stamp: time.stamp() });
+    show(write);
+    return promise;
+  };
   await loaded;
   return Object.assign(store, {
     unsent,
     /** @param {unknown} record */
-    async append(record) {
-      outbox.checkOpen();
-      if (record instanceof Uint8Array)
-        throw new RoomError("value", "A record of a page is JSON. Send bytes as a file.");
-      const [value, size] = checked("record", record);
-      const [write, promise] = writes.add({ value, size, latest, stamp: time.stamp() });
-      show(write);
-      return promise;
-    },
+    append: (record) => mayBeIgnored(link, append(record)),
   });
 }

@@ -1,6 +1,6 @@
 // Peers, messages and requests of a room: see docs/web.md.
 import { attempt, decode, isBinary } from "./zyre-connection.js";
-import { dictionary } from "./zyre-values.js";
+import { setOwn } from "./zyre-values.js";
 
 // The text of a frame, or its bytes if they are not text.
 const textOrBytes = (frame) =>
@@ -51,19 +51,22 @@ export function addMessages({ room, link, outgoing, emit, listeners }, group, he
         const cancel = outgoing.send("request", { id, peer, service }, values);
         calls.set(id, { resolve, reject, cancel, timer: setTimeout(settle, 15000, { id, error: "no answer" }) });
       }),
-    set: (header, value) => void outgoing.send("header", { name: header, value: (headers[header] = `${value}`) }),
+    set(header, value) {
+      setOwn(headers, header, `${value}`);
+      outgoing.send("header", { name: header, value: `${value}` });
+    },
   });
 
   const giveUp = () => calls.forEach((_, id) => settle({ id }));
 
   const receive = (message) => {
     const { type, peer, group } = message, known = peers.get(peer);
-    if (type === "enter") peers.set(peer, { ...message, headers: dictionary(message.headers), groups: new Set(message.groups) });
+    if (type === "enter") peers.set(peer, { ...message, groups: new Set(message.groups) });
     if (type === "exit") peers.delete(peer);
     if (type === "join") known.groups.add(group);
     if (type === "leave") known.groups.delete(group);
     if (type === "updated") {
-      Object.assign(known.headers, dictionary(message.changed));
+      for (const [name, value] of Object.entries(message.changed)) setOwn(known.headers, name, value);
       message.removed.forEach((header) => delete known.headers[header]);
     }
     withText(message);

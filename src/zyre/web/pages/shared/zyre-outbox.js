@@ -13,13 +13,14 @@ import { Writes } from "./zyre-writes.js";
  * The parts of a room that its stores use.
  * @typedef {object} Context
  * @property {import("./zyre.js").Room} room
- * @property {{ isOpen: boolean, key: string, identity: { guest: string } }} link
+ * @property {{ isOpen: boolean, ending?: Error, key: string, identity: { guest: string } }} link
  * @property {{ isSure: boolean, onSure(listener: () => void): void, stamp(): Stamp, timeOf(stamp: Stamp): number }} time
  * @property {Outbox} outbox
  * @property {Map<string, Mirror>} mirrors
  * @property {Record<string, unknown[]>} listeners
  * @property {(type: string, event: object) => void} emit
  * @property {() => void} onChange
+ * @property {() => void} onUnsent
  */
 
 const LOOK = 2000; // ms between two searches for the writes of tabs that have ended
@@ -121,7 +122,7 @@ export class Outbox {
     this.#stored?.put(write, isOffline);
     if (replaced) this.#stored?.delete(replaced);
     if (isOffline) this.#checkStorage();
-    this.#context.onChange();
+    this.#context.onUnsent();
   }
 
   /** @param {Iterable<Write>} writes */
@@ -131,7 +132,7 @@ export class Outbox {
       this.#seen.delete(nameOf(write));
     }
     this.isUnstored &&= this.size > 0;
-    this.#context.onChange();
+    this.#context.onUnsent();
     this.#farewell.onProgress();
   }
 
@@ -239,7 +240,7 @@ export class Outbox {
     this.isUnstored = this.#stored.hasGaps;
     if (this.isUnstored === was) return;
     if (this.isUnstored) this.report(UNSTORED, undefined, "storage");
-    this.#context.onChange();
+    this.#context.onUnsent();
   }
 
   /** Takes over the writes that have stayed since the last search. A living tab would have sent them. */

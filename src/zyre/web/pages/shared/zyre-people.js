@@ -107,6 +107,7 @@ export function openPeople(context, time, group) {
   let confirmedHeaders = {};
   let me = guests.entryOf(room.uuid);
   let wasSubscribed = false;
+  let isOwnOutdated = false; // until a new connection has brought the fields of the other tabs
 
   const ownFields = () => own.values(sender.merges ? {} : me.shows);
   /** @param {Entry} entry */
@@ -149,13 +150,15 @@ export function openPeople(context, time, group) {
     onWelcome(merges = false) {
       if (me.uuid !== room.uuid) me = guests.entryOf(room.uuid); // a copied tab has become a guest of its own
       if (!merges) confirmedHeaders = {};
+      isOwnOutdated = true;
       sender.onWelcome(merges);
     },
     /** @param {{ changes: import("./zyre-shown.js").Change[], headers?: object, stamps?: object }} frame */
     onShown({ changes, headers, stamps }) {
       if (headers) confirmedHeaders = { headers, stamps };
       own.merge(changes);
-      if (changes.length) announceOwn();
+      if (changes.length || isOwnOutdated) announceOwn();
+      isOwnOutdated = false;
     },
     /** @param {Fields} fields */
     show(fields) {

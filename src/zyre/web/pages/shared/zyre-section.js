@@ -1,8 +1,9 @@
 // One section of a shared state: its plain keys, a map, or the parts of a counter.
 //
 // A page shows the gateway's items, and above them its own writes that are not answered yet.
-import { copyOf, LARGE, Snapshots } from "./zyre-snapshots.js";
+import { Snapshots } from "./zyre-snapshots.js";
 import { makeStore } from "./zyre-store.js";
+import { setOwn } from "./zyre-values.js";
 
 /** @import { Write } from "./zyre-unsent.js" */
 /** @typedef {{ value: any, name?: string, uuid?: string }} Written */
@@ -20,8 +21,8 @@ export class Section {
   #confirmed;
   /** @type {Map<string, Written & { write: Write }>} not answered yet; the value of a deletion is undefined */
   #own = new Map();
-  /** @type {Snapshots | undefined} only while the section is large */
-  #shown;
+  /** @type {string[] | undefined} the sorted keys, with some that were deleted since; undefined after a new key */
+  #sorted;
   #version = 0;
   #touch;
 
@@ -34,8 +35,9 @@ export class Section {
     this.isCounter = name.startsWith("+");
     const sum = () => this.keys().reduce((sum, key) => sum + this.get(key), 0);
     const everything = () => (this.isCounter ? [] : this.keys().map((key) => this.#change(key)));
-    const [store, touch] = makeStore(this.isCounter ? sum : () => this.#snapshot(), everything, onChange);
+    const [store, touch, follow] = makeStore(this.isCounter ? sum : () => this.#data(), everything, onChange);
     this.store = store;
+    this.follow = follow;
     this.#touch = touch;
   }
 
@@ -52,22 +54,24 @@ export class Section {
     return (this.#own.get(key) ?? this.items.get(key))?.value;
   }
 
-  #snapshot() {
-    if (Math.max(this.items.size, this.#own.size) <= LARGE) {
-      this.#shown = undefined;
-      return copyOf(this.keys(), this);
+  #data() {
+    /** @type {Record<string, unknown>} */
+    const data = {};
+    for (const key of this.#sortedKeys()) {
+      const value = this.get(key);
+      if (value !== undefined) setOwn(data, key, value);
     }
-    if (!this.#shown) {
-      this.#shown = new Snapshots();
-      for (const key of this.keys()) this.#shown.set(key, this.get(key));
-    }
-    return this.#shown.take();
+    return data;
+  }
+
+  /** Sorted, so that all phones show the same order. */
+  #sortedKeys() {
+    this.#sorted ??= [...this.items.keys(), ...[...this.#own.keys()].filter((key) => !this.items.has(key))].sort();
+    return this.#sorted;
   }
 
   keys() {
-    if (!this.#own.size) return [...this.items.keys()].sort();
-    const added = [...this.#own.keys()].filter((key) => !this.items.has(key));
-    return [...this.items.keys(), ...added].filter((key) => this.get(key) !== undefined).sort();
+    return this.#sortedKeys().filter((key) => this.get(key) !== undefined);
   }
 
   /** @param {string | null} key null for the whole section */
@@ -84,6 +88,7 @@ export class Section {
   put(key, item, loser) {
     const before = this.items.get(key);
     if (before?.time === item?.time && before?.uuid === item?.uuid && isEqual(before?.value, item?.value)) return;
+    if (!before) this.#sorted = undefined;
     if (item) this.items.set(key, item);
     else this.items.delete(key);
     this.#confirmed?.set(key, item?.value);
@@ -99,6 +104,7 @@ export class Section {
    */
   show(key, own) {
     if ((this.#own.get(key)?.write.at ?? 0) > (own.write.at ?? 0)) return;
+    if (!this.items.has(key)) this.#sorted = undefined;
     this.#own.set(key, own);
     this.#announce(key);
   }
@@ -128,7 +134,6 @@ export class Section {
    */
   #announce(key, more) {
     const change = this.#change(key);
-    this.#shown?.set(key, change.value);
     this.#touch(this.isCounter ? [] : [more ? { ...change, ...more } : change]);
   }
 }

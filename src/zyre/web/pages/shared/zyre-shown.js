@@ -13,6 +13,8 @@ const OVERHEAD = 24; // bytes that a removed field takes in a frame, without its
 export class ShownFields {
   /** @type {Map<string, Change>} */
   #changes = new Map();
+  /** @type {Map<string, Change>} The last change of each field by this page. */
+  #own = new Map();
   /** @type {Set<string>} */
   #unsent = new Set();
   /** @type {Map<string, { made: Stamp, change: Change }>} Changes from before the clock knew of a sleep. */
@@ -51,6 +53,7 @@ export class ShownFields {
       /** @type {Change} */
       const change = Object.hasOwn(values, name) ? [name, this.#latest, values[name]] : [name, this.#latest];
       this.#changes.set(name, change);
+      this.#own.set(name, change);
       this.#unsent.add(name);
       if (made.doubt) this.#doubtful.set(name, { made, change });
       else this.#doubtful.delete(name);
@@ -88,8 +91,14 @@ export class ShownFields {
     return hasChanged;
   }
 
-  /** Lets `takeUnsent` return all changes, because the gateway may be a new one. */
+  /**
+   * Lets `takeUnsent` return the changes of this page that still count, because the gateway may be a new one. Forgets
+   * those of other tabs, which may have ended.
+   */
   repeat() {
+    /** @type {(own: [string, Change]) => boolean} */
+    const counts = ([name, [, , value]]) => JSON.stringify(value) === JSON.stringify(this.#changes.get(name)?.[2]);
+    this.#changes = new Map([...this.#own].filter(counts));
     this.#unsent = new Set(this.#changes.keys());
   }
 
@@ -106,6 +115,7 @@ export class ShownFields {
       room -= name.length + OVERHEAD;
       if (room >= 0) continue;
       this.#changes.delete(name);
+      this.#own.delete(name);
       this.#unsent.delete(name);
     }
   }

@@ -1,10 +1,9 @@
-// The `data` of a state or map: a frozen object with sorted keys, which is a new one after each change.
+// The argument of the function in set(function): a frozen view with sorted keys, which notes the keys that are read.
 //
-// Copying 45,000 keys for each write would stall a phone. So large snapshots share one base, have their own few changes
+// Copying 45,000 keys for each decision would stall a phone. So snapshots share one base, have their own few changes
 // above it, and fill themselves only if the page lists their keys.
-import { dictionary } from "./zyre-values.js";
+import { setOwn } from "./zyre-values.js";
 
-export const LARGE = 5000; // number of keys above which a snapshot is a Proxy; structuredClone() refuses those
 const MOST_CHANGES = 256; // each snapshot copies the changes; with more, one copy of the base is cheaper
 
 /** @typedef {Readonly<Record<string, any>>} Data */
@@ -17,35 +16,23 @@ const valueIn = ({ base, changes }, key) => (changes.has(key) ? changes : base).
 function fill(target, layers) {
   if (!Object.isExtensible(target)) return target;
   const added = [...layers.changes.keys()].filter((key) => !layers.base.has(key));
-  Object.setPrototypeOf(target, null);
   // Sorted, so that all phones show the same order.
   for (const key of [...layers.base.keys(), ...added].sort()) {
     const value = valueIn(layers, key);
-    if (value !== undefined) target[key] = value;
+    if (value !== undefined) setOwn(target, key, value);
   }
-  return Object.freeze(dictionary(target));
-}
-
-/**
- * Returns the snapshot of a small map.
- * @param {string[]} keys sorted
- * @param {{ get(key: string): unknown }} values
- * @returns {Data}
- */
-export function copyOf(keys, values) {
-  const data = keys.includes("__proto__") ? Object.create(null) : {}; // an ordinary object is faster
-  for (const key of keys) data[key] = values.get(key);
-  return Object.freeze(dictionary(data));
+  return Object.freeze(target);
 }
 
 /**
  * @param {Layers} layers
  * @param {(key: string | null) => void} onRead gets null if the keys are listed
- * @param {boolean} hasMethods whether `hasOwnProperty` is a method while it is no key
+ * @param {boolean} hasMethods whether names such as `hasOwnProperty` are methods while they are no keys
  * @returns {Data}
  */
-function lazyView(layers, onRead = () => {}, hasMethods = true) {
-  const target = dictionary(Object.create(null));
+function lazyView(layers, onRead, hasMethods) {
+  /** @type {Record<string | symbol, unknown>} */
+  const target = {};
   const filled = () => fill(target, layers);
   /** @param {string | symbol} key */
   const read = (key) => {
@@ -56,7 +43,7 @@ function lazyView(layers, onRead = () => {}, hasMethods = true) {
   return new Proxy(target, {
     get(_, key) {
       const value = read(key);
-      return value === undefined && (hasMethods || typeof key === "symbol") ? target[key] : value;
+      return value === undefined && hasMethods ? target[key] : value;
     },
     has: (_, key) => read(key) !== undefined,
     getOwnPropertyDescriptor(_, key) {
@@ -102,10 +89,6 @@ export class Snapshots {
     return { base: this.#layers.base, changes: new Map(this.#layers.changes) };
   }
 
-  take() {
-    return lazyView(this.#share());
-  }
-
   /**
    * Calls a function with a snapshot, and returns its result and the keys that it has read; null stands for all.
    * @template T
@@ -119,8 +102,9 @@ export class Snapshots {
     try {
       return [run(false), reads];
     } catch (error) {
-      // "hasOwnProperty" is a free word like any other, unless the function calls it.
-      if (error instanceof TypeError && reads.has("hasOwnProperty")) return [run(true), reads];
+      // "toString" is a free word like any other, unless the function calls it.
+      const hasReadMethod = [...reads].some((key) => key in Object.prototype);
+      if (error instanceof TypeError && hasReadMethod) return [run(true), reads];
       throw error;
     }
   }

@@ -1,5 +1,6 @@
 // room.state(): the calls of a shared state, its maps and its counters, and the checks of their arguments.
 import { encode } from "./zyre-connection.js";
+import { mayBeIgnored } from "./zyre-farewell.js";
 import { Replica } from "./zyre-replica.js";
 import { RoomError, toBase64 } from "./zyre-store.js";
 import { checked, isPlain } from "./zyre-values.js";
@@ -79,13 +80,13 @@ const decide = (replica, section, choose) =>
  * @param {Section} section
  * @param {number} [until]
  */
-function mapOf({ room, outbox }, replica, section, until) {
+function mapOf({ room, link, outbox }, replica, section, until) {
   const isClosed = () => until !== undefined && room.clock.now() > until;
   const checkInTime = () => {
     if (isClosed()) throw new RoomError("closed", `Too late: ${JSON.stringify(section.name.slice(1))} is closed.`);
   };
   /** @param {any} patch */
-  const set = async (patch) => {
+  const write = async (patch) => {
     outbox.checkOpen();
     checkInTime();
     if (typeof patch === "function") {
@@ -97,6 +98,8 @@ function mapOf({ room, outbox }, replica, section, until) {
     const [values, size] = checkPatch(patch);
     return !values.length || replica.set(section, values, size, until);
   };
+  /** @param {any} patch */
+  const set = (patch) => mayBeIgnored(link, write(patch));
   return {
     get data() {
       return section.store.data;
@@ -105,6 +108,7 @@ function mapOf({ room, outbox }, replica, section, until) {
       return isClosed();
     },
     subscribe: section.store.subscribe,
+    follow: section.follow,
     set,
     clear: () => set(Object.fromEntries(section.keys().map((key) => [key, undefined]))),
   };
@@ -115,17 +119,21 @@ function mapOf({ room, outbox }, replica, section, until) {
  * @param {Replica} replica
  * @param {Section} section
  */
-const counterOf = ({ outbox }, replica, section) => ({
-  get data() {
-    return section.store.data;
-  },
-  subscribe: section.store.subscribe,
-  async add(amount = 1) {
+function counterOf({ link, outbox }, replica, section) {
+  /** @param {number} amount */
+  const add = async (amount) => {
     outbox.checkOpen();
     if (Number.isFinite(amount) && Math.abs(amount) <= LARGEST_AMOUNT) return replica.add(section, amount);
     throw new RoomError("value", `${String(amount)} cannot be added: give a number.`);
-  },
-});
+  };
+  return {
+    get data() {
+      return section.store.data;
+    },
+    subscribe: section.store.subscribe,
+    add: (amount = 1) => mayBeIgnored(link, add(amount)),
+  };
+}
 
 /**
  * @param {Context} context

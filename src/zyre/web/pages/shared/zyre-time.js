@@ -4,12 +4,13 @@
 // two ways. The narrowest limits of all answers count; they widen as the clocks drift.
 //
 // On most phones, performance.now() stands still during sleep, so the wall clock seems to jump. It jumps in the same way
-// when it is set, and only the gateway can tell the two apart. So a jump never moves the time: it asks for an answer.
+// when it is set, and only the gateway can tell the two apart. So a jump asks for an answer, and moves no stamp before it.
 
 const DRIFT = 1e-4; // of a phone's clock, as for nodes
 const GRAIN = 0.001; // browsers round their time to at most this
 const SMALL_STEP = 0.05; // after a smaller correction, the time waits instead of going back
 const SMALLEST_JUMP = 0.5; // less can be drift or rounding
+const PATIENCE = 2; // for the answer after a jump; a phone that wakes up in its Wi-Fi needs less
 const MOST_COMBINED = 12; // number of jumps up to which all their combinations are tried
 
 /**
@@ -60,8 +61,9 @@ export class ClusterTime {
   #measuredAt = 0;
   #gatewayError = Infinity;
   #latest = 0;
-  /** @type {{ size: number, at: number, stamps: Stamp[] }[]} since the last answer, each with the stamps after it */
+  /** @type {{ size: number, at: number, wasHidden: boolean, stamps: Stamp[] }[]} since the last answer, each with the stamps after it */
   #jumps = [];
+  #isHidden = Boolean(globalThis.document?.hidden);
   #onJump;
 
   /** @param {() => void} onJump asks the gateway for the time */
@@ -77,8 +79,21 @@ export class ClusterTime {
     const size = wallOffset() - this.#wallOffset;
     if (Math.abs(size) < SMALLEST_JUMP) return;
     this.#wallOffset += size;
-    this.#jumps.push({ size, at: localTime(), stamps: [] });
+    this.#jumps.push({ size, at: localTime(), wasHidden: this.#isHidden, stamps: [] });
     this.#onJump();
+  }
+
+  /** Call this when the page was hidden or shown. */
+  onVisibility() {
+    this.noticeJump();
+    this.#isHidden = document.hidden;
+  }
+
+  /** The sleep that a page must assume without its gateway, so that its alarms ring. A phone that sleeps hides it. */
+  get presumedSleep() {
+    const jumps = this.#jumps.filter(({ at, wasHidden }) => wasHidden && localTime() > at + PATIENCE);
+    const sum = jumps.reduce((sum, { size }) => sum + size, 0);
+    return Math.max(0, sum);
   }
 
   /** Whether the wall clock has jumped since the last answer. */

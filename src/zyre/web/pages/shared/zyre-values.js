@@ -5,35 +5,16 @@ import { RoomError } from "./zyre-store.js";
 const DEEPEST = 100; // levels of a value; Python reads JSON recursively
 const KINDS = "texts, numbers, true, false, null, arrays and plain objects";
 
-// A prototype without names such as "constructor". Unlike null, it supports the common uses of an object:
-// `${value}`, value.hasOwnProperty(key) and value instanceof Object.
-/** @type {object} */
-const NO_KEYS = new Proxy(
-  Object.create(null, {
-    hasOwnProperty: { value: Object.prototype.hasOwnProperty, configurable: true, writable: true },
-    // Immer and lodash recognise a plain object by the constructor of its prototype.
-    constructor: {
-      get() {
-        return this === NO_KEYS ? Object : undefined;
-      },
-      /** @param {unknown} value */
-      set(value) {
-        Object.defineProperty(this, "constructor", { value, enumerable: true, configurable: true, writable: true });
-      },
-      configurable: true,
-    },
-    [Symbol.toPrimitive]: { value: () => "[object Object]", configurable: true },
-  }),
-  { has: () => false, getPrototypeOf: () => Object.prototype },
-);
-
 /**
- * Takes the inherited keys from an object, and returns it.
- * @template {object} T
- * @param {T} object
- * @returns {T}
+ * Like `object[key] = value`, but "__proto__" is a key like any other.
+ * @param {Record<string, unknown>} object
+ * @param {string} key
+ * @param {unknown} value
  */
-export const dictionary = (object) => Object.setPrototypeOf(object, NO_KEYS);
+export function setOwn(object, key, value) {
+  if (key !== "__proto__") object[key] = value;
+  else Object.defineProperty(object, key, { value, enumerable: true, configurable: true, writable: true });
+}
 
 /**
  * Freezes parsed JSON in place.
@@ -48,14 +29,14 @@ export function freeze(value) {
 }
 
 /**
- * Whether a value is an object without a class. It may come from another frame, or another copy of this module.
+ * Whether a value is an object without a class. It may come from another frame.
  * @param {unknown} value
  * @returns {value is Record<string, any>}
  */
 export function isPlain(value) {
   if (value === null || typeof value !== "object") return false;
   const prototype = Object.getPrototypeOf(value);
-  return !prototype || !("constructor" in prototype) || !Object.getPrototypeOf(prototype);
+  return !prototype || !Object.getPrototypeOf(prototype);
 }
 
 /** @param {any} value */

@@ -24,6 +24,8 @@ export interface Change<Value> {
 export type Patch<Data> = { [Key in keyof Data]?: Data[Key] | undefined };
 
 export interface Section<Data> extends Store<Readonly<Partial<Data>>, Change<Data[keyof Data]>> {
+  /** Like `subscribe`, but without `data`, for which each change copies all keys. */
+  readonly follow: (listener: (changes: Change<Data[keyof Data]>[]) => void) => () => void;
   /** Decides from the newest values: `decide` runs again if a value that it has read has changed. Resolves to false if
    * it has returned nothing. Waits while the page is offline. */
   set(decide: (now: Readonly<Partial<Data>>) => Patch<Data> | false | null | undefined | void): Promise<boolean>;

@@ -2,7 +2,9 @@
 import { makeClock } from "./zyre-clock.js";
 import { connect } from "./zyre-connection.js";
 import { socketAddress } from "./zyre-diagnosis.js";
+import { mayBeIgnored } from "./zyre-farewell.js";
 import { withLink } from "./zyre-link.js";
+import { makeRoomListeners } from "./zyre-listeners.js";
 import { openFiles } from "./zyre-lists.js";
 import { openLog } from "./zyre-log.js";
 import { addMessages } from "./zyre-messages.js";
@@ -11,9 +13,9 @@ import { Outgoing } from "./zyre-outgoing.js";
 import { openPeople } from "./zyre-people.js";
 import { ask } from "./zyre-requests.js";
 import { openState } from "./zyre-state.js";
-import { makeStore, RoomError, safely } from "./zyre-store.js";
+import { RoomError, safely } from "./zyre-store.js";
 import { forgottenGuest } from "./zyre-unsent.js";
-import { dictionary, newId, queryOf } from "./zyre-values.js";
+import { newId, queryOf } from "./zyre-values.js";
 
 export { siteUrl } from "./zyre-link.js";
 export { RoomError };
@@ -29,7 +31,7 @@ async function joinAt(site, key, groups, options) {
   let { name } = options, people, files, closing, onListening, onMeasured, onWelcome, onRefused;
 
   const emit = (type, message) => listeners[type]?.forEach((listener) => safely(() => listener({ type, ...message })));
-  const [everything, onChange] = makeStore(() => ({}));
+  const { subscribe, onChange, onUnsent } = makeRoomListeners(() => outbox.size);
   const beside = (place) => place && new URL(`./${place}`, link.url.replace("ws", "http")).href; // at the present gateway
   const firstGroup = () => wanted[0] ?? room.groups[0];
 
@@ -62,7 +64,7 @@ async function joinAt(site, key, groups, options) {
       listeners[type] = listeners[type]?.filter((other) => other !== listener);
       if (!listeners[type]?.length) delete listeners[type];
     },
-    subscribe: (listener) => everything.subscribe(() => listener()),
+    subscribe,
     show(fields) {
       people.show(fields);
       if (link.ending && Object.values(fields).some((value) => value !== undefined)) outgoing.refuse("show");
@@ -71,7 +73,7 @@ async function joinAt(site, key, groups, options) {
     state: (group) => once("state", group, (group) => openState({ ...context, time, outbox }, group)),
     log: (group, { latest = 1000 } = {}) =>
       once("log", group, (group) => openLog({ ...context, time, outbox }, group, Math.max(1, Math.min(1e9, Math.floor(latest) || 1)))),
-    sent: () => outgoing.sent(),
+    sent: () => mayBeIgnored(link, outgoing.sent()),
     address(name, fields = {}) {
       if (!room.page) throw new RoomError("call", "This page has no program. Serve it with: zyre web --add FOLDER");
       return `${beside(`calls/${room.page.token}/${name}`)}?${queryOf(fields)}`;
@@ -96,12 +98,13 @@ async function joinAt(site, key, groups, options) {
     mirrors.forEach(({ timer }) => clearTimeout(timer));
   };
 
-  const welcome = ({ files, upload, merges, receipts, ...message }) => {
+  const welcome = ({ files, upload, merges, receipts, proxied, ...message }) => {
     if (message.fresh) room.peers.clear();
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
     room.places.isForeign = link.isForeign;
     room.places.ending = () => link.ending;
+    room.places.silence = () => link.silence;
     if (link.isForeign) room.upload = undefined;
     name = message.name;
     time.onWelcome();
@@ -137,12 +140,12 @@ async function joinAt(site, key, groups, options) {
   const guest = single === false ? undefined : await forgottenGuest();
   options.signal?.throwIfAborted();
   const link = connect({ home: socketAddress(site), key, single, guest, WebSocket, hello, on, mirrors, onProblem: options.onProblem });
-  const context = { room, link, emit, listeners, mirrors, onChange };
+  const context = { room, link, emit, listeners, mirrors, onChange, onUnsent };
   const time = makeClock(context, firstGroup, () => onMeasured());
   const outbox = new Outbox({ ...context, time }, { site, isOfTab: single === false });
   const listening = new Promise((resolve) => (onListening = resolve));
   const outgoing = new Outgoing({ ...context, time, outbox, listening }, { site, isOfTab: single === false }, options.keepMessages);
-  const messages = addMessages({ ...context, outgoing }, firstGroup, dictionary(headers));
+  const messages = addMessages({ ...context, outgoing }, firstGroup, headers);
   room.clock = time.clock;
 
   const measured = new Promise((resolve) => (onMeasured = resolve));

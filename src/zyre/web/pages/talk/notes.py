@@ -20,7 +20,7 @@ __all__ = ["HEADING", "OTHER_RULE", "RULE", "Line", "collect_warnings", "divider
 RULE: Final = re.compile(r"^[^\S\n]*(?:---+|\N{EM DASH})[^\S\n]*$", re.MULTILINE)
 #: The other rulers of Markdown, the one of reveal.js, and the forms that word processors and chats make of a ruler.
 OTHER_RULE: Final = re.compile(
-    r"^ {0,3}(?:(?:\\?\*[ \t]*){3,}+|(?:\\?_[ \t]*){3,}+|-(?: +-){2,}+|(?:\\?[-\u2013-\u2015\u2500\u2501]){2,}+"
+    r"^ {0,3}(?:(?>\\?\*[ \t]*){3,}+|(?>\\?_[ \t]*){3,}+|-(?> +-){2,}+|(?>\\?[-\u2013-\u2015\u2500\u2501]){2,}+"
     r"|[\u2e3a\u2e3b]|<hr ?/?>)[ \t]*$",
     re.MULTILINE,
 )
@@ -50,7 +50,7 @@ _BLOCKS: Final = {
     "quoted_reference": (r"\[(?://|comment|note)\]: *(?:#|<>)", "$", "(?!)"),
 }
 #: Emphasis, brackets, emoji, and the marks of headings, quotes and lists.
-_ORNAMENT: Final = r"(?:[^\w\n`<{%^\\&:]|_)*+"
+_ORNAMENT: Final = r"(?>[^\w\n`<{%^\\&:]|_)*+"
 #: The name for a speaker's notes in English, German, French, Spanish, Portuguese, Italian and Dutch.
 _NAMES: Final = (
     r"(?:speaker|presenter|speaking)(?:['\u2019]?s)?[-_ \xa0]?notes?"

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from markdown_it import MarkdownIt
 
 from zyre.web.pages.questions import KINDS
-from zyre.web.pages.talk.notes import OTHER_RULE, RULE, Line, divider_of, warn
+from zyre.web.pages.talk.notes import HEADING, OTHER_RULE, RULE, Line, divider_of, warn
 
 __all__ = ["Asked", "divide", "divide_questions", "take_question"]
 
@@ -48,8 +48,10 @@ def divide(lines: list[Line], heading_level: int) -> list[list[Line]]:
     ``heading_level`` divide in addition."""
     blocks = list(_without_false_headings(list(_blocks(lines)), lines))
     headings = [block for block in blocks if _is_heading(block) and _is_at_margin(block, lines)]
-    rulers = set(_dividing_rulers(blocks, lines))
-    level = heading_level or (0 if rulers else 2)
+    divider = divider_of("\n".join(_skeleton(block, lines) for block in blocks))
+    by_headings = divider is OTHER_RULE and _has_titles_in_a_row(blocks, lines)
+    rulers = set(_dividing_rulers(blocks, lines, HEADING if by_headings else divider))
+    level = heading_level or (0 if rulers and not by_headings else 2)
     starts = rulers | {block.first for block in headings if int(block.tag[1]) <= level}
     starts |= {index + 1 for index, line in enumerate(lines) if "end_slide" in line.notes}  # presenterm
     lines = [line._replace(text="") if index in rulers else line for index, line in enumerate(lines)]
@@ -174,9 +176,14 @@ def _without_false_headings(blocks: list[_Block], lines: list[Line]) -> Iterator
             yield block._replace(tag="hr", first=block.last)
 
 
-def _dividing_rulers(blocks: list[_Block], lines: list[Line]) -> Iterator[int]:
+def _has_titles_in_a_row(blocks: list[_Block], lines: list[Line]) -> bool:
+    """Whether two headings have no ruler between them, although the second is no subtitle of the first."""
+    tags = [block.tag for block in blocks if block.tag == "hr" or HEADING.match(lines[block.first].text)]
+    return any(pair in (("h1", "h1"), ("h2", "h1"), ("h2", "h2")) for pair in pairwise(tags))
+
+
+def _dividing_rulers(blocks: list[_Block], lines: list[Line], divider: re.Pattern[str]) -> Iterator[int]:
     """Where '---' or headings divide, another ruler in the midst of a text is a line on its slide."""
-    divider = divider_of("\n".join(_skeleton(block, lines) for block in blocks))
     for block, after in zip_longest(blocks, blocks[1:]):
         line = lines[block.first]
         if block.tag != "hr" or not (RULE.match(line.text) or OTHER_RULE.match(line.text)):

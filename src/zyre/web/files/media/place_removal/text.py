@@ -41,11 +41,11 @@ _LONGEST_XMP: Final = 64 << 20
 #: The beginning of a packet, in UTF-8, UTF-16 or UTF-32. The group is the distance between two letters.
 _RDF: Final = re.compile(rb"R(|\0|\0\0\0)D\1F\1[\s>]")
 _NO_TEXT: Final = re.compile(rb"[\0-\x08\xff]|\Z")
-_TAG: Final = re.compile(rb"""<([\w:.-]++)((?:[^<>"']++|"[^"]*+"?|'[^']*+'?)*+)>?""")
+_TAG: Final = re.compile(rb"""<([\w:.-]++)((?>[^<>"']++|"[^"]*+"?|'[^']*+'?)*+)>?""")
 _ATTRIBUTE: Final = re.compile(rb"""\s([\w:.-]++)\s*=\s*("[^"]*"?|'[^']*'?)""")
 _CAPTION: Final = re.compile(rb"(?:description|ImageDescription|title|subject|Comment|Headline|Keywords)\Z")
 #: A JPEG in Base64.
-_PICTURE: Final = re.compile(rb"/9j/(?:[\w+/=\s]++|&#\w+;)++")
+_PICTURE: Final = re.compile(rb"/9j/(?>[\w+/=\s]++|&#\w+;)++")
 
 
 class Withheld(Exception):

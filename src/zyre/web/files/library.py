@@ -1,0 +1,103 @@
+"""Serves the library: zyre.js and the other files of ``pages/shared``, which lie beside each page."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from functools import lru_cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Match, Route
+from starlette.staticfiles import NotModifiedResponse
+from starlette.types import ASGIApp, Scope
+
+from zyre.support.folders.changes import file_state
+from zyre.web.files.bundles import Bundles, without_version
+from zyre.web.files.site_files import SiteFiles
+from zyre.web.http.compression import Compressor
+from zyre.web.http.media_types import media_type
+
+__all__ = ["LIBRARY_NAMES", "Library", "LibraryRoute", "is_in_library", "linked_page"]
+
+_FOLDER: Final = Path(__file__).parents[1] / "pages" / "shared"
+LIBRARY_NAMES: Final = frozenset(path.name for path in _FOLDER.iterdir() if path.suffix in (".js", ".css", ".ts"))
+#: The names that the manual reserves. A further one would hide a file of an existing site.
+_RESERVED: Final = ("zyre.js", "page.js", "files.js", "zyre.css", "zyre.d.ts", "page.d.ts")
+#: The query with which zyre asks for a script of its own that has no version, such as the service worker.
+_OWN_QUERY: Final = b"zyre-library"
+_IMMUTABLE: Final = "max-age=31536000, immutable"
+
+#: A whole room asks at the same moment, and one thread should do the work.
+_bundling: Final = threading.Lock()
+
+
+def is_in_library(name: str) -> bool:
+    """Whether this is the name of a file of the library, with or without a version."""
+    return without_version(name) in LIBRARY_NAMES
+
+
+def linked_page(page: Path, request: Request) -> bytes:
+    """Return a ready page that names the library's files with their version. Reads the disk."""
+    return _current_bundles().link(page.read_text("utf-8")).encode()
+
+
+def _current_bundles() -> Bundles:
+    with _bundling:
+        return _bundles_at(tuple(file_state(_FOLDER / name) for name in LIBRARY_NAMES))
+
+
+@lru_cache(1)
+def _bundles_at(states: tuple[tuple[int, ...], ...]) -> Bundles:
+    """``states`` only tells the cache that a file was edited."""
+    return Bundles({name: (_FOLDER / name).read_text("utf-8") for name in LIBRARY_NAMES})
+
+
+class LibraryRoute(Route):
+    """Takes only the names of the library, and leaves all others to later routes."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        super().__init__("/{name}", app)
+
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        """Return whether a request is for this route, and its parameters."""
+        match, found = super().matches(scope)
+        return (match, found) if found and is_in_library(found["path_params"]["name"]) else (Match.NONE, {})
+
+
+class Library(SiteFiles):
+    """The library beside one page."""
+
+    def __init__(self) -> None:
+        super().__init__(_FOLDER)
+        self.own_files: SiteFiles | None = None
+        """The files of the page. They come first, unless their name is reserved."""
+        self._compressor = Compressor(is_repeated=True)
+
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        """Return the file with the name ``path``."""
+        if scope["method"] not in ("GET", "HEAD"):
+            raise HTTPException(405)
+        is_free = path in LIBRARY_NAMES and path not in _RESERVED and scope["query_string"] != _OWN_QUERY
+        if is_free and self.own_files and await asyncio.to_thread(self.own_files.real_path, Path(path)):
+            return await self.own_files.get_response(path, scope)
+        return await super().get_response(path, scope)
+
+    async def _uncompressed(self, path: str, scope: Scope) -> Response:
+        bundles, has_version = await asyncio.to_thread(_current_bundles), path not in LIBRARY_NAMES
+        # A page that has stayed open during an upgrade asks for its own version. It gets today's, but may not keep it.
+        name = bundles.versioned(without_version(path)) if has_version else path
+        if (content := bundles.files.get(name)) is None:
+            raise HTTPException(404)
+        headers = {
+            "Cache-Control": _IMMUTABLE if has_version and name == path else "no-cache",
+            "ETag": f'"{sha256(content).hexdigest()[:32]}"',
+        }
+        response = Response(content, headers=headers, media_type=media_type(Path(name)))
+        is_known = self.is_not_modified(response.headers, Headers(scope=scope))
+        return NotModifiedResponse(response.headers) if is_known else response
