@@ -224,7 +224,9 @@ class _Session:
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
         for everyone in ("255.255.255.255", "127.255.255.255"):
             try:
-                self.socket.sendto(_to_frame(question), _address(everyone))
+                # Boards take a tuple. An ESP8266 would ask DNS for the first address.
+                is_board = isinstance(_address("127.0.0.1"), tuple)
+                self.socket.sendto(_to_frame(question), (everyone, _PORT) if is_board else _address(everyone))
             except OSError:  # the Wi-Fi is not up yet, or the board has no loopback
                 pass
         for _ in _steps(_SEARCH_MS):
@@ -419,7 +421,7 @@ class Device:
     ) -> None:
         import os  # one more global name would enlarge the table of the module
 
-        pin, _, ticket = (key or "").strip().partition(".")
+        pin, ticket = ((key or "").strip() + ".").split(".")[:2]  # an ESP8266 has no str.partition
         if key and (len(pin) != 32 or not ticket):
             raise ValueError("key= is not a device's key")
         gc.collect()

@@ -53,6 +53,7 @@ analysis = Analysis(
 analysis.datas = [entry for entry in analysis.datas if not entry[0].endswith("direct_url.json")]  # the builder's paths
 # This hook would let matplotlib search all fonts at each start. It is meant for folders that are unpacked each time.
 analysis.scripts = [entry for entry in analysis.scripts if sys.platform == "win32" or entry[0] != "pyi_rth_mplconfig"]
+analysis.scripts = [entry for entry in analysis.scripts if entry[0] != "pyi_rth_zyre"]  # start.py does more
 archive = PYZ(analysis.pure)
 if sys.platform == "win32":  # it has no shell that could unpack the folder once
     EXE(archive, analysis.scripts, analysis.binaries, analysis.datas, name="zyre", upx=False)

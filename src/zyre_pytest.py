@@ -15,7 +15,8 @@ import pytest
 if TYPE_CHECKING:
     from zyre.testing import Lan
 
-_LANS = pytest.StashKey["Lan"]()
+#: The attribute of a test with its network. ``item.stash`` exists only since pytest 7.
+_LAN = "_zyre_lan"
 _LAST = 40
 
 
@@ -34,7 +35,7 @@ def lan(request: pytest.FixtureRequest) -> Iterator[Lan]:
 
     seed = request.config.getoption("--zyre-seed")
     network = Lan(zlib.crc32(request.node.nodeid.encode()) if seed is None else seed)
-    request.node.stash[_LANS] = network
+    setattr(request.node, _LAN, network)
     yield network
     network.close()
 
@@ -45,7 +46,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     """Add the seed and the sequence chart to the report of a failing test or fixture."""
     outcome = yield
     report = outcome.get_result()
-    network = item.stash.get(_LANS, None)
+    network = getattr(item, _LAN, None)
     if network is not None and report.failed:
         again = f"to repeat this run: pytest {item.nodeid!r} --zyre-seed {network.seed}"
         chart = network.chart(last=_LAST)

@@ -19,12 +19,12 @@ PROGRAMS = CACHE / "micropython" / "bin"
 TWO_SOCKETS = ("prlimit", "--nofile=5")
 
 
-def compile_module(folder):
+def compile_module(folder, checkout=ROOT):
     """Write zyre.mpy into a folder, or skip the test."""
     if sys.platform != "linux" or not (PROGRAMS / "micropython").exists():
         pytest.skip("needs Linux and MicroPython: python -m tests.devices.boards")
     subprocess.run(
-        [PROGRAMS / "mpy-cross", "-O3", "-o", folder / "zyre.mpy", "micropython/zyre.py"], cwd=ROOT, check=True
+        [PROGRAMS / "mpy-cross", "-O3", "-o", folder / "zyre.mpy", "micropython/zyre.py"], cwd=checkout, check=True
     )
     return folder
 

@@ -60,6 +60,7 @@ def test_a_device_hears_libzyre_and_answers_it(running, host, board, port):
     old.wait_for("WHISPER", content=[b"HELLO"])
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("end", ["SIGKILL", "SIGINT"])
 def test_the_bulb_goes_on_at_a_second_host(running, library, end):
     laptop = running(zyre.Node("laptop", interface="lo"))
@@ -77,6 +78,7 @@ def test_the_bulb_goes_on_at_a_second_host(running, library, end):
         assert not [event for event in drain(laptop) if isinstance(event, zyre.Exit) and event.name == "bulb"]
 
 
+@pytest.mark.full
 def test_the_bulb_goes_on_after_a_pulled_cable(running, library, computer):
     first, second = computer("first"), computer("second")
     running(start_board(library, EXAMPLES / "bulb.py", prefix=computer("board").prefix))

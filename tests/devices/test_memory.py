@@ -23,6 +23,7 @@ def awkward_value(chance):
     )
 
 
+@pytest.mark.full
 @both_ways
 @pytest.mark.parametrize("rounds", [60, pytest.param(1500, marks=pytest.mark.full)])
 def test_no_message_state_or_crowd_exhausts_the_heap(host, laptop, board, run, rounds):

@@ -32,7 +32,7 @@ class Talk(NamedTuple):
 
     def links(self):
         """The kind of the link, as each end sees it."""
-        return {self.node.wait_for("partner", timeout=0).link, self.ask("about").json()["link"]}
+        return {str(self.node.wait_for("partner", timeout=0).link), self.ask("about").json()["link"]}
 
 
 @contextmanager
@@ -76,6 +76,12 @@ def large_frames(talk):
         frame = random.Random(size).randbytes(size)
         is_equal = talk.echo(frame) == (frame,)  # pytest would take minutes to show a difference
         assert is_equal, size
+
+
+def shared_memory(talk):
+    """Both ends need Linux, and one user."""
+    until(lambda: talk.echo(bytes(100_000)) and talk.links() == {"shared memory"}, "shared memory")
+    large_frames(talk)
 
 
 def arrays(talk):

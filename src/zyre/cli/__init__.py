@@ -68,7 +68,7 @@ class LazyGroup(click.Group):
         """Find the name among the subcommands of subcommands, such as ``web vote`` for ``vote``."""
         found = [f"web {page}" for page in get_close_matches(name, (*READY_PAGES, "home"), n=1, cutoff=0.8)]
         for group in ("jobs", "keys"):
-            with suppress(zyre.UsageError):  # an extra for this group is not installed
+            with suppress(zyre.UsageError, ModuleNotFoundError):  # this group lacks an extra, or sqlite3
                 command = self.get_command(ctx, group)
                 if isinstance(command, click.Group) and name in command.commands:
                     found.append(f"{group} {name}")

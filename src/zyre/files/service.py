@@ -97,7 +97,7 @@ class Files:
         self._is_over = False
         self.own_node = OwnNode(node, self._end)
         """The interface of this service to its node. Shared folders use it, too."""
-        self.folders: dict[str, Callable[[Message], tuple[bytes, ...]]] = {}
+        self.folders: dict[str, Callable[[PeerId, Message], tuple[bytes, ...]]] = {}
         """Functions that answer requests for the contents of shared folders, by the names of the folders' groups."""
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
@@ -254,7 +254,7 @@ class Files:
         if outgoing is not None:
             return outgoing.serve(peer, message)
         if folder is not None and self.own_node.is_member(peer, message.transfer):
-            return folder(message)
+            return folder(peer, message)
         if message.do == "end":
             self._cancel(peer, message)
         return ENDED, b"there is no such transfer"

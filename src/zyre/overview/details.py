@@ -104,7 +104,7 @@ def _link_columns(names: Mapping[PeerId, str], links: Sequence[PeerLink]) -> lis
     columns: list[Column[PeerLink]] = [
         Column("PEER", 14, lambda link: name(link.peer), is_text=True, style=lambda _: "bold"),
         Column("TRIP", 7, lambda link: duration(link.round_trip)),
-        Column("LINK", 7, lambda link: _LINKS.get(link.link, UNKNOWN), 1),
+        Column("LINK", 7, lambda link: _LINKS.get(str(link.link), UNKNOWN), 1),
         Column("RECEIVED", 8, lambda link: short(link.received)),
         Column("SENT", 6, lambda link: short(link.sent)),
         Column("LOST", 5, lambda link: short(link.lost), style=lambda link: "yellow" if link.lost else ""),

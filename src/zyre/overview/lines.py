@@ -9,6 +9,7 @@ from typing import Generic, NamedTuple, TypeAlias, TypeVar
 from rich.cells import cell_len, set_cell_size
 
 from zyre.support.plain_text import safe
+from zyre.support.system.terminal_encoding import as_shown
 
 __all__ = ["Column", "Line", "Piece", "fit", "heading", "layout", "natural", "pad", "paragraph", "row", "sentence"]
 
@@ -39,10 +40,11 @@ class Column(NamedTuple, Generic[T]):
 
 def fit(text: str, width: int) -> str:
     """Escape a text, and cut it if it needs more than ``width`` cells. Some characters need two."""
-    text = safe(text)
+    text = as_shown(safe(text))
     if cell_len(text) <= width:
         return text
-    return "" if width < 1 else set_cell_size(text, width - 1).rstrip() + "…"
+    dots = as_shown("…")
+    return "" if width < len(dots) else set_cell_size(text, width - len(dots)).rstrip() + dots
 
 
 def sentence(text: str, width: int, style: str = "") -> Line:

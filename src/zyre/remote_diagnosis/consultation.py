@@ -80,7 +80,7 @@ def examine_with(service: RemoteDiagnosis, peer: str, seconds: float) -> Diagnos
     mine = inquiry.mine
     interfaces = [(one.interface, one.address, "used" if one.used else "not-chosen") for one in mine.addresses]
     interfaces += [(link.partition("%")[2], link.partition("%")[0], "used") for link in mine.links]
-    findings = tuple(dict.fromkeys((*findings, *check_extra(is_secured=bool(mine.security)))))
+    findings = tuple(dict.fromkeys((*findings, *check_extra())))
     return Diagnosis(findings, tuple(interfaces), heard=int(bool(mine.heard)), peers=len(service.host.roster))
 
 

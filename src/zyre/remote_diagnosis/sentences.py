@@ -140,7 +140,7 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
         "export ZYRE_RELAY=auto    # on both computers; then restart the nodes",
     ),
     "inside-nat": Complaint(
-        "warning",
+        "note",
         "No node on another computer was found. The gateway {gateway} is typical of a container or a virtual machine "
         "behind a NAT, which no broadcast leaves: this node must join a computer outside.",
         "export ZYRE_JOIN={address} ZYRE_RELAY=auto    # on both computers; then restart the nodes",

@@ -11,7 +11,7 @@ from typing import Any
 from zyre.support.plain_text import command_below
 from zyre.support.system.command_lines import command_line
 
-__all__ = ["how_to_install", "install_command", "is_one_file"]
+__all__ = ["how_to_install", "install_command", "is_one_file", "missing_module"]
 
 
 def is_one_file() -> bool:
@@ -24,6 +24,13 @@ def how_to_install(extra: str) -> str:
     if is_one_file():
         return f"this one-file program lacks the extra '{extra}': build it again with 'make program'"
     return f"it comes with the extra '{extra}'. Run:{command_below(install_command(extra))}"
+
+
+def missing_module(name: str | None, extra: str = "all") -> str:
+    """The end of a message such as "X needs ...". No extra brings a module of Python itself."""
+    if name in sys.stdlib_module_names:
+        return f"the module {name}, which this Python was built without"
+    return f"{name}; {how_to_install(extra)}"
 
 
 def install_command(extra: str) -> str:

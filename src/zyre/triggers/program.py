@@ -15,6 +15,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import IO, Any, Final
 
@@ -154,7 +155,7 @@ def _needs_interpreter(name: str) -> str:
 
 def _input_file() -> IO[bytes]:
     """A file for standard input. Unlike with a pipe, writing never waits for a program that reads nothing."""
-    if hasattr(os, "memfd_create"):
+    with suppress(AttributeError, OSError):  # Python may lack the call, and a sandbox may refuse it
         return open(os.memfd_create("zyre-events", os.MFD_CLOEXEC), "w+b")
     return tempfile.TemporaryFile()
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import mmap
 import os
 import time
 from typing import Any, Final
@@ -102,6 +101,6 @@ def _memory() -> int | None:
     """The memory of this process in bytes; None on other systems than Linux."""
     try:
         with open(_MEMORY, encoding="ascii") as file:
-            return int(file.read().split()[1]) * mmap.PAGESIZE
-    except (OSError, ValueError, IndexError):
+            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+    except (OSError, ValueError, IndexError, AttributeError):  # Wine shows /proc to a Python without sysconf
         return None

@@ -22,6 +22,7 @@ def test_three_computers_make_revoke_and_replace_a_key(house):
     assert not refusal(hall, json.loads(house.keys("tablet", *BULB, "--json").stdout)["key"])
 
 
+@pytest.mark.full
 def test_without_a_host_only_its_own_computer_can_revoke(house):
     key = house.keyring("hall").issue("bulb", ["HOME"])
     house.switch_off("hall")
@@ -32,6 +33,7 @@ def test_without_a_host_only_its_own_computer_can_revoke(house):
     assert "revoked" in refusal(house.keyring("hall"), key)
 
 
+@pytest.mark.full
 def test_a_misspelt_name_and_an_open_cluster_are_errors(house):
     house.keyring("hall").issue("bulb", ["HOME"])
     misspelt, in_open = house.keys("laptop", "revoke", "Bulb"), house.keys("laptop", *BULB, ZYRE_CLUSTER="open")
@@ -40,6 +42,7 @@ def test_a_misspelt_name_and_an_open_cluster_are_errors(house):
     assert "zyre keys secret" in in_open.stderr
 
 
+@pytest.mark.full
 def test_the_authority_revokes_members_and_devices(house):
     house.use_device_secret(SECRET)
     hall = house.keyring("hall", **member(house, "hall"))

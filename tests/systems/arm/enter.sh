@@ -13,7 +13,8 @@ elif ! chroot "$root" true; then
     echo "ARM programs need Linux 6.7 or later, or the packages qemu-user-static and binfmt-support." >&2
     exit 1
 fi
-for folder in "$temporary" "$project" /dev /proc /sys; do
+# .cache may be a link to another place.
+for folder in "$temporary" "$project" "$(realpath "$project/.cache")" /dev /proc /sys; do
     mkdir -p "$root$folder"
     mount --rbind "$folder" "$root$folder"
 done

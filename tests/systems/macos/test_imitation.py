@@ -10,7 +10,7 @@ import pytest
 from tests.support.patience import patience
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.lan
 @pytest.mark.only_on_linux("cannot imitate macOS")
 def test_the_differences_of_macos():

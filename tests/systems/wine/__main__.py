@@ -1,4 +1,4 @@
-"""Runs the quick tests with CPython for Windows: ``python -m tests.systems.wine [--shards N] [arguments of pytest]``.
+"""Runs the quick tests with CPython for Windows: ``python -m tests.systems.wine [--part K/N] [arguments of pytest]``.
 
 Without paths, the folders are divided into shards; with ``--shards``, each path is one. A shard has its own pytest,
 Wine prefix and private network. On Windows, a test that hangs ends its pytest, and so the rest of its shard.
@@ -9,7 +9,6 @@ import os
 import subprocess
 import sys
 import time
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -21,30 +20,33 @@ from tests.support.patience import PATIENCE
 from . import outcomes
 from .computer import WindowsComputer, windows_path
 from .setup import ROOT, install
+from .shards import shards_of
 
 #: Shards that run at once. Tests mostly wait, but each shard has a wineserver beside its Python.
 SHARDS = 4
-#: Test files after which a shard takes no further folder. A start of pytest costs ten seconds under Wine.
-SHARD_FILES = 30
 
 
 def main():
     parser = argparse.ArgumentParser("python -m tests.systems.wine", description=__doc__, allow_abbrev=False)
     parser.add_argument("--shards", type=int, help=f"paths that run at once (default without paths: {SHARDS})")
+    parser.add_argument("--part", type=fraction, metavar="K/N", help="run only part K of N, such as 1/3")
     options, arguments = parser.parse_known_args()
     os.chdir(ROOT)
+    paths = named_paths(arguments)
+    if paths and options.part:
+        parser.error("--part divides all tests, so it takes no paths")
     try:
         install()
     except NotInstalled as error:
         sys.exit(str(error))
-    paths = named_paths(arguments)
     if paths and not options.shards:
         results = run_pytest(arguments, partial(print, end="", flush=True))
     else:
         rest = [argument for index, argument in enumerate(arguments) if index not in paths]
-        with ThreadPoolExecutor(options.shards or SHARDS) as pool:
-            shards = pool.map(partial(run_shard, rest), [[path] for path in paths.values()] or all_shards())
-            results = [result for shard in shards for result in shard]
+        count = options.shards or SHARDS
+        shards = [[path] for path in paths.values()] or shards_of(*options.part or (1, 1), count)
+        with ThreadPoolExecutor(count) as pool:
+            results = [result for shard in pool.map(partial(run_shard, rest), shards) for result in shard]
     print("", *outcomes.summary(results), sep="\n")
     return not results or any(outcome == "failed" for outcome, _ in results)
 
@@ -58,15 +60,15 @@ def named_paths(arguments):
     }
 
 
-def all_shards():
-    """The paths of each shard. The largest folders come first, so that all shards end at about the same time."""
-    sizes = Counter(str(Path(*file.relative_to(ROOT).parts[:2])) for file in sorted(ROOT.glob("tests/**/test_*.py")))
-    shards = [[]]
-    for path, _ in sizes.most_common():
-        if sum(map(sizes.get, shards[-1])) >= SHARD_FILES:
-            shards.append([])
-        shards[-1].append(path)
-    return shards
+def fraction(text):
+    part, parts = map(int, text.split("/"))
+    if not 1 <= part <= parts:
+        raise ValueError(text)
+    return part, parts
+
+
+def _shown(arguments):
+    return " ".join(argument for argument in arguments if not argument.startswith("--ignore="))
 
 
 def run_shard(arguments, paths):
@@ -76,7 +78,7 @@ def run_shard(arguments, paths):
     results = run_pytest([*arguments, *paths], output.append)
     details = "".join(output) if any(outcome == "failed" for outcome, _ in results) else ""
     seconds = time.monotonic() - began
-    print(f"{details}{' '.join(paths)}: {outcomes.totals(results)} in {seconds:.0f} s", flush=True)
+    print(f"{details}{_shown(paths)}: {outcomes.totals(results)} in {seconds:.0f} s", flush=True)
     return results
 
 
@@ -91,7 +93,7 @@ def run_pytest(arguments, write):
         # Children of a crashed pytest keep the pipe open until the computer ends them.
         reader.submit(_copy, os.dup(process.stdout.fileno()), write)
         status = _wait(process, file)
-        return outcomes.read_outcomes(file, status, f"pytest {' '.join(arguments)}")
+        return outcomes.read_outcomes(file, status, f"pytest {_shown(arguments)}")
 
 
 def _wait(process, file):

@@ -20,6 +20,10 @@ def _note(kind, text):
         _FILE.write(json.dumps([kind, text]) + "\n")
 
 
+def pytest_runtest_logstart(nodeid):
+    _note("start", nodeid)
+
+
 def pytest_runtest_logreport(report):
     if report.when == "call" or not report.passed:
         _note("xfailed" if hasattr(report, "wasxfail") else report.outcome, skip_reason(report) or report.nodeid)
@@ -45,9 +49,11 @@ def read_outcomes(path, status, run):
 
     The ``run`` itself counts as a failure if it was cut off, or if no failed test explains its exit status.
     """
-    outcomes = [tuple(json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
+    notes = [tuple(json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
+    outcomes = [note for note in notes if note[0] != "start"]
     if outcomes[-1:] != [("end", "")]:
-        return [*outcomes, ("failed", f"{run} was cut off, so some tests did not run")]
+        last = dict(notes).get("start", "the collection")
+        return [*outcomes, ("failed", f"{run} was cut off in {last}, so some tests did not run")]
     outcomes.pop()
     if status not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED) and "failed" not in dict(outcomes):
         outcomes.append(("failed", f"{run} ended with status {status}"))

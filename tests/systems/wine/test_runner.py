@@ -7,9 +7,10 @@ import pytest
 
 from tests.systems.left_out import MARKS, blamed_system
 
-from .__main__ import all_shards, named_paths
+from .__main__ import named_paths
 from .outcomes import read_outcomes
 from .setup import ROOT
+from .shards import files_below, is_pure, shards_of
 
 SAMPLE = """
 import sys, pytest
@@ -38,10 +39,22 @@ def test_a_mark_applies_only_to_its_systems(system, blamed):
     assert [blamed_system(mark, system) for mark in MARKS] == blamed
 
 
-def test_each_test_file_is_in_one_shard():
-    paths = [ROOT / path for shard in all_shards() for path in shard]
-    files = [file for path in paths for file in (path.rglob("test_*.py") if path.is_dir() else [path])]
-    assert sorted(files) == sorted(ROOT.glob("tests/**/test_*.py"))
+@pytest.mark.parametrize("parts", [1, 3])
+def test_each_test_file_that_uses_the_system_is_in_one_shard_of_one_part(parts):
+    files = []
+    for shard in (shard for part in range(parts) for shard in shards_of(part + 1, parts, 4)):
+        named = [file for path in shard if not path.startswith("-") for file in files_below(path)]
+        files += [file for file in named if f"--ignore={file}" not in shard]
+    assert sorted(files) == [file for file in files_below("tests") if not is_pure(file)]
+    assert {"tests/test_node.py", "tests/sim/test_replay.py"} <= set(files)
+
+
+def test_a_run_that_is_cut_off_names_its_last_test(tmp_path):
+    (tmp_path / "outcomes").write_text('["start", "one"]\n["passed", "one"]\n["start", "two"]\n')
+    assert read_outcomes(tmp_path / "outcomes", 1, "pytest") == [
+        ("passed", "one"),
+        ("failed", "pytest was cut off in two, so some tests did not run"),
+    ]
 
 
 def test_the_values_of_options_select_no_paths(monkeypatch):

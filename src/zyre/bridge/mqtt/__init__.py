@@ -9,8 +9,8 @@ See docs/mqtt.md. Needs the extra ``mqtt``.
 try:
     from zyre.bridge.mqtt.bridge import MqttBridge
 except ModuleNotFoundError as error:
-    from zyre.support.installation import how_to_install
+    from zyre.support.installation import missing_module
 
-    raise ImportError(f"zyre.bridge.mqtt needs {error.name}; {how_to_install('mqtt')}") from error
+    raise ImportError(f"zyre.bridge.mqtt needs {missing_module(error.name, 'mqtt')}") from error
 
 __all__ = ["MqttBridge"]

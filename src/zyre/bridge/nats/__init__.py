@@ -9,8 +9,8 @@ See docs/nats.md. Needs the extra ``nats``.
 try:
     from zyre.bridge.nats.bridge import NatsBridge
 except ModuleNotFoundError as error:
-    from zyre.support.installation import how_to_install
+    from zyre.support.installation import missing_module
 
-    raise ImportError(f"zyre.bridge.nats needs {error.name}; {how_to_install('nats')}") from error
+    raise ImportError(f"zyre.bridge.nats needs {missing_module(error.name, 'nats')}") from error
 
 __all__ = ["NatsBridge"]

@@ -29,6 +29,7 @@ import click
 import zyre
 from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.terminal import say, warn
+from zyre.support.installation import missing_module
 
 __all__ = ["EPILOG", "ExitCode", "NoResult", "SystemFailure", "exit_codes"]
 
@@ -112,6 +113,10 @@ def exit_codes() -> Iterator[None]:
         raise SystemFailure(_for_the_shell(error)) from None
     except zyre.ZyreError as error:
         raise NoResult(str(error)) from None
+    except ModuleNotFoundError as error:
+        if error.name not in sys.stdlib_module_names:
+            raise
+        raise WrongUsage(f"this needs {missing_module(error.name)}") from None
     except OSError as error:
         if error.filename is not None:
             raise SystemFailure(f"{error.filename}: {error.strerror}") from None

@@ -16,6 +16,7 @@ import click
 from zyre.cli.common.windows_streams import reopen_redirected_streams
 from zyre.support.log_shield import escape_record, safe_traceback
 from zyre.support.plain_text import SafeText, safe
+from zyre.support.system.terminal_encoding import SUBSTITUTE
 
 __all__ = ["confirm", "guard_streams", "line_eraser", "say", "styled", "warn", "write_data"]
 
@@ -61,7 +62,7 @@ def guard_streams() -> None:
         reopen_redirected_streams()
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):  # its encoding may lack characters of a peer's name
-            stream.reconfigure(errors="backslashreplace")
+            stream.reconfigure(errors=SUBSTITUTE)
     sys.excepthook = lambda kind, error, traceback: _print_uncaught(error)
     threading.excepthook = lambda uncaught: _print_uncaught(uncaught.exc_value)
     if logging.lastResort is not None:

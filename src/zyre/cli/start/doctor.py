@@ -20,7 +20,7 @@ __all__ = ["doctor"]
 
 _COLOURS = {"error": "red", "warning": "yellow", "note": "dim"}
 #: Notes which mean that nodes may be missing.
-_NO_ALL_CLEAR = {"loopback-only", "scope-host", "alone", "alone-in-vpn", "peer-beyond"}
+_NO_ALL_CLEAR = {"loopback-only", "scope-host", "alone", "alone-in-vpn", "inside-nat", "peer-beyond"}
 
 
 @click.command()

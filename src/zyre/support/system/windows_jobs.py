@@ -1,4 +1,4 @@
-"""Job objects of Windows: sets of processes that end together, or have a limit. Only Windows can import this module."""
+"""Job objects of Windows: sets of processes that end together, or have a limit."""
 
 from __future__ import annotations
 
@@ -8,8 +8,6 @@ import weakref
 from ctypes import c_int64, c_size_t, c_uint32, c_void_p
 from typing import Final
 
-assert sys.platform == "win32"
-
 __all__ = ["CREATE_SUSPENDED", "Job", "limit_own_memory"]
 
 CREATE_SUSPENDED: Final = 0x4
@@ -17,8 +15,11 @@ _EXTENDED_LIMIT_INFORMATION: Final = 9
 _LIMIT_PROCESS_MEMORY: Final = 0x100
 _CURRENT_PROCESS: Final = c_void_p(-1)
 
-_kernel = ctypes.WinDLL("kernel32")
-_kernel.CreateJobObjectW.restype = c_void_p
+_kernel: ctypes.CDLL
+_native: ctypes.CDLL
+if sys.platform == "win32":  # on other systems, tools such as pydoc import this module, too
+    _kernel, _native = ctypes.WinDLL("kernel32"), ctypes.WinDLL("ntdll")
+    _kernel.CreateJobObjectW.restype = c_void_p
 
 
 class _Limits(ctypes.Structure):
@@ -45,7 +46,7 @@ class Job:
         self._handle = c_void_p(_kernel.CreateJobObjectW(None, None))
         weakref.finalize(self, _kernel.CloseHandle, self._handle)
         _kernel.AssignProcessToJobObject(self._handle, c_void_p(process))
-        ctypes.WinDLL("ntdll").NtResumeProcess(c_void_p(process))  # Popen has closed the handle for ResumeThread
+        _native.NtResumeProcess(c_void_p(process))  # Popen has closed the handle for ResumeThread
 
     def kill(self) -> None:
         """End all processes with the exit code 1."""

@@ -1,0 +1,1 @@
+"""Other builds of Python on this computer, and Pythons that lack optional parts."""
