@@ -28,7 +28,7 @@ MODULES = (
     *("zyre.files", "zyre.share", "zyre.localsend", "zyre.filemq", "zyre.web", "zyre.guests", "zyre.bridge"),
     *("zyre.bridge.mqtt", "zyre.bridge.nats", "zyre.state", "zyre.documents", "zyre.eventlog", "zyre.clock"),
     *("zyre.timeline", "zyre.jobs", "zyre.compute", "zyre.logs", "zyre.metrics", "zyre.recording", "zyre.triggers"),
-    *("zyre.vitals", "zyre.overview", "zyre.remote_diagnosis"),
+    *("zyre.vitals", "zyre.overview", "zyre.remote_diagnosis", "zyre.devices", "zyre.services"),
 )
 
 #: Modules that promise their names, and no more: they say that their classes may change in shape before 1.0.

@@ -31,14 +31,13 @@ def key_of(url):
 
 
 def make_site():
-    """A page with a state and a log, and a browser with writes that it could not send."""
+    """A page with a state and a log, and the identity of a browser."""
     Path("class.html").write_text(PAGE)
     with web("class.html", "--store", "store") as host, Browser() as browser:
         mia = open_phone(browser, host.url)
         assert mia.run("game.set({ title: 'Größe ✓' })")
         assert mia.run("game.counter('likes').add(2)")
         mia.run("room.log().then((log) => log.append('first'))")
-        mia.run("cut(), game.set({ unsent: true }), game.counter('likes').add(3), dispatchEvent(new Event('pagehide'))")
         kept = {"uuid": mia.run("room.uuid"), "localStorage": mia.run("({ ...localStorage })")}
         host.stop()
     Path("class.html").unlink()

@@ -281,12 +281,13 @@ def rotate(alice, bob, carol, path):
     alice.whisper(bob.uuid, "while it sleeps", mode="reliable")
     alice.whisper(bob.uuid, "while it sleeps", mode="durable")
     alice.whisper(bob.uuid, b"large" * 2000)
-    before = path.stat().st_ino
+    earlier = path.with_suffix(".journal.1")
+    assert not earlier.exists()
     for _ in range(200):
         carol.do(filler)
-        if path.stat().st_ino != before:
+        if earlier.exists():
             break
-    assert path.stat().st_ino != before
+    assert earlier.exists()
     bob.signal(signal.SIGCONT)
     expect(alice, zyre.Returned, name="bob")
 

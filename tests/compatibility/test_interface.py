@@ -11,13 +11,14 @@ import pytest
 from tests.compatibility.interface import describe, losses
 from tests.peers.harness import unused_port
 from tests.support.nodes import PATIENCE, SOON, expect
+from tests.support.releases import RELEASES
 
 import zyre
 
 #: The interfaces of the released commits. That of eb1b977c contains that of b47053c.
 RELEASED = {
     commit: json.loads((Path(__file__).parent / f"interface-{commit}.json").read_text("utf-8"))
-    for commit in ("eb1b977c", "0dfd30be")
+    for commit in RELEASES[1:]
 }
 THEN = RELEASED["eb1b977c"]
 

@@ -1,28 +1,19 @@
 """A page stays open while its computer changes between the release 0dfd30be and this version."""
 
-import io
-import shutil
-import subprocess
-import zipfile
-
 import pytest
 from tests.house.checks import ROOT
 from tests.pages.content import needs_ffmpeg
 from tests.pages.music.files import tagged
 from tests.pages.test_music import AUDIO, TITLE
+from tests.support.releases import released
 from tests.web.phones import PAGE, open_phone, shows
 
 WRITE = "[game.counter('n').add(), game.set({ [++number]: 1 }), log.append(number), log.append(-number)]"
 
 
 @pytest.fixture(scope="module")
-def earlier(tmp_path_factory):
-    command = ["git", "archive", "--format=zip", "0dfd30be", "src"]
-    archive = shutil.which("git") and subprocess.run(command, cwd=ROOT, capture_output=True).stdout
-    if not archive:
-        pytest.skip("needs git, and a clone with the history")
-    zipfile.ZipFile(io.BytesIO(archive)).extractall(folder := tmp_path_factory.mktemp("earlier"))
-    return folder / "src"
+def earlier():
+    return released("0dfd30be") / "src"
 
 
 @pytest.mark.full

@@ -1,4 +1,4 @@
-"""Everything that pages stored with commit 0dfd30be opens, whole. See samples/README.md."""
+"""Everything that pages stored with an earlier version opens, whole. See samples/README.md."""
 
 import json
 import shutil
@@ -14,20 +14,24 @@ import zyre
 
 pytestmark = pytest.mark.slow
 
-SAMPLES = Path(__file__).parent / "samples" / "0dfd30be"
-EXPECTED = json.loads((SAMPLES / "expected.json").read_text("utf-8"))
+SAMPLES = Path(__file__).parent / "samples"
 
 
-def copy_sample(name, home):
-    """Copy a sample into the home folder, and return the values that it must give."""
-    shutil.copytree(SAMPLES / name, home, dirs_exist_ok=True)
-    for secret in home.glob(".zyre-pages/household/*"):  # git keeps no modes
-        secret.chmod(0o600)
-    return EXPECTED[name]
+@pytest.fixture(params=["0dfd30be", pytest.param("8a5a45de/pages", marks=pytest.mark.full)])
+def copy_sample(request, home):
+    """Copies a sample into the home folder, and returns the values that it must give."""
+
+    def copy(name):
+        shutil.copytree(SAMPLES / request.param / name, home, dirs_exist_ok=True)
+        for secret in home.glob(".zyre-pages/household/*"):  # git keeps no modes
+            secret.chmod(0o600)
+        return json.loads((SAMPLES / request.param / "expected.json").read_text("utf-8"))[name]
+
+    return copy
 
 
-def test_a_site_has_its_link_and_data_and_a_browser_its_unsent_writes(home, web, browser):
-    expected = copy_sample("site", home)
+def test_a_site_has_its_link_and_data_and_a_browser_its_unsent_writes(copy_sample, home, web, browser):
+    expected = copy_sample("site")
     storage = json.dumps(expected["localStorage"])
     kept = f"<script>if (location.search.endsWith('Mia')) Object.assign(localStorage, {storage})</script>"
     (home / "class.html").write_text(PAGE + kept)
@@ -36,14 +40,15 @@ def test_a_site_has_its_link_and_data_and_a_browser_its_unsent_writes(home, web,
     mia = open_phone(browser, host.url)
     assert mia.run("room.uuid") == expected["uuid"]
     tom = open_phone(browser, host.url, "Tom")
-    shows(tom, "game", {"title": "Größe ✓", "unsent": True})
-    shows(tom, "game.counter('likes')", 5)
+    unsent = {"unsent": True} if "zyre-writes" in storage else {}  # later ones are in test_browser_samples.py
+    shows(tom, "game", {"title": "Größe ✓", **unsent})
+    shows(tom, "game.counter('likes')", 5 if unsent else 2)
     assert tom.run("room.log().then((log) => log.data.map(({ value }) => value))") == ["first"]
     assert "damaged" not in host.stop()
 
 
-def test_a_home_page_has_its_links_guests_accounts_and_notes(home, web, guest):
-    expected = copy_sample("home", home)
+def test_a_home_page_has_its_links_guests_accounts_and_notes(copy_sample, home, web, guest):
+    expected = copy_sample("home")
     notes = home / "Zyre" / "Notes.md"
     notes.unlink()  # the stored document alone must have the text
     for path in list(home.glob(".zyre-pages/*/zyre-data/notes.page/*")):  # named after the place of the notes
@@ -57,8 +62,8 @@ def test_a_home_page_has_its_links_guests_accounts_and_notes(home, web, guest):
         assert "damaged" not in host.stop()
 
 
-def test_a_review_brings_its_originals_back(home, web, guest):
-    expected = copy_sample("home", home)
+def test_a_review_brings_its_originals_back(copy_sample, home, web, guest):
+    expected = copy_sample("home")
     mia = guest(web(*HOME_PAGE).url, "review")
     mia.call("revert", name="turned.jpg")
     mia.call("restore", ticket=expected["ticket"])
@@ -66,13 +71,13 @@ def test_a_review_brings_its_originals_back(home, web, guest):
         assert (home / "Zyre" / "Review" / name).read_bytes() == (home / "before" / name).read_bytes()
 
 
-def test_a_camera_has_its_secret(home, web):
-    expected = copy_sample("camera", home)
+def test_a_camera_has_its_secret(copy_sample, web):
+    expected = copy_sample("camera")
     assert key_of(web("camera").url) == expected["key"]
 
 
-def test_a_household_has_its_authority_and_its_secret(home, web, port):
-    expected = copy_sample("household", home)
+def test_a_household_has_its_authority_and_its_secret(copy_sample, web, port):
+    expected = copy_sample("household")
     assert web("chat", "--encrypt", "--name", "kitchen").serving["fingerprint"] == expected["fingerprint"]
     with zyre.Node("family", interface="lo", port=port, secret=expected["secret"]) as node:
         expect(node, zyre.Enter, name="kitchen")

@@ -16,13 +16,13 @@ import zyre
 
 pytestmark = pytest.mark.lan  # some samples name ports
 
-SAMPLES = Path(__file__).parent / "samples" / "b47053c"
+SAMPLES = Path(__file__).parent / "samples"
 
 
-@pytest.fixture
-def stored(tmp_path):
+@pytest.fixture(params=["b47053c", "8a5a45de/node"])
+def stored(request, tmp_path):
     """A copy of the samples, which only this user can read, as they were written."""
-    copy = shutil.copytree(SAMPLES, tmp_path / "stored")
+    copy = shutil.copytree(SAMPLES / request.param, tmp_path / "stored")
     for path in copy.rglob("*"):
         path.chmod(0o700 if path.is_dir() else 0o600)
     return copy
@@ -30,6 +30,14 @@ def stored(tmp_path):
 
 def expected(folder):
     return json.loads((folder / "expected.json").read_text("utf-8"))
+
+
+def set_clock(monkeypatch, moment):
+    """Let the wall clock go on from an earlier moment."""
+    ago = time.time() - moment
+    seconds, nanoseconds = time.time, time.time_ns
+    monkeypatch.setattr(time, "time", lambda: seconds() - ago)
+    monkeypatch.setattr(time, "time_ns", lambda: nanoseconds() - int(ago * 1e9))
 
 
 def run(*arguments):
@@ -62,10 +70,9 @@ def test_an_identity_file_gives_the_same_node_a_later_life(stored):
 def test_remembered_peers_are_found_where_they_were(stored, monkeypatch):
     path = stored / "identity" / "peers.json"
     text = path.read_text("utf-8")
-    text, entries = re.subn(r"\d+\]", f"{time.time():.0f}]", text)  # entries are dropped after a week
-    path.write_text(text)
+    set_clock(monkeypatch, int(re.search(r"(\d+)\]", text)[1]) + 3600)  # entries are dropped after a week
     places = [(uuid, int(port)) for uuid, port in re.findall(r'"(\w{32})", "tcp://127.0.0.1:(\d+)"', text)]
-    assert len(places) == entries == 2
+    assert len(places) == 2
     monkeypatch.setenv("ZYRE_REMEMBER", str(path))
     for uuid, port in places:
         with (
@@ -99,9 +106,9 @@ def test_durable_messages_arrive_that_were_not_sent_or_not_taken(stored):
 
 
 @pytest.mark.parametrize("name", ["birth", "middle", "sizes"])
-@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd"])
+@pytest.mark.parametrize("commit", ["b47053c", "1a7157bd", "8a5a45de/node"])
 def test_a_journal_is_replayed_with_the_same_events(commit, name):
-    folder = SAMPLES.with_name(commit) / "journals"
+    folder = SAMPLES / commit / "journals"
     replayed = [json.loads(line) for line in run("replay", "--json", folder / f"{name}.journal").splitlines()]
     recorded = [json.loads(line) for line in (folder / f"{name}.expected.jsonl").read_text("utf-8").splitlines()]
     del recorded[-1]["time"]  # of the replay

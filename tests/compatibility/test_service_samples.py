@@ -1,15 +1,15 @@
-"""Everything that services stored with commit eb1b977c opens, whole. See samples/README.md."""
+"""Everything that services stored with an earlier version opens, whole. See samples/README.md."""
 
 import json
 import os
 import shutil
 import threading
-import time
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 from tests.compatibility.make_service_samples import CENTURY, film
+from tests.compatibility.test_samples import SAMPLES, set_clock
+from tests.compatibility.test_samples import expected as written
 from tests.peers.harness import unused_port
 from tests.share.hall import content as files_of
 from tests.support.nodes import PATIENCE, until
@@ -23,25 +23,19 @@ from zyre.recording.reading import Reader
 
 pytestmark = pytest.mark.lan
 
-SAMPLES = Path(__file__).parent / "samples" / "eb1b977c"
-EXPECTED = json.loads((SAMPLES / "expected.json").read_text("utf-8"))
 
-
-@pytest.fixture
-def stored(tmp_path, monkeypatch):
+@pytest.fixture(params=["eb1b977c", "8a5a45de/services"])
+def stored(request, tmp_path, monkeypatch):
     """A copy of the samples, an hour after they were written."""
-    ago = time.time() - EXPECTED["time"] - 3600
-    seconds, nanoseconds = time.time, time.time_ns
-    monkeypatch.setattr(time, "time", lambda: seconds() - ago)
-    monkeypatch.setattr(time, "time_ns", lambda: nanoseconds() - int(ago * 1e9))
-    return shutil.copytree(SAMPLES, tmp_path / "stored")
+    set_clock(monkeypatch, written(SAMPLES / request.param)["time"] + 3600)
+    return shutil.copytree(SAMPLES / request.param, tmp_path / "stored")
 
 
 def test_a_state_has_its_content(stored, port):
     with zyre.Node("stage", port=port, interface="lo") as stage:
         show = stage.state("SHOW", store=stored / "state" / "show.state")
-        assert dict(show) == EXPECTED["state"]["plain"] | {"blob": b"\0\xff"}
-        assert show.counter("visitors").value == EXPECTED["state"]["visitors"]
+        assert dict(show) == written(stored)["state"]["plain"] | {"blob": b"\0\xff"}
+        assert show.counter("visitors").value == written(stored)["state"]["visitors"]
         assert dict(show.map("question 7")) == {"voter 1": "a"}
         assert show.store_error == ""
 
@@ -51,12 +45,12 @@ def test_a_document_has_its_content(stored, port):
     with zyre.Node("alice", port=port, interface="lo") as alice:
         notes = alice.document("notes", initial="# Minutes\n", store=stored / "document" / "notes.document")
         cells = notes.get("cells", type=pycrdt.Array)
-        assert {"text": str(notes["text"]), "cells": list(cells)} == EXPECTED["document"]
+        assert {"text": str(notes["text"]), "cells": list(cells)} == written(stored)["document"]
         notes.close()
 
 
 def test_event_logs_have_their_records_readers_and_votes(stored, port):
-    expected = EXPECTED["eventlog"]
+    expected = written(stored)["eventlog"]
     with zyre.Node("billing", port=port, interface="lo", store=stored / "eventlog" / "billing.db") as billing:
         scores = billing.eventlog("SCORES", keep_seconds=CENTURY)
         assert [record.text for record in scores.read(since="beginning").at_hand()] == expected["scores"]
@@ -69,7 +63,7 @@ def test_event_logs_have_their_records_readers_and_votes(stored, port):
 
 
 def test_jobs_go_on(stored, port):
-    expected = EXPECTED["jobs"]
+    expected = written(stored)["jobs"]
     with (
         zyre.Node("issuer", port=port, interface="lo", store=stored / "jobs" / "farm.db") as issuer,
         zyre.Node("worker", port=port, interface="lo") as worker,
@@ -104,14 +98,14 @@ def test_bridges_know_each_other(stored):
 def test_a_recording_is_read(stored):
     reader = Reader(stored / "recording" / "crash.jsonl")
     frames = [due.frames for due in schedule(reader, groups=["SENSORS"])]
-    assert frames == [(text.encode(), b"\xff") for text in EXPECTED["recording"]["degrees"]]
+    assert frames == [(text.encode(), b"\xff") for text in written(stored)["recording"]["degrees"]]
     assert reader.unreadable == 0
 
 
 @pytest.mark.slow
 def test_half_a_film_is_continued(stored, tmp_path, port):
     """Both ends are of today. The receiver has the first half from a program that was killed."""
-    expected, inbox = EXPECTED["partial"], stored / "partial" / "inbox"
+    expected, inbox = written(stored)["partial"], stored / "partial" / "inbox"
     content = film(expected["size"])
     source = tmp_path / "film.bin"
     source.write_bytes(content)
@@ -149,11 +143,11 @@ def test_shared_folders_remember_what_was_deleted_and_changed(stored, port):
         until(lambda: not (folder / "hall" / "old.txt").exists(), "the deletion")
     for name in ("desk", "hall"):
         found = {path.name: path.read_text("utf-8") for path in (folder / name).glob("*.txt")}
-        assert found == EXPECTED["share"], name
+        assert found == written(stored)["share"], name
 
 
 def test_a_subscription_still_knows_the_files_of_its_server(tmp_path):
-    folder = shutil.copytree(SAMPLES.with_name("0dfd30be") / "filemq", tmp_path / "copy")
+    folder = shutil.copytree(SAMPLES / "0dfd30be" / "filemq", tmp_path / "copy")
     with closing(Inbox(folder)) as inbox:
         inbox.save()
     assert not (folder / ".zyre-filemq.json").exists()

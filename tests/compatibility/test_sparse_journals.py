@@ -1,4 +1,4 @@
-"""Journals of members of large clusters, from versions in which the overlay had other classes."""
+"""Journals of members of large clusters, also from versions in which the overlay had other classes."""
 
 import json
 import lzma
@@ -12,7 +12,7 @@ from zyre.sim.replay import Replay, ReplayDiffers
 
 SAMPLES = Path(__file__).with_name("samples")
 
-pytestmark = pytest.mark.parametrize("commit", ["0dfd30be", "cd8f178e"])
+BEFORE_THE_MOVE = ["0dfd30be", "cd8f178e"]
 
 
 def replay(commit, folder):
@@ -21,10 +21,12 @@ def replay(commit, folder):
     return [describe(event) for moment in Replay(path) for event in moment.events]
 
 
+@pytest.mark.parametrize("commit", [*BEFORE_THE_MOVE, "8a5a45de/node"])
 def test_the_journal_is_replayed_with_the_same_events(commit, tmp_path):
     assert replay(commit, tmp_path) == json.loads((SAMPLES / commit / "journals/sparse.expected.json").read_text())
 
 
+@pytest.mark.parametrize("commit", BEFORE_THE_MOVE)
 def test_the_events_depend_on_state_that_has_moved_to_another_class(commit, tmp_path, monkeypatch):
     monkeypatch.delitem(MOVED, "zyre.core.overlay.relay.Relay._streams")
     with pytest.raises(ReplayDiffers):

@@ -1,0 +1,83 @@
+"""Make the samples of the data that pages keep in a browser: localStorage and IndexedDB.
+
+PYTHONPATH=CHECKOUT/src:CHECKOUT unshare -rn sh -c 'ip link set lo up; python make_browser_samples.py browser.json'
+"""
+
+import json
+import os
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.pages.content import ffmpeg
+from tests.pages.host import Host
+from tests.web.browser import Browser
+from tests.web.phones import PAGE, STORED, open_phone
+
+#: Stored keys contain the link.
+LINK = ("--key", "opensesame", "--http", 8080)
+DUMP = """(async () => {
+    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const plain = async (value) => {
+        if (value instanceof Blob) {
+            return { blob: btoa(String.fromCharCode(...new Uint8Array(await value.arrayBuffer()))), type: value.type };
+        }
+        if (value instanceof Object) for (const key in value) value[key] = await plain(value[key]);
+        return value;
+    };
+    const databases = await indexedDB.databases();
+    for (const database of databases) {
+        const opened = await result(indexedDB.open(database.name));
+        database.tables = [];
+        for (const name of opened.objectStoreNames) {
+            const table = opened.transaction(name).objectStore(name);
+            const [keys, values] = await Promise.all([table.getAllKeys(), table.getAll()].map(result));
+            database.tables.push({ name, keyPath: table.keyPath, keys, values: await plain(values) });
+        }
+    }
+    return { local: { ...localStorage }, databases };
+})()"""
+
+
+def make_unsent(browser, folder):
+    """Writes of each kind and messages, which the gateway never got."""
+    (folder / "class.html").write_text(PAGE)
+    with Host(folder / "class.html", *LINK, port=5670) as host:
+        mia = open_phone(browser, host.url)
+        mia.run("room.log().then((log) => void (window.log = log))")
+        host.process.kill()
+        mia.until("!room.online")
+        mia.run("""{
+            game.set({ title: "Größe ✓", blob: new Uint8Array([0, 255]) });
+            game.map("votes").set({ mia: "yes" });
+            game.counter("likes").add(3);
+            log.append("first");
+            room.shout("text");
+            room.shout(new Uint8Array([0, 255]));
+        }""")
+        assert mia.run(STORED) == 6
+        return mia.run(DUMP) | {"uuid": mia.run("room.uuid")}
+
+
+def make_films(browser, folder):
+    """A kept film of three seconds."""
+    (folder := folder / "films").mkdir()
+    ffmpeg("-f", "lavfi", "-i", "color=red:size=64x48:rate=2:duration=3", "-pix_fmt", "yuv420p", folder / "Pippi.mp4")
+    with Host("films", folder, *LINK, port=5670) as host:
+        phone = browser.open(host.url)
+        phone.says("Pippi")
+        phone.run("""Promise.all([import("./keep.js"), import("./computer.js")])
+            .then(([{ want }, { computer }]) => want([...computer.films.values()]))""")
+        phone.says("✓ On this device")
+        return phone.run(DUMP)
+
+
+def main(target):
+    with tempfile.TemporaryDirectory() as home, Browser() as browser:
+        os.environ["HOME"] = home
+        made = {"unsent": make_unsent(browser, Path(home)), "films": make_films(browser, Path(home))}
+    Path(target).write_text(json.dumps(made, indent=1) + "\n")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

@@ -1,0 +1,54 @@
+"""The only programs and tests of a release that may fail with today's package, each with the wrong result that it
+relied on. They still run, and an entry fails if its program passes or does not exist.
+
+A key is a commit and a name: a test as pytest prints it, a page of the manual, or a line with a command.
+"""
+
+import pytest
+
+CORRECTED = {
+    ("0dfd30be", "tests/examples/test_wishes.py::test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up"): (
+        "the inbox demanded a name that it does not need. This example types into that dialog, which 8a5a45de removed"
+    ),
+    (
+        "8a5a45de",
+        "tests/lan/doctor/test_doctor.py::test_a_firewall"
+        "[here-iifname eth0 tcp flags & (syn | ack) == syn drop-peer-silent]",
+    ): "it expects an error for two nodes that have met by connecting back, and fails with 8a5a45de, too",
+    (
+        "8a5a45de",
+        "tests/engine/doctor/test_extra_check.py::test_the_cost_and_the_command_are_named"
+        "[correct horse battery staple-warning]",
+    ): ("`zyre doctor` ended with 1 for a secured node that works without the extra; 0dfd30be ended with 0"),
+    ("8a5a45de", "tests/web/stores/test_any_text.py::test_stores_inherit_no_keys_and_programs_get_valid_text"): (
+        "the `data` of a state was no plain object, which broke pages of 0dfd30be"
+    ),
+    (
+        "8a5a45de",
+        "tests/web/stores/test_people.py::test_fields_of_two_tabs_merge_through_cuts_a_sleep_a_reload_and_the_limit",
+    ): "the fields of `room.show()` outlived their page, which broke pages of 0dfd30be",
+    (
+        "8a5a45de",
+        "tests/web/stores/test_unsent_writes.py::test_snapshots_of_a_large_map_stay_as_they_were_and_inherit_no_key",
+    ): "the `data` of a large map was no plain object, which broke pages of 0dfd30be",
+}
+
+#: The wording of messages is not promised. Pages of b47053c show these parts in their output, which is compared.
+REWORDED = {
+    "the socket that has it": "the socket that uses it",
+    "keep no turns": "have no fixed order",
+    "a req start over": "a req send again",
+    "What a socket can say no with": "The exceptions of sockets",
+    "the caller can do about it": "the caller can do about them",
+    "transport 'epgm' is not one that can be checked": "guards cannot check the transport 'epgm'",
+    "how often to ping; 0 for never": "interval between pings; 0 for no pings",
+    "linger is a number": "linger must be a number",
+    "is for req sockets": "is only for req sockets",
+}
+
+
+def case(commit, name, *values):
+    """The parameters of a test that runs a part of a release's manual."""
+    reason = CORRECTED.get((commit, name))
+    marks = [pytest.mark.xfail(reason=reason, strict=True)] if reason else []
+    return pytest.param(*values, id=f"{commit} {name}", marks=marks)

@@ -1,0 +1,30 @@
+"""Races within the tests of the last release, which fail now and then with any version of the package.
+
+Each entry adds a wait to the copy that runs. It never changes an assertion: that needs an entry in `corrections.py`.
+"""
+
+from typing import NamedTuple
+
+
+class Race(NamedTuple):
+    reason: str
+    file: str
+    text: str
+    mended: str
+
+
+RACES = [
+    Race(
+        "three pages join as Mia at once, and the test expects that the first one gets no number",
+        "tests/web/test_browser.py",
+        "mia, other = browser.open(site.url), browser.open(site.url)\n        wall =",
+        "mia, _, other = browser.open(site.url), until(lambda: node.peers), browser.open(site.url)\n        wall =",
+    ),
+]
+
+
+def mend_races(folder):
+    for race in RACES:
+        source = (folder / race.file).read_text("utf-8")
+        assert source.count(race.text) == 1, f"the release has changed: remove the race in {race.file}"
+        (folder / race.file).write_text(source.replace(race.text, race.mended), "utf-8")
