@@ -15,7 +15,7 @@ help:
 	@echo "make test    the quick tests, in a few minutes"
 	@echo "make program  dist/zyre: the command in one file, for computers without Python"
 	@echo "make lab     tests with browsers, foreign peers and networks with faults (Linux)"
-	@echo "make full    the long runs: chaos, large clusters, the one file, further systems; ZYRE_TEST_SEEDS=all plays more"
+	@echo "make full    the long runs: chaos, large clusters, the one file, further systems (PARTS='core web')"
 	@echo "make windows  the quick tests with Python for Windows under Wine, and its talks with Linux"
 	@echo "make arm     Debian for arm64 and armhf under qemu: installation, wire formats, stores, and talks with x86"
 	@echo "make docs    the documentation as a web site with a search, in build/site"
@@ -81,42 +81,26 @@ lowest: | python-version
 	@touch build/lowest/.test
 	$(MAKE) test VENV=build/lowest
 
-ON_EVERY_SYSTEM = tests/test_node.py tests/engine/direct tests/files/test_data_connection.py
-# Its 96 real nodes need all processors to close their connections in time.
-ALONE = tests/lan/test_large_cluster.py
-ON_ARM = tests/systems/arm/test_machines.py
-
 # Tests run in private networks, so their foreign peers are installed before.
 test-peers: $(VENV)/.test
 	@-$(MAKE) -s node_modules/.installed
-	@-$(BIN)/python -m tests.peers.zyrejs_setup
-	@-$(BIN)/python -m tests.web.npm_setup
-	@-$(BIN)/python -m tests.pages.hosting.nmcli_setup
-	@-$(BIN)/python -m tests.devices.boards
+	@-$(BIN)/python -m tests.peers.zyrejs_setup & \
+		$(BIN)/python -m tests.web.npm_setup & \
+		$(BIN)/python -m tests.pages.hosting.nmcli_setup & \
+		$(BIN)/python -m tests.devices.boards; $(BIN)/python -m tests.systems.pythons.setup; wait
 
 lab: $(VENV)/.compiled test-peers
 	$(PYTEST) -m "slow and not full"
 
-# All tests that `make test` and `make lab` leave out.
-full: $(VENV)/.compiled test-peers program-check
-	@-$(BIN)/python -m tests.bridge.mqtt.home_assistant_setup
-	$(PYTEST) -m "full or hypothesis" --hypothesis-profile=thorough --ignore $(ALONE) --ignore tests/systems/wine --ignore $(ON_ARM)
-	$(BIN)/python -m pytest $(ALONE)
-	ZYRE_TEST_SYSTEM=windows $(PYTEST) $(ON_EVERY_SYSTEM) tests/engine/storage tests/engine/transport/test_probing.py
-	ZYRE_TEST_SYSTEM=macos $(PYTEST) $(ON_EVERY_SYSTEM)
-	$(MAKE) --keep-going windows arm
+# All tests that `make test` and `make lab` leave out, in the parts of tests/full/parts.py.
+PARTS ?=
+full: $(VENV)/.compiled test-peers
+	@WORKERS=$(WORKERS) $(BIN)/python -m tests.full $(PARTS)
 
-# Needs apt, but installs nothing on this machine: qemu and the two systems go into .cache. Emulators do not wait, so
-# more processes than cores would not help.
-arm: $(VENV)/.test
-	$(BIN)/python -m tests.systems.arm.install
-	ZYRE_TEST_SLOWNESS=12 $(PYTEST) -n auto $(ON_ARM)
-
-# Needs Wine and micromamba, and says how to get them. Python for Windows and its packages go into .cache.
-windows: $(VENV)/.test
-	$(BIN)/python -m tests.systems.wine.setup
-	$(PYTEST) -m full tests/systems/wine
-	$(BIN)/python -m tests.systems.wine
+# `arm` needs apt, but installs nothing on this machine: qemu and the two systems go into .cache.
+# `windows` needs Wine and micromamba, and says how to get them. Python for Windows and its packages go into .cache.
+arm windows: $(VENV)/.test
+	@WORKERS=$(WORKERS) $(BIN)/python -m tests.full $@
 
 lint: $(VENV)/.dev node_modules/.installed
 	$(BIN)/ruff check .

@@ -75,6 +75,8 @@ from tests.peers.harness import unused_port  # noqa: E402
 from tests.support.loops import Asyncio  # noqa: E402
 
 DESCRIPTORS = Path("/proc/self/fd")
+#: AnyIO 4.17 keeps idle daemon threads for ten seconds, also after their event loop has ended. Starlette uses them.
+POOLED = "AnyIO worker thread"
 HAS_FAILED = pytest.StashKey[bool]()
 
 
@@ -120,8 +122,10 @@ def pytest_make_parametrize_id(val, argname):
 
 
 def pytest_collection_finish():
-    """Thousands of test objects live until the end of the run: exclude them from garbage collection."""
-    gc.freeze()
+    gc.freeze()  # thousands of test objects live until the end of the run
+    if httpx := sys.modules.get("httpx"):  # its usual timeout of 5 s must scale with the machine, like any other wait
+        usual = inspect.signature(httpx.Client).parameters["timeout"].default
+        usual.connect = usual.read = usual.write = usual.pool = PATIENCE
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -177,7 +181,7 @@ def nothing_left_behind(request):
     deadline = time.monotonic() + PATIENCE
     collect_at = time.monotonic() + 0.2
     while time.monotonic() < deadline:
-        left = [thread for thread in threading.enumerate() if thread not in threads and thread.is_alive()]
+        left = [one for one in threading.enumerate() if one not in threads and one.is_alive() and one.name != POOLED]
         if not left and _descriptors() <= descriptors:
             return
         if time.monotonic() > collect_at:

@@ -872,7 +872,7 @@ class TestThreads:
             assert len(numbers) == 8
             assert all(seen == list(range(500)) for seen in numbers.values())
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_nodes_started_and_stopped_by_many_threads(self):
         """One engine serves all nodes: no timer, descriptor or thread may be lost. Nodes get the descriptor numbers
         that others have just released."""

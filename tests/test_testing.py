@@ -531,7 +531,7 @@ def test_a_chart_has_a_name_for_every_message(lan):
     assert not [text for text in described if text.startswith("id ")]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_failing_test_prints_seed_and_chart(pytester):
     pytester.makepyfile(
         """
@@ -568,7 +568,7 @@ def test_so_does_a_failing_fixture(pytester, end):
     result.stdout.fnmatch_lines(["*simulated network*", "*--zyre-seed *", "*HELLO 1*", "*Enter bob*"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_seed_can_be_given(pytester):
     pytester.makepyfile("def test_seed(lan):\n    assert lan.seed == 17")
     pytester.runpytest_subprocess("-p", "no:cacheprovider", "--zyre-seed", "17").assert_outcomes(passed=1)

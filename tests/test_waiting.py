@@ -102,7 +102,7 @@ async def test_asyncio_is_asyncio_although_trio_is_imported():
     assert "Asyncio" in type(new_async_parker()).__name__
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("loop", ["asyncio", "trio"])
 def test_an_older_trio_does_no_harm(loop):
     """trio 0.28 lacks ``in_trio_run`` and ``in_trio_task``."""

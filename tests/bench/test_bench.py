@@ -157,6 +157,7 @@ def test_goals_refer_to_existing_contestants():
     assert {name for goal in GOALS for name in (goal.contestant, goal.against)} <= names
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("matplotlib")
 @pytest.mark.filterwarnings("default")  # ignore warnings of matplotlib
 def test_plots_are_drawn_of_partial_results(tmp_path: Path):
@@ -178,6 +179,7 @@ def test_the_table_of_frames_has_ratios_to_zenoh_and_the_goals():
     assert sum(line.endswith("| at least 1.2 | 1.17 (1.17-1.17) | no |") for line in lines) == 3
 
 
+@pytest.mark.full
 @pytest.mark.lan
 @pytest.mark.parametrize("name", [one.name for one in CONTESTANTS if one.frame_readers])
 def test_frames_are_measured_as_bytes_and_as_views(name: str):
@@ -219,6 +221,7 @@ def test_the_smallest_run_measures_everything():
     assert not [note for note in results.notes if "gave up" in note or "take part" in note]
 
 
+@pytest.mark.full
 @pytest.mark.lan
 @pytest.mark.parametrize("name", ["zyre asyncio", "zyre trio"])
 def test_the_other_interfaces_exchange_messages(name: str):
@@ -263,6 +266,7 @@ def test_every_step_of_a_message_has_a_cost():
     assert all(price > 0 for price in prices.values())
 
 
+@pytest.mark.full
 def test_the_cost_of_many_nodes_is_shown_and_plotted(
     matplotlib: None, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -283,6 +287,7 @@ def test_two_nodes_are_measured() -> None:
     assert min(cost for point in points for cost in (point.met, point.idle, point.descriptors)) > 0
 
 
+@pytest.mark.full
 @pytest.mark.lan
 def test_sixteen_threads_call_all_methods() -> None:
     work = threads.run(16, 6400, port=unused_port())

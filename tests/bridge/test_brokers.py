@@ -52,6 +52,20 @@ def test_whispers_and_requests_reach_peers_of_other_clusters(start, bridge, tmp_
         assert not any(isinstance(event, zyre.Whisper) for event in drain(camera) + drain(lamp))
 
 
+@BROKERS
+def test_the_broker_and_the_peers_behind_it_are_in_node_guests(start, bridge, tmp_path):
+    with two_clusters(start(tmp_path), bridge) as (lamp, camera, gateway, _):
+        assert (len(gateway.guests), len(camera.guests)) == (2, 0)
+        far, broker = sorted(gateway.guests, key=lambda guest: guest.name)
+        assert (far.uuid, far.groups, far.is_here) == (lamp.uuid, {"lab-1"}, True)
+        assert broker.whisper("camera", "hello")
+        assert expect(camera, zyre.Whisper).name == broker.name
+        lamp.leave("lab-1")
+        until(lambda: not far.is_here, "the lamp is no guest any more")
+        assert list(gateway.guests) == [broker]
+    assert (broker.is_here, len(gateway.guests)) == (False, 0)
+
+
 # paho-mqtt does not close the socket of a failed handshake.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 @BROKERS
@@ -104,7 +118,7 @@ def test_messages_go_both_ways_in_order_without_echoes(start, bridge, tmp_path, 
     until(lambda: link.statistics() == (1000, 100, 0, 0), "each message is counted once")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @BROKERS
 def test_the_command_connects_a_group_until_it_is_interrupted(start, bridge, tmp_path, stack, place):
     broker = start(tmp_path)
@@ -143,7 +157,7 @@ def via(node, peer):
     return known and known.via
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @BROKERS
 def test_the_other_bridge_replaces_a_killed_one(start, bridge, tmp_path, port):
     broker = start(tmp_path)
@@ -198,7 +212,7 @@ def test_one_broker_with_two_names_causes_no_copies(start, bridge, tmp_path):
         until(lambda: any(each.active for each in bridges[1:]), "the other bridge takes over")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @BROKERS
 def test_waiting_messages_reach_bridges_that_connect_again_later(start, bridge, tmp_path, stack, monkeypatch):
     """Regression test: a restarted broker got them before the other bridges had connected, so these missed them."""
@@ -238,7 +252,7 @@ def test_impossible_addresses_are_refused(bridge, scheme, url, lan):
         bridge(lan.node("gateway"), url.format(scheme), ["lab-*"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_says_when_the_broker_answers(place, tmp_path, stack):
     """Regression test: in a log file, the last line was that no broker answers."""
     broker = Broker(tmp_path)
@@ -251,7 +265,7 @@ def test_the_command_says_when_the_broker_answers(place, tmp_path, stack):
         assert any(b"connected to the broker" in line for line in lines)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_says_when_the_password_is_wrong(place, tmp_path, stack):
     server = NatsServer(tmp_path)
     server.admit("bridge")
@@ -265,7 +279,7 @@ def test_the_command_says_when_the_password_is_wrong(place, tmp_path, stack):
     assert "refuses the user or the password" in message
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_says_how_to_install_the_library():
     script = "import sys; sys.modules['nats'] = None; from zyre.cli import main; main()"
     command = [sys.executable, "-c", script, "bridge", "nats://127.0.0.1", "--group", "lab-*"]

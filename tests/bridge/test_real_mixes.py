@@ -1,13 +1,10 @@
 """Several ways at once, refusals, and bridges of an earlier version, with real brokers."""
 
-import io
 import os
 import subprocess
 import sys
-import tarfile
 from contextlib import closing
 from itertools import permutations
-from pathlib import Path
 
 import pytest
 
@@ -18,6 +15,7 @@ from tests.bridge.nats.server import NatsServer
 from tests.bridge.support import new_node, shouts, wait_for_one_active
 from tests.support.nodes import until
 from tests.support.patience import PATIENCE
+from tests.support.releases import released
 from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 
@@ -32,7 +30,7 @@ RULES = {
 EARLIER_BRIDGE = """
 import sys, zyre, zyre.bridge, zyre.bridge.mqtt, zyre.bridge.nats
 member, keys, *ways = sys.argv[1:]
-assert "earlier" in zyre.__file__
+assert "0dfd30be" in zyre.__file__
 with zyre.Node("earlier", interface="lo", port=0) as node:
     node.connect(member)
     for way in ways:
@@ -80,6 +78,7 @@ def talk(*members):
         ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("ways", ["trunk mqtt", "trunk nats", "mqtt nats"])
 def test_two_ways_make_one_copy(ways, start, stack, tmp_path):
     sites, devices = [[new_node(stack, name, groups=["lab-1"])] for name in ("alice", "bob")], {}
@@ -112,6 +111,7 @@ def test_two_ways_make_one_copy(ways, start, stack, tmp_path):
         assert [event.text for event in shouts(member, len(devices))] == ["ring"] * len(devices)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("way", "setting", "group", "frames"),
     [
@@ -159,15 +159,9 @@ def test_two_names_are_one_broker_also_if_its_rules_hide_the_bridges(way, start,
 
 
 @pytest.fixture(scope="module")
-def earlier(tmp_path_factory):
+def earlier():
     """The environment of a process with the source of commit 0dfd30be."""
-    archive = subprocess.run(["git", "archive", "0dfd30be", "src"], cwd=Path(__file__).parents[2], capture_output=True)
-    if archive.returncode:
-        pytest.skip("needs the history of the repository")
-    folder = tmp_path_factory.mktemp("earlier")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as source:
-        source.extractall(folder, filter="data")
-    return {**os.environ, "PYTHONPATH": str(folder / "src")}
+    return {**os.environ, "PYTHONPATH": str(released("0dfd30be") / "src")}
 
 
 @pytest.mark.full

@@ -39,7 +39,7 @@ def texts(node, sender):
     return [event.text for event in events_of(node) if isinstance(event, zyre.Shout) and event.peer == sender]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("bridges", "broken"), [(1, 0), (1, 1), (1, 2), (1, None), (2, None)])
 def test_each_message_arrives_once_and_in_order_in_a_ring_also_if_a_connection_breaks(lan, bridges, broken):
     """Regression test: if the site between two others had the longer way to a peer, it did not offer this way, and

@@ -123,7 +123,7 @@ def test_messages_stay_in_order_when_both_lines_are_interrupted_without_a_sign(n
     assert texts(bob) == [str(number) for number in range(600)]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_shouts_keep_their_order_if_another_bridge_stands_still(lan):
     """Regression test: messages that waited for the dead bridge took another way before their senders repeated the
     earlier ones. These were still in the bridge that stood still, and arrived last."""

@@ -99,7 +99,7 @@ def test_files_cross(sites, tmp_path):
         bob.files.send("phone", tmp_path / "film")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_shared_folders_cross(sites, tmp_path):
     alice, bob, _, _ = sites
     here, there = tmp_path / "here", tmp_path / "there"

@@ -142,7 +142,7 @@ def test_the_trace_is_an_addition_that_old_peers_skip():
         assert decode(traced[:end]) == Ask(7, 1.5, "add"), "a defective trace does not prevent the request"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_without_opentelemetry_nothing_of_it_is_imported():
     program = """
 import sys, zyre

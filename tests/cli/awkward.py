@@ -104,6 +104,7 @@ class Running:
             if self._mode == "json" and line.startswith("{"):
                 json.loads(line)
         assert self._mode != "pipe" or self.output.isascii()
+        assert not re.search(r"\\u(2026|201[cd]|25..)", self.output), "zyre's own punctuation or drawing is escaped"
         return self
 
 

@@ -339,6 +339,7 @@ for page in READY_PAGES:
         web.shows(NAME, GROUP, HEADER)
 
 
+@pytest.mark.full
 @pytest.mark.lan
 @pytest.mark.parametrize(("play", "commands", "mode"), CASES)
 def test_awkward_texts_stay_text(play, commands, mode, port, tmp_path, monkeypatch):

@@ -75,7 +75,7 @@ def test_version():
     assert CliRunner().invoke(cli, ["--version"]).output == f"zyre {zyre.__version__}\n"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("typed", "meant"), [("dmeo", "demo"), ("vote", "web vote"), ("chatt", "web chat")])
 def test_a_misspelt_command_is_corrected_without_extras(typed, meant):
     """The search for the right name loaded the pages, which need a web server."""
@@ -180,7 +180,7 @@ def test_run_as_a_module():
     assert run("--version") == (0, [f"zyre {zyre.__version__}"], "")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.only_on_linux("has no /dev/full")
 @pytest.mark.parametrize("arguments", [["ports"], ["ports", "--json"], ["--help"]])
 def test_a_full_disk_behind_the_output_is_reported(arguments):

@@ -44,6 +44,7 @@ def test_one_file_for_each_node_online(make_node, place, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("ending", ["SIGTERM", "SIGHUP"])
 def test_a_closed_terminal_removes_the_files_like_ctrl_c(ending, make_node, place, tmp_path):
     ada = make_node("ada")
@@ -54,6 +55,7 @@ def test_a_closed_terminal_removes_the_files_like_ctrl_c(ending, make_node, plac
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.full
 def test_files_of_a_crashed_run_are_removed(make_node, place, tmp_path):
     ada = make_node("ada")
     (tmp_path / "notes.txt").touch()
@@ -66,6 +68,7 @@ def test_files_of_a_crashed_run_are_removed(make_node, place, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["notes.txt"]
 
 
+@pytest.mark.full
 @pytest.mark.only_on_linux("cannot limit the files of another process")
 def test_full_disk_is_reported_once_and_retried(make_node, place, tmp_path):
     import resource
@@ -88,6 +91,7 @@ def test_full_disk_is_reported_once_and_retried(make_node, place, tmp_path):
     assert sum("cannot write to" in line for line in keeper.lines) == 1
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("path", "why"),
     [
@@ -105,6 +109,7 @@ def test_unusable_directories(path, why, place, tmp_path):
     assert error.count("\n") == 1
 
 
+@pytest.mark.full
 def test_directory_in_use_by_another_command(place, tmp_path):
     with Command("dir", tmp_path, *place) as keeper:
         keeper.wait_for("updates")
@@ -121,6 +126,7 @@ def ask(url, path, method="GET"):
         return response.status, response.read()
 
 
+@pytest.mark.full
 def test_http(make_node, place, tmp_path):
     (tmp_path / "secret.json").write_text("{}")
     ada = make_node("ada", "CHAT")

@@ -61,7 +61,7 @@ def test_symbolic_links_are_replaced_not_followed(tmp_path):
     assert precious.read_text() == "keep me"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_reader_never_sees_half_a_file(tmp_path):
     """At any moment, a reader finds no file or a complete one with the content of a single version."""
     seen = set()

@@ -51,7 +51,7 @@ def test_an_open_hub_on_a_secured_machine_is_reported(monkeypatch):
     assert "add --certificate" in run("gossip", "--bind", "tcp://127.0.0.1:*", "--for", "0.1")[2]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_client_without_a_hub_says_so_and_goes_on():
     """Regression test: it printed nothing, as if there were no tuples."""
     with Command("gossip", "--connect", "tcp://127.0.0.1:1", "colour=blue", "--timeout", "0.1") as client:
@@ -79,7 +79,7 @@ def test_settings_in_a_file(tmp_path):
         assert error.startswith(f"zyre: no hub answered within 0.5 s at {endpoint}; a program listens there")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_settings_in_the_wrong_section_are_reported(tmp_path):
     file = tmp_path / "hub.zpl"
     file.write_text("gossip\n    bind\n        endpoint = tcp://127.0.0.1:*\n")

@@ -32,7 +32,7 @@ def node(port):
         yield node
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.only_on_linux("has no real-time signals")
 def test_a_program_ended_by_a_signal_without_a_name(node, port):
     options = ("--interface", "lo", "--port", port, "--count", 1)
@@ -44,7 +44,7 @@ def test_a_program_ended_by_a_signal_without_a_name(node, port):
     assert worker.lines == ["failed     a  ended by signal 40"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.not_on_windows("has no POSIX shell")
 def test_an_output_without_end_fails_its_job_once(node, port):
     """It filled the disk of the worker."""
@@ -57,7 +57,7 @@ def test_an_output_without_end_fails_its_job_once(node, port):
         assert worker.end() == (0, "")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.not_on_windows("has no POSIX shell")
 def test_a_worker_whose_program_is_gone_leaves_its_jobs_to_others(node, port, tmp_path):
     """It was always free, and let all jobs fail."""
@@ -86,7 +86,7 @@ def test_a_peer_may_have_any_name():
         assert result.read().decode() == "a\ufffd ev\ufffdil \N{SNOWMAN}"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_ends_with_the_reader_of_its_output(node, port):
     command = [sys.executable, "-m", "zyre", "jobs", "work", "RENDER", "--interface", "lo", "--port", str(port)]
     with subprocess.Popen([*command, "--", "cat"], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as worker:
@@ -103,7 +103,7 @@ def test_the_command_ends_with_the_reader_of_its_output(node, port):
             worker.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.only_on_linux("has no /dev/full")
 def test_a_program_goes_on_when_its_errors_cannot_be_written(monkeypatch):
     """It writes more than a pipe holds, so it would wait forever if nothing read the pipe."""
@@ -181,7 +181,7 @@ def test_results_of_jobs_with_one_name_are_saved_after_an_interruption(node, tmp
     assert sorted(path.read_text() for path in tmp_path.iterdir()) == ["first", "second"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_result_is_printed_although_the_input_goes_on(node, port):
     command = [sys.executable, "-m", "zyre", "jobs", "put", "RENDER", "-", "--interface", "lo", "--port", str(port)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as put:

@@ -13,6 +13,7 @@ from .command import Command
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 def test_it_greets_answers_and_logs(make_node, place):
     with Command("ping", "--name", "pinger", *place) as ping:
         ping.wait_for("^pinger at tcp://127.0.0.1:.* is in GLOBAL$")
@@ -54,6 +55,7 @@ def test_only_a_hello_is_answered(make_node, place):
     assert all(record["address"] == ada.endpoint for record in records[1:])
 
 
+@pytest.mark.full
 def test_two_pings_answer_each_other(place):
     with (
         Command("ping", "--name", "one", "--count", 2, *place) as one,
@@ -65,6 +67,7 @@ def test_two_pings_answer_each_other(place):
     assert any("shout     one           GLOBAL: Hello" in line for line in two.lines)
 
 
+@pytest.mark.full
 @pytest.mark.interop
 def test_with_a_node_of_libzyre(port):
     require("libzyre")

@@ -54,7 +54,7 @@ def test_the_command_does_not_wait_for_a_sender_after_its_time():
     assert list(while_it_runs(states, deadline=None)) == states
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(port, tmp_path):
     (tmp_path / "film").write_bytes(b"film")
     with zyre.Node("box", port=port, interface="lo") as box:
@@ -69,7 +69,7 @@ def test_receivers_do_not_wait_for_a_sender_whose_terminal_was_closed(port, tmp_
             assert sender.end()[0] == 143
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_transfer_is_reported_while_another_one_waits(port, tmp_path, monkeypatch):
     """If the first sender was away, the files of others arrived without a word."""
     read, is_back = Source.read, threading.Event()
@@ -131,7 +131,7 @@ def test_members_that_only_listen_do_not_make_a_transfer_fail(port, tmp_path):
     assert (tmp_path / "in" / "film").read_bytes() == b"film"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.not_on_windows("has no pseudo-terminals")
 @pytest.mark.parametrize("silent", ["os.pipe()[0]", "os.openpty()[1]"])
 def test_ctrl_c_ends_a_question_if_input_or_output_is_a_pipe(port, tmp_path, silent):

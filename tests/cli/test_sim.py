@@ -65,7 +65,7 @@ def test_chart_columns_can_be_selected(scenario):
     assert "'node9' is not a node of this scenario" in sim(scenario, "--chart-nodes", "node9").stderr
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_chart_has_the_requested_length(scenario):
     scenario.write_text("nodes = 2\nsteps = [{at = 5, do = 'whisper', node = 'node1', to = 'node2', count = 9000}]")
     assert len(sim(scenario, "--chart", "20000").stdout.splitlines()) > 18_000
@@ -100,7 +100,7 @@ steps = [
         assert f"\n{row} " in out, row
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_message_outcomes(scenario):
     scenario.write_text("""
 nodes = 2
@@ -139,7 +139,7 @@ def test_the_same_seed_gives_the_same(scenario):
     assert traces[0] == traces[1] != traces[2]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_several_seeds(scenario):
     done = sim(scenario, "--seeds", 3)
     assert "5 nodes, 60 virtual seconds, 3 seeds" in done.stdout
@@ -179,7 +179,7 @@ def test_pictures_without_matplotlib(scenario, monkeypatch):
     assert not (scenario.parent / "out").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.usefixtures("matplotlib")
 @pytest.mark.filterwarnings("default")
 def test_pictures(scenario):

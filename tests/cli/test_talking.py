@@ -77,7 +77,7 @@ def test_shout_to_an_empty_group_lists_existing_groups(make_node, place):
     assert error == "zyre: 'CHAP' had no members within 0.7 s; existing groups: CHAT\n"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_shout_to_a_group_with_too_few_members(make_node, place):
     make_node("ada", "CHAT")
     arguments = "shout", "CHAT", "hello", "--members", 2, "--timeout", "0.7", *place
@@ -177,14 +177,14 @@ def test_listen_as_json_ends_by_count(make_node, place):
     assert (whisper["type"], whisper["name"], whisper["content_base64"]) == ("whisper", "ada", ["/w=="])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_listen_reports_missing_messages_after_a_timeout(place):
     assert run("listen", "--for", "0.1", *place) == (0, [], "")
     code, _, error = run("listen", "--for", "0.1", "--count", 1, *place)
     assert (code, error) == (1, "zyre: timeout: only 0 of 1 messages arrived within 0.1 s\n")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("options", [[], ["--json"]])
 def test_a_closed_pipe_is_no_error(options, make_node, place):
     make_node("ada")
@@ -215,7 +215,7 @@ def test_a_name_that_the_output_cannot_encode_is_escaped(make_node, place, monke
     assert any("Robot \\U0001f916" in line for line in lines), lines
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("columns", [60, 120])
 def test_the_table_of_nodes_fits_the_terminal_and_keeps_addresses_whole(columns, make_node, place, monkeypatch):
     ada = make_node("printer-in-the-hall", "OFFICE", headers={"role": "printer"})

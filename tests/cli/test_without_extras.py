@@ -34,7 +34,7 @@ visit(cli, click.Context(cli), [])
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_every_command_has_help_and_completion():
     done = subprocess.run([sys.executable, "-c", BARE + ALL_HELP], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (0, "")

@@ -23,6 +23,7 @@ def place():
     return "--port", str(unused_port()), "--interface", "lo"
 
 
+@pytest.mark.full
 def test_it_shows_the_time_of_the_cluster(place):
     with zyre.Node("alice", port=int(place[1]), interface="lo") as alice:
         alice.clock.wait(PATIENCE)
@@ -41,6 +42,7 @@ def test_it_shows_the_time_of_the_cluster(place):
             assert command.end()[0] == 130
 
 
+@pytest.mark.full
 def test_impossible_times_are_refused(place):
     for seconds in ("nan", "-1", "soon"):
         with Command("clock", "--wait", seconds, *place) as command:
@@ -49,6 +51,7 @@ def test_impossible_times_are_refused(place):
         assert "Invalid value for '--wait'" in message
 
 
+@pytest.mark.full
 def test_it_says_when_there_is_no_clock(place):
     with Command("clock", "--wait", 0.1, *place) as command:
         code, message = command.end()

@@ -204,7 +204,7 @@ def test_an_error_names_the_package_and_the_machines_without_it() -> None:
     assert look_for("ann", "no_such_package") == {"machine": "ann", "package": None}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("chosen", "seconds"), [("", None), ("7 minutes", 420)])
 def test_a_worker_without_heartbeats_keeps_its_task(chosen: str, seconds: int | None) -> None:
     """A function that kept Python's global lock for more than five minutes was begun by one worker after the other."""

@@ -24,7 +24,7 @@ def test_golden_greetings_are_read_and_written(frame):
     assert encoder.header(1, int.from_bytes(frame[4:6], "big")) + again == frame
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @given(HELLOS)
 def test_hello_equals_that_of_zyre_wire(hello):
     fields = encoder.hello(hello.endpoint, hello.name, hello.groups, hello.status, hello.headers.items())

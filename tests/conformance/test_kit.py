@@ -155,7 +155,7 @@ def test_a_slow_answer_is_no_refusal():
     assert set(found.values()) == {(Outcome.NOTED, "accepts it")}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_without_a_fault_nothing_is_found():
     with FaultyNode() as node:
         found = tried(node.endpoint, *(probe for probe, _ in FAULTS.values()))

@@ -89,7 +89,7 @@ def authority(tmp_path):
     return Authority(tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("wrong", OFFSETS)
 def test_a_household_renews_its_certificate_when_the_clock_is_set(wrong, authority, monkeypatch):
     from zyre.web import serve

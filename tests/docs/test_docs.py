@@ -68,7 +68,7 @@ def test_every_block_of_a_page_runs(page: Path) -> None:
         run(source)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["README.md", "docs/tutorial.md"])
 def test_first_steps_work_beside_other_nodes(name: str) -> None:
     """A new user's network may have nodes already: the first event is then not about the page's own nodes."""
@@ -151,7 +151,7 @@ def test_user_pages_name_no_tests_and_no_benchmarks(page: Path) -> None:
     assert TEST_OR_BENCHMARK.findall(page.read_text("utf-8")) == [], "move these to docs/topics"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_chat_of_the_tutorial_shows_messages_and_peers() -> None:
     environment = {**os.environ, "ZYRE_INTERFACE": "lo"}
     command = [sys.executable, "-u", str(ROOT / "examples" / "chat.py")]

@@ -25,6 +25,7 @@ def test_publish_and_subscribe(tmp_path):
         assert publisher.end() == (130, "")
 
 
+@pytest.mark.full
 def test_a_server_that_does_not_answer_is_reported(tmp_path):
     code, lines, error = run("filemq", "subscribe", "tcp://127.0.0.1:1", tmp_path / "copy", "--for", "0.2")
     assert (code, lines) == (1, [])

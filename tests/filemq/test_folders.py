@@ -92,7 +92,7 @@ def test_only_differences_are_sent_after_a_pause(source, copy):
             assert subscriber.next(0.1) is None
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_restarted_publisher_is_found_again(source, copy):
     with zyre.filemq.publish(source, ANY, interval=0.02) as publisher:
         subscriber = zyre.filemq.subscribe(publisher.endpoint, copy)

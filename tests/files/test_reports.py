@@ -84,7 +84,7 @@ def test_a_huge_file_begins_at_once(a, b, tmp_path):
     assert transfer.wait(PATIENCE)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_holes_are_not_sent(a, inbox, tmp_path):
     disk = tmp_path / "disk.img"
     with disk.open("wb") as file:

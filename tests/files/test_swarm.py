@@ -156,7 +156,7 @@ def test_a_group_gets_a_file_that_the_sender_sends_once(folder, tmp_path, monkey
             assert content(inbox.folder / "many") == content(folder)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.lan
 def test_receivers_finish_small_files_from_each_other(folder, tmp_path, monkeypatch):
     """One has the first pack and a part of the second one, and one has the last two packs."""

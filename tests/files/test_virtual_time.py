@@ -130,7 +130,7 @@ def test_only_receivers_learn_of_each_other_and_of_the_digests_of_sent_pieces(si
 
 
 def test_a_shared_folder_answers_members_of_its_group_with_up_to_a_mebibyte(a, b):
-    a.files.folders |= dict.fromkeys(("LAB", "OTHER"), lambda message: (b"data",))
+    a.files.folders |= dict.fromkeys(("LAB", "OTHER"), lambda peer, message: (b"data",))
     assert b.request(a.uuid, Message("read", "LAB", length=MIB)) == (b"data",)
     assert b.request(a.uuid, Message("read", "OTHER"))[0] == ENDED
     with pytest.raises(ServiceError, match="at most 1048576 bytes"):

@@ -88,7 +88,7 @@ def test_code_in_html_is_reported(tmp_path, name, html, complaints):
     assert len(inline_code(tmp_path)) == complaints
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_good_files_pass_although_they_import_exempt_ones(project):
     write(project, f"{PAGE}/caption.js", GOOD)
     write(project, f"{PAGE}/caption-worker.js", "export const reader = new FileReaderSync();\n")
@@ -97,7 +97,7 @@ def test_good_files_pass_although_they_import_exempt_ones(project):
     assert (lint(project), types(project)) == ("", "")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_errors_and_layout_are_reported_in_every_folder(project):
     names = ["root.js", "tests/web/javascript/new.mjs", "examples/new.cjs", f"{SHARED}/zyre-new.js"]
     for name in names:
@@ -108,7 +108,7 @@ def test_errors_and_layout_are_reported_in_every_folder(project):
     assert "bench/squeezed.js format" in report
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_warning_fails_the_command(project):
     write(project, "tests/new.js", 'import { unused } from "./other.js";\n')
     command = [sys.executable, "-m", "tests.house.browser_code", "lint"]
@@ -118,7 +118,7 @@ def test_a_warning_fails_the_command(project):
     assert "Found 1 warning" in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_wrong_and_missing_types_are_reported_only_in_new_files(project):
     bad = {
         "no-jsdoc.js": GOOD.replace("/** @param {File} photo */", ""),

@@ -10,12 +10,17 @@ import pytest
 
 import zyre
 from tests.compatibility.interface import MODULES, NAMES_ONLY
+from tests.costs.situations import Cues
 from tests.support.patience import PATIENCE
-from zyre import compute, filemq, localsend, logs, recording, sockets, streams, testing, triggers, web
+from zyre import compute, filemq, localsend, logs, recording, services, sockets, streams, testing, triggers, web
 
 DURATIONS = {"timeout", "seconds", "interval", "ttl", "lease", "within", "keep_seconds"}
 #: Arguments without which a duration is not used.
 NEEDED = {"ttl": {"mode": "durable"}, "lease": {"size": 3}}
+
+
+def never(*_):
+    return False
 
 
 def durations_of(function):
@@ -49,6 +54,7 @@ def objects_of(node, other, keep, folder):
     yield keep(localsend.Device("desk", interface="lo", port=0, encrypted=False))
     yield keep(web.serve(node, port=0, address="127.0.0.1"))
     yield keep(logs.watch(node))
+    yield from (cues := Cues(), services.start(node, cues, "G"))
     yield from (keep(zyre.Gossip()), keep(sockets.Socket("pair")), streams.Stream.every(1), testing.Lan())
 
 
@@ -77,7 +83,7 @@ def test_each_duration_as_text_is_a_usage_error(port, tmp_path):
         node = keep(zyre.Node("a", port=port, interface="lo", store=tmp_path / "store"))
         async with zyre.AsyncNode("b", port=port, interface="lo", groups=["G"]) as other, zyre.AsyncGossip() as gossip:
             node.wait_for("b", timeout=PATIENCE)
-            examples = {"node": node, "peer": other.uuid, "size": 2, "members": 2, "timeout": 0, "condition": bool}
+            examples = {"node": node, "peer": other.uuid, "size": 2, "members": 2, "timeout": 0, "condition": never}
             examples |= {
                 "folder": tmp_path,
                 "path": tmp_path / "file",

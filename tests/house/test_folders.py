@@ -22,17 +22,16 @@ MAY_LIST = {
     "share.disk": "its own control folder",
     "share.watching": "only tells when to list the folder",
     "support.inherited": "/dev/fd",
+    "web.files.library": "files of the package",
     "web.pages.results": "names its own last file, and opens nothing",
     "web.pages.rounds": "its own folders",
     "web.pages.talk.slide_files": "looks for one name in another case, and opens nothing",
-    "web.site.app": "files of the package",
 }
 MAY_COMPARE = {
     "files.landing": "compares a copy with the time of its original",
     "files.outside_changes": "sets a time of its own as a seal",
     "files.source": "recognizes a renamed file",
     "share.disk": "sets the times of received files",
-    "share.index": "recognizes a copy of its own index",
     "filemq.inbox": "stores the time of a received file",
     "web.pages.review.stars": "finds the later one of two sidecars",
 }

@@ -165,6 +165,7 @@ class Life:
             assert node.node.name == node.uuid[:6]
             assert {event["name"] for event in peer.events} == {node.node.name}
 
+    @pytest.mark.full
     def test_an_idle_pair_stays_together(self):
         """Both nodes ping early and often, and answer, for longer than their timeouts."""
         with meeting(self.kind, ours={"timing": HASTY}, theirs=QUICK_TO_EXPIRE) as (node, peer):
@@ -193,6 +194,7 @@ class Life:
             peer.kill()
             node.wait_for(zyre.Exit, peer=peer, reason="crashed")
 
+    @pytest.mark.full
     def test_we_are_killed(self):
         port = unused_port()
         with (
@@ -206,6 +208,7 @@ class Life:
 
     # -- restarting ----------------------------------------------------------------------------------------------
 
+    @pytest.mark.full
     @pytest.mark.parametrize("politely", [True, False], ids=["politely", "killed"])
     def test_they_restart(self, politely):
         """The restarted node has a new UUID, and the old TCP port if the implementation can choose it."""
@@ -223,6 +226,7 @@ class Life:
                 node.wait_for(zyre.Whisper, peer=after)
                 assert [peer.uuid for peer in node.node.peers] == [after.uuid]
 
+    @pytest.mark.full
     @pytest.mark.parametrize("politely", [True, False], ids=["politely", "killed"])
     def test_we_restart(self, politely):
         port, options = unused_port(), {"groups": ["G"]}
@@ -278,6 +282,7 @@ class Life:
             if entries() == 1:
                 assert (counted["received"], counted["in_order"]) == (FLOOD, True)
 
+    @pytest.mark.full
     def test_they_change_groups_more_often_than_the_status_can_count(self):
         with meeting(self.kind) as (node, peer):
             for _ in range(self.kind.changes_sent // 2):
@@ -290,6 +295,7 @@ class Life:
             node.wait_for(zyre.Whisper, peer=peer, content=(b"well?",))
             node.never(zyre.Exit)
 
+    @pytest.mark.full
     def test_we_change_groups_more_often_than_the_status_can_count(self):
         with meeting(self.kind) as (node, peer):
             for _ in range(self.kind.changes_taken // 2):

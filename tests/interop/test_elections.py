@@ -133,7 +133,7 @@ def told_since_joined(peer, newcomer):
     return sorted({who for kind, who in kinds[joined:] if kind == "LEADER"})
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_new_leader_is_elected_when_ours_is_killed(port):
     """The libzyre member, which is no candidate, must forget the dead node before the next election is over. Half an
     election of the dead node would disturb the new one."""

@@ -45,6 +45,7 @@ def test_libzyre_sees_all_and_is_seen_by_all(cluster):
             expect(node, zyre.Exit, peer=peer.uuid)
 
 
+@pytest.mark.full
 def test_a_file_reaches_a_peer_without_a_connection(cluster, tmp_path):
     _, (sender, *others) = cluster
     receiver = next(node for node in others if node.uuid in unconnected(sender))

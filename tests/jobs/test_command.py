@@ -86,7 +86,7 @@ def test_jobs_in_a_store_are_listed_cancelled_and_continued(room, tmp_path):
     assert (tmp_path / "b.txt").read_text() == "B"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_failed_job_is_tried_again_as_the_message_says(room, tmp_path):
     node, options = room
     store = tmp_path / "jobs.db"
@@ -103,7 +103,7 @@ def test_a_failed_job_is_tried_again_as_the_message_says(room, tmp_path):
     assert run("jobs", "put", "AGAIN", "--store", store, "--retry", *options)[:2] == (0, ["done       a  by stage  A"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_an_empty_list_is_explained(room):
     """The issuer of finished jobs has ended. The command printed nothing, which looked like a failure."""
     node, options = room
@@ -129,7 +129,7 @@ def test_wrong_usage_and_nobody_here(room):
         assert (code, words in error) == (2, True), error
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_put_leaves_out_odd_files_and_its_own(room, tmp_path):
     node, options = room
     threading.Thread(target=node.jobs("PUT").work, args=(lambda job: "result",), daemon=True).start()

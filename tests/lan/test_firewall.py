@@ -40,6 +40,7 @@ def lines_before(text, lines):
     return found
 
 
+@pytest.mark.full
 def test_a_peer_that_even_blocks_loopback_stays_out_until_its_firewall_opens(made):
     free, walled = made.host("free", "lan"), made.host("walled", "lan")
     walled.run("nft", FIREWALL)

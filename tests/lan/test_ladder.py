@@ -175,6 +175,7 @@ def test_peers_met_by_ipv6_stay_when_ipv4_works_again(five):
             assert not [event for event in peer.events if event["type"] == "EXIT"]
 
 
+@pytest.mark.full
 def test_one_has_ipv6_one_has_ipv4_and_one_has_both(five):
     """The third node meets each of the others with the IP version that it has; those two have none in common."""
     six, four, both = list(five.hosts.values())[:3]

@@ -46,6 +46,7 @@ def test_a_question_is_answered_with_no(tmp_path):
     assert list((tmp_path / "in").iterdir()) == []
 
 
+@pytest.mark.full
 def test_without_a_terminal_offers_are_refused_with_advice(tmp_path):
     (tmp_path / "film.mkv").write_text("film")
     with Command("localsend", "receive", "--into", tmp_path / "in", *HERE) as receiver:

@@ -122,6 +122,7 @@ def test_unusual_names_and_large_files_pass_both_ways(daemon, files, tmp_path):
         assert received.read_bytes() == path.read_bytes(), list(daemon.inbox.iterdir())
 
 
+@pytest.mark.full
 def test_both_sides_ask_for_a_pin(daemon, files, tmp_path):
     small = files["🎉 größe 日本.txt"]
     daemon.control("pin", "1234")

@@ -92,6 +92,7 @@ def test_it_says_why_there_is_nothing(place, log):
     assert "it must be one of critical, error, warning, info, debug, or a number" in error
 
 
+@pytest.mark.full
 def test_it_ends_with_the_program_that_reads_its_output(place, log):
     """``zyre logs | head -1`` waited for one more line."""
     log.info("only line")

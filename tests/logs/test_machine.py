@@ -31,7 +31,7 @@ def test_lines_of_many_nodes_are_merged_in_order():
     assert {entry.order for _, entry in viewer.seen} == {"sure", "uncertain"}
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(1, 12))])
 def test_lost_messages_slow_programs_and_sleep_lose_no_line_uncounted(seed):
     room = Room(seed, error=1e-3)

@@ -68,7 +68,7 @@ def has_all(text, names):
     return all(f'zyre_nodes{{node="{name}"}} 1' in text for name in names)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_one_port_answers_for_all_processes_and_outlives_each(http, port):
     """client_python#667: the second process of a computer said "address already in use"."""
     with program("first", port, http) as first, program("second", port, http), program("third", port, http):
@@ -84,7 +84,7 @@ def test_one_port_answers_for_all_processes_and_outlives_each(http, port):
         until(lambda: 'zyre_processes{kind="answering"} 2' in get(http), "the others go on")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_forked_process_does_not_keep_the_port(http, port):
     with program("parent", port, http, FORKING) as parent, program("next", port, http):
         until(lambda: 'node="next"' in get(http), "both answer")
@@ -227,7 +227,7 @@ def test_clients_that_speak_nonsense_or_nothing_keep_nobody_out(http):
                 client.close()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command(http, port):
     with (
         zyre.Node("$(reboot)\x1b[31m", port=port, interface="lo", groups=["CAMERAS"]),

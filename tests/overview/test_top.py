@@ -18,6 +18,7 @@ from tests.support.patience import PATIENCE, tolerance
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.full
 def test_a_user_finds_a_node_and_opens_it(make_node, place):  # noqa: F811
     cam, hall = make_node("cam1", "CAMERAS", headers={"role": "camera"}), make_node("hall", "ROOM")
     cam.contest("CAMERAS")
@@ -42,6 +43,7 @@ def test_a_user_finds_a_node_and_opens_it(make_node, place):  # noqa: F811
         assert session.screen.normal == "", "the user's earlier output is unchanged"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("number", "code"),
     [(signal.SIGINT, 130), (signal.SIGTERM, 143), (getattr(signal, "SIGHUP", None), 143)],
@@ -55,6 +57,7 @@ def test_every_signal_restores_the_terminal(place, number, code):  # noqa: F811
         assert session.is_restored
 
 
+@pytest.mark.full
 def test_a_closed_window_ends_the_program(place):  # noqa: F811
     with Session("top", *place) as session:
         session.until("No nodes yet")
@@ -62,6 +65,7 @@ def test_a_closed_window_ends_the_program(place):  # noqa: F811
         assert session.process.wait(PATIENCE) == 143
 
 
+@pytest.mark.full
 def test_ctrl_z_restores_the_terminal_until_fg(place):  # noqa: F811
     with Session(program=["bash", "--norc", "--noprofile", "-i"]) as session:
         session.press(shlex.join([*COMMAND, "top", *place]) + "\n")
@@ -100,6 +104,7 @@ def test_logs_and_doctor_run_for_the_selected_node(make_node, place):  # noqa: F
         assert session.is_restored
 
 
+@pytest.mark.full
 def test_only_changed_lines_are_written(make_node, place):  # noqa: F811
     make_node("idle")
     with Session("top", *place) as session:
@@ -126,6 +131,7 @@ def test_scripts_get_one_object_per_node(make_node, place):  # noqa: F811
     assert old["received_rate"] is old["losses"] is old["lost"] is None
 
 
+@pytest.mark.full
 def test_a_pipe_gets_lines_until_ctrl_c(make_node, place):  # noqa: F811
     make_node("evil\x1b[2J")
     with Command("top", *place) as command:
@@ -136,12 +142,14 @@ def test_a_pipe_gets_lines_until_ctrl_c(make_node, place):  # noqa: F811
     assert sum("NAME" in line for line in command.lines) == 1
 
 
+@pytest.mark.full
 def test_an_empty_network_is_no_result(place):  # noqa: F811
     code, lines, error = run("top", *place, "--once")
     assert (code, lines) == (1, [])
     assert "no nodes found" in error
 
 
+@pytest.mark.full
 def test_a_refused_node_is_explained_while_others_are_awaited(make_node, place):  # noqa: F811
     make_node("secured", secret="a long secret of this cluster")
     with Command("top", *place, "--json") as command:
@@ -150,6 +158,7 @@ def test_a_refused_node_is_explained_while_others_are_awaited(make_node, place):
         assert b"was refused: It requires encryption" in error.readline()
 
 
+@pytest.mark.full
 def test_a_refused_node_is_explained(make_node, place):  # noqa: F811
     make_node("secured", secret="a long secret of this cluster")
     code, _, error = run("top", *place, "--count", round(tolerance(1.5)))

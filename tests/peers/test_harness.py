@@ -34,7 +34,7 @@ def test_two_libzyre_nodes_exchange_messages(port):
         two.wait_for("EXIT", peer=one)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("foreign", "name_length"), [("pyre", 6), ("zyrejs", 12)])
 def test_other_implementations_meet_libzyre(port, foreign, name_length):
     with (

@@ -35,6 +35,7 @@ def test_messages_are_recorded_and_played(path, place, port):
         assert expect(cam, zyre.Whisper).content == (b"private",)
 
 
+@pytest.mark.full
 def test_a_killed_recorder_leaves_a_readable_file(path, place, port):
     with (
         zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"]) as cam,
@@ -69,6 +70,7 @@ def test_wrong_usage_is_explained(path, place):
     assert path.read_text() == "mine"
 
 
+@pytest.mark.full
 def test_the_last_minute_of_all_nodes_is_collected(path, place, port):
     with (
         zyre.Node("cam", port=port, interface="lo", groups=["SENSORS"]) as cam,
@@ -93,6 +95,7 @@ def test_the_last_minute_of_all_nodes_is_collected(path, place, port):
     assert "no nodes found" in error
 
 
+@pytest.mark.full
 def test_an_interrupted_recording_becomes_an_mcap_file(tmp_path, place, port):
     pytest.importorskip("mcap", reason="the extra mcap is not installed")
     path = tmp_path / "night.mcap"
@@ -110,6 +113,7 @@ def test_an_interrupted_recording_becomes_an_mcap_file(tmp_path, place, port):
     assert list(tmp_path.iterdir()) == [path]
 
 
+@pytest.mark.full
 def test_lines_that_are_left_from_a_killed_recording_can_be_saved(tmp_path):
     pytest.importorskip("mcap", reason="the extra mcap is not installed")
     left, path = tmp_path / "night.mcap.jsonl", tmp_path / "night.mcap"

@@ -32,7 +32,7 @@ with zyre.Node("divider", port=int(sys.argv[1]), interface="lo", groups=["TASKS"
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_real_crash_is_seen_again(path, port):
     with meeting("boss", "witness", port=port, groups=["RESULTS", "TASKS"]) as (boss, witness):
         process = subprocess.Popen([sys.executable, "-c", PROCESS, str(port)], stderr=subprocess.DEVNULL)

@@ -109,6 +109,7 @@ def test_the_grain_can_change_while_messages_are_in_flight():
     check_agreement(world)
 
 
+@pytest.mark.full
 def test_nodes_agree_after_random_histories_with_a_grain():
     for seed in range(12):
         history = random_history(seed)

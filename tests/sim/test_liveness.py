@@ -20,6 +20,7 @@ def test_no_running_node_is_reported_as_gone(seed):
     assert outcome.told["Evasive"] > 20, "nothing was the matter, so nothing was tested"
 
 
+@pytest.mark.full
 def test_timeouts_shorter_than_a_stall_cause_false_exits():
     assert live(1, nodes_per_host=4, seconds=60.0, timing=Timing.within(4.0)).exits
 

@@ -117,7 +117,7 @@ REFUSED = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("step", REFUSED)
 def test_every_message_has_a_fate(step):
     offered, delivered, refusals = REFUSED[step]

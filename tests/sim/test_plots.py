@@ -47,7 +47,7 @@ def test_equal_simulations_give_equal_plots(tmp_path):
         assert one.read_bytes() == other.read_bytes()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.usefixtures("matplotlib")
 @pytest.mark.filterwarnings("default")
 def test_plots_as_png(tmp_path):
@@ -78,7 +78,7 @@ def test_traffic_samples_are_a_second_apart():
     assert steps == pytest.approx([1.0] * 60)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.usefixtures("matplotlib")
 @pytest.mark.filterwarnings("default")
 def test_a_truncated_sequence_plot_says_so(tmp_path):

@@ -143,7 +143,7 @@ def test_the_checkers_find_a_host_that_ignores_effects(ignored, rule, monkeypatc
     assert rule in examine(History(LAYOUTS["line"].members, 11.0, (Step(10.0, InRange("a", "c")),), settle=15.0)).rule
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("seed", range(len(LAYOUTS)))
 def test_a_history_in_each_layout_breaks_no_rule(seed):
     assert run(seed, relayed_history).what == ""

@@ -34,6 +34,7 @@ def test_a_simulated_node_replays(seed, tmp_path):
     assert replay.events == len(events)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", seeds(range(8), lab=3))
 def test_a_journal_without_its_beginning_replays(seed, tmp_path):
     events = swarm(seed, tmp_path / "j", limit=90_000)
@@ -47,6 +48,7 @@ def test_a_journal_without_its_beginning_replays(seed, tmp_path):
     assert last == again[len(again) - len(last) :]
 
 
+@pytest.mark.full
 def test_a_journal_without_contents_replays(tmp_path):
     events = swarm(1, tmp_path / "j", contents=False)
     _, again = replayed(tmp_path / "j")
@@ -70,6 +72,7 @@ def test_these_histories_have_full_queues_gaps_and_leaders(tmp_path):
 # -- real nodes --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.full
 def test_a_real_node_replays(port, tmp_path):
     with meeting("b", "c", "d", port=port, groups=["G"]) as others:
         with zyre.Node("a", port=port, interface="lo", groups=["G"], journal=tmp_path / "j") as node:
@@ -151,6 +154,7 @@ def test_the_first_difference_is_reported(journal, monkeypatch):
     assert 0 < caught.value.at <= moments[-1].at
 
 
+@pytest.mark.full
 def test_a_truncated_journal_replays_to_its_end(journal, tmp_path):
     octets = journal.read_bytes()
     whole = [moment.events for moment in Replay(journal)]
@@ -171,6 +175,7 @@ def test_a_truncated_journal_replays_to_its_end(journal, tmp_path):
     assert shown[-1] > 10
 
 
+@pytest.mark.full
 def test_the_last_events_before_a_damage_are_replayed(journal, tmp_path):
     """Regression test: the last two inputs were left out, which are often the cause of a crash."""
     octets = journal.read_bytes()

@@ -58,7 +58,7 @@ def test_a_few_histories_break_no_rule():
     assert sum(relays(play(seed)) for seed in range(4)) >= 2
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("seed", FAILED_ONCE)
 def test_a_history_that_failed_once(seed):
     play(seed)

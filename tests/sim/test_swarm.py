@@ -110,7 +110,7 @@ def test_a_failing_history_is_shrunk():
     assert small.seconds < large.seconds
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_reintroduced_bug_is_found_and_shrunk(monkeypatch, tmp_path):
     """Remove the fix of an old bug: the swarm must find the failure, and shrink a history with unnecessary steps."""
     from zyre.core.peers.peer import PeerRecord
@@ -129,7 +129,7 @@ def test_a_reintroduced_bug_is_found_and_shrunk(monkeypatch, tmp_path):
     assert scenario.history.steps == ()
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_command_prints_totals(tmp_path):
     out = io.StringIO()
     assert main(["--seeds", "0:3"], out) == 0
@@ -139,7 +139,7 @@ def test_the_command_prints_totals(tmp_path):
     assert line.split()[-1] == "0"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_several_processes_give_the_same_outcomes():
     from zyre.sim.scenarios.parallel_runs import outcomes
 

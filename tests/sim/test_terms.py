@@ -139,7 +139,7 @@ def test_at_most_one_leader_at_any_time(first):
     assert sum(live(seed) for seed in range(first, first + BATCH)) >= BATCH
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("first", seeds(range(0, SEEDS, BATCH)))
 def test_at_most_one_leader_in_each_term(first):
     assert sum(live(seed, by_wave=True) for seed in range(first, first + BATCH)) >= BATCH

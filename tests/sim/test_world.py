@@ -61,7 +61,7 @@ def test_one_different_byte_gives_another_history():
     assert history("x") == history("x") != history("y")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_history_is_the_same_in_another_process():
     """A regression test: sets of names were printed, and groups left, in the order of their hashes."""
     program = (
@@ -117,7 +117,7 @@ def test_eight_nodes_meet_on_any_network(conditions):
         assert all(told(node, Enter) == ["Enter"] * 7 for node in nodes), "and each tells each once"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_fifty_nodes_make_a_full_mesh():
     world = World(5, checkers=all_checkers())
     nodes = [world.node(f"node{number}") for number in range(50)]
@@ -208,7 +208,7 @@ def test_a_long_partition_makes_peers_expire():
     assert told(alice, Enter, Exit) == ["Enter", "Exit", "Enter"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_partitioned_network_merges_again():
     for seed in range(4):
         world = World(seed, checkers=all_checkers())

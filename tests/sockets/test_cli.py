@@ -27,7 +27,7 @@ def endpoint(tmp_path, port):
 PATIENT = ("--option", f"linger={int(PATIENCE * 1000)}")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_push_to_pull(endpoint):
     with Command("sockets", "pull", "--bind", endpoint, "--count", 3) as puller:
         done = run("sockets", "push", "--connect", endpoint, *PATIENT, stdin=b"one\ntwo\nthree\n")
@@ -35,14 +35,14 @@ def test_push_to_pull(endpoint):
         assert (puller.end(), puller.lines) == ((0, ""), ["one", "two", "three"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_pub_waits_for_its_subscriber(endpoint):
     with Command("sockets", "pub", "--bind", endpoint, "a1", "b2", "a3") as publisher:
         assert run("sockets", "sub", "--connect", endpoint, "--count", 2, "a") == (0, ["a1", "a3"], "")
         assert (publisher.end(), publisher.lines) == ((0, ""), [])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_ask_a_server_that_is_stopped_by_ctrl_c(endpoint):
     with Command("sockets", "rep", "--bind", endpoint, "--exec", "tr a-z A-Z") as server:
         answers = run("sockets", "req", "--connect", endpoint, stdin=b"hello\nworld\n")
@@ -51,7 +51,7 @@ def test_ask_a_server_that_is_stopped_by_ctrl_c(endpoint):
         assert (server.end(), server.lines) == ((130, ""), ["hello", "world"])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_broker(tmp_path):
     front, back = f"ipc://{tmp_path}/f", f"ipc://{tmp_path}/b"
     with (
@@ -65,7 +65,7 @@ def test_a_broker(tmp_path):
         assert [json.loads(line)[-1] for line in broker.lines] == ["ping", "pong"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_reader_that_has_enough(endpoint):
     closed = "import os; reader, writer = os.pipe(); os.close(reader); os.dup2(writer, 1)\n"
     with Command("sockets", "pull", "--bind", endpoint, first=closed) as puller:

@@ -151,7 +151,7 @@ print("ok")
 """
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_program_that_is_patched_throughout(tmp_path):
     command = [sys.executable, "-W", "error", "-c", PATCHED]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, cwd=tmp_path)

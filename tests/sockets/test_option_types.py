@@ -68,7 +68,7 @@ def test_round_trip(name):
     assert isinstance(after, option.kind.value)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("option", AVAILABLE, ids=lambda option: option.name)
 def test_the_table_agrees_with_libzmq(option):
     """On each type of socket, reading and writing an option works exactly if the table says so."""

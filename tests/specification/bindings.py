@@ -18,6 +18,7 @@ from zyre.security import credential
 from zyre.security.certificate import Certificate
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
+from zyre.services import reach
 from zyre.state import wire as state
 from zyre.wire import (
     batch,
@@ -219,6 +220,10 @@ def make_changes(f):
     return state.Changes(f.digest, writers, [(section.name, items(section)) for section in f.sections], f.flags)
 
 
+def make_reach(f):
+    return build(reach.Reach, f, ["flags"], asks=bool(f.flags & reach.ASKS), promises=bool(f.flags & reach.PROMISES))
+
+
 def make_sealed(f):
     body = beacon.encode_beacon(beacon.Beacon(f.uuid, f.port, f.key))[4:]
     proven = sealed_beacon.encode_unsealed(body, f.milliseconds, [str(ip_address(one.ip)) for one in f.addresses])
@@ -319,6 +324,7 @@ BINDINGS = {
     "STATE-CHANGES": shared_state(make_changes),
     "STATE-LISTING": shared_state(lambda f: state.Listing(known(f), tuple(f.digests), f.flags)),
     "STATE-CLOSED": shared_state(lambda f: state.Closed()),
+    "REACH": frame(make_reach, spread(reach.encode_reach), reach.decode_reach),
     # wire-security.md
     "KEY-BEACON": frame(of(beacon.Beacon), beacon.encode_beacon, beacon.decode_beacon),
     "SEALED-BEACON": frame(make_sealed, lambda sealed: sealed.proven + sealed.proof, sealed_beacon.decode_sealed),
@@ -438,6 +444,7 @@ CONSTANTS = {
     "GUEST-GONE": guests,
     "GUESTS-NOTED": guests,
     "STATE-CHECK": state.Flag,
+    "REACH": reach,
     "ENTRY": roster.State,
     "STATUS": roster,
     "GOSSIP-COMMAND": zgossip,

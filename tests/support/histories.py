@@ -15,6 +15,7 @@ from importlib import import_module
 PARTS = {
     "state": ("tests.state.test_machine", "history"),
     "deletions": ("tests.state.test_machine", "history_without_records"),
+    "links": ("tests.services.test_random_links", "history"),
     "clock": ("tests.clock.test_machine", "history"),
     "system-clock": ("tests.clock.test_system_time", "history"),
     "barriers": ("tests.clock.test_barriers", "history"),

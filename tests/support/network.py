@@ -53,10 +53,7 @@ def enter_private_network():
         return PrivateNetwork(True)
     if obstacle := _obstacle():
         return PrivateNetwork(False, obstacle)
-    try:
-        enter_new_network()
-    except OSError as error:
-        return PrivateNetwork(False, f"this system does not give a test a network of its own: {error}.")
+    enter_new_network()
     os.environ[MARK] = _namespace()
     os.environ[WORKER] = os.environ.get("PYTEST_XDIST_WORKER", "")
     return PrivateNetwork(True)
@@ -132,8 +129,14 @@ def _obstacle():
         return "Network namespaces exist on Linux only."
     if shutil.which("ip") is None:
         return "The `ip` command (iproute2) is not installed."
-    # In a parallel test run, the other threads only communicate with the main process, through pipes.
-    if len(os.listdir("/proc/self/task")) > 1 and not in_private_network():
+    if in_private_network():  # in a parallel test run, the other threads only use pipes to the main process
+        return ""
+    # A child tries first, because no process can return from a half-made network, in which even loopback is down.
+    # Ubuntu 24.04 lets a user create namespaces, but denies all capabilities in them.
+    trial = subprocess.run([sys.executable, "-P", __file__], capture_output=True, text=True, check=False)
+    if trial.returncode:
+        return f"this system does not give a test a network of its own: {trial.stderr.strip()}."
+    if len(os.listdir("/proc/self/task")) > 1:
         return "This process has several threads already, and those would stay on the real network."
     return ""
 
@@ -175,3 +178,10 @@ def _ip(*arguments):
     result = subprocess.run(["ip", *arguments], capture_output=True, text=True, check=False)
     if result.returncode != 0:
         raise OSError(f"`ip {' '.join(arguments)}` said {result.stderr.strip()!r}")
+
+
+if __name__ == "__main__":
+    try:
+        enter_new_network()
+    except OSError as error:
+        sys.exit(str(error))

@@ -1,11 +1,15 @@
 """The private network of the tests: it is isolated, and its helpers work."""
 
+import os
+import shutil
 import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+from tests.systems.ordinary_user import as_user
 
 from . import network
 
@@ -88,3 +92,14 @@ def test_a_process_with_threads_is_refused(monkeypatch):
     entered = network.enter_private_network()
     assert not entered
     assert "threads" in entered.reason
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("cc"), reason="needs cc for the imitation of Ubuntu")
+@pytest.mark.parametrize("on_ubuntu", [False, True])
+def test_an_ordinary_user_gets_a_whole_network_or_keeps_the_present_one(tmp_path, on_ubuntu):
+    code = "from tests.support.network import *; print(bool(enter_private_network()), os.readlink('/proc/self/ns/net'))"
+    command = [*as_user(tmp_path, on_ubuntu=on_ubuntu), sys.executable, "-c", code]
+    has_entered, namespace = subprocess.check_output(command, cwd=ROOT, text=True).split()
+    assert has_entered == str(not on_ubuntu)
+    assert (namespace == os.readlink("/proc/self/ns/net")) is on_ubuntu

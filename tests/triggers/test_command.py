@@ -18,7 +18,7 @@ def place(port):
     return "--port", str(port), "--interface", "lo"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_500_joins_start_few_programs_and_none_is_lost(place, tmp_path):
     """serf#8, with real processes: each line of ``starts`` is one program."""
     wake = script(tmp_path / "wake", f"echo $ZYRE_COUNT >> {tmp_path}/starts\ncat >> {tmp_path}/lines\n")
@@ -41,7 +41,7 @@ def test_500_joins_start_few_programs_and_none_is_lost(place, tmp_path):
     assert len(starts) <= 2 + seconds / 0.3, "the exact limit is tested in virtual time"
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
     wake = script(
         tmp_path / "wake",
@@ -56,7 +56,7 @@ def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
         until(lambda: not is_running(child), "the child has ended")
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_the_commands_of_the_program_do_not_start_it_again(place, tmp_path):
     shout = f"'{sys.executable}' -m zyre shout DOORS echo --timeout {PATIENCE} {' '.join(place)}"
     echo = script(tmp_path / "echo", f"cat >> {tmp_path}/lines\n{shout}\n")
@@ -85,7 +85,7 @@ def test_messages_and_exit_codes(place):
     assert (record["type"], record["code"], record["events"]) == ("run", 4, 1)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_options_after_the_program_belong_to_it(place):
     """Regression test: without ``--``, ``zyre on`` took those that it has itself."""
     with zyre.Node("bell", port=int(place[1]), interface="lo"):
@@ -95,7 +95,7 @@ def test_options_after_the_program_belong_to_it(place):
             assert command.end()[0] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_wrong_arguments_end_at_once(place):
     assert run("on", "exit", *place)[0] == 2
     code, _, error = run("on", "exit", "--where", "camera", *place, "--", "true")

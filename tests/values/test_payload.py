@@ -37,7 +37,7 @@ def codec(request):
 
 
 class TestRoundTrip:
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_values_round_trip(self, codec):
         @given(values, values)
         def check(one, other):

@@ -57,4 +57,5 @@ def missing():
 
 if __name__ == "__main__":
     install()
-    sys.exit(missing() or None)
+    print(missing() or "Home Assistant is installed.")
+    sys.exit((TARGET / FAILURE).exists())

@@ -43,7 +43,7 @@ def new_device(stack, broker, *topics):
     return device
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_broken_connection_loses_no_message_and_no_peer(broker, stack):
     """Regression test: new messages overtook those that were sent again, so the other bridge dropped the latter as
     duplicates. The peers left until the connection was back, and their messages seemed to come from the broker."""

@@ -219,7 +219,6 @@ def test_network(ward, network):
     [
         ("here", f"udp dport {PORT} iifname eth0 drop", "beacon-not-heard"),
         ("here", f"out udp dport {PORT} oifname eth0 drop", "beacon-not-sent"),
-        ("here", "iifname eth0 tcp flags & (syn | ack) == syn drop", "peer-silent"),
         ("there", "iifname eth0 tcp flags & (syn | ack) == syn drop", "peer-unreachable"),
         ("there", "iifname eth0 tcp flags & (syn | ack) == syn reject with tcp reset", "peer-refuses"),
     ],
@@ -228,6 +227,14 @@ def test_a_firewall(ward, place, rule, code):
     ward.peer()
     ward.firewall(getattr(ward, place), rule)
     ward.check({code})
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("relay", "codes"), [("off", {"peer-silent"}), ("auto", set())])
+def test_a_closed_port_here_is_a_problem_only_if_the_peer_cannot_connect_back(ward, relay, codes):
+    ward.peer(ZYRE_RELAY=relay)
+    ward.firewall(ward.here, "iifname eth0 tcp flags & (syn | ack) == syn drop")
+    ward.check(codes)
 
 
 @pytest.mark.full

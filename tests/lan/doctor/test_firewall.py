@@ -25,6 +25,7 @@ def wall(host, *open_ports):
         host.run("nft", f"add rule inet wall input {rule}")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("nodes_on_each", [1, 2])
 def test_the_printed_ports_are_enough(made, nodes_on_each):
     """Of the range of TCP ports, only one for each node on a host is open: the first ones."""

@@ -62,6 +62,7 @@ def start(network, **variables):
     return nodes
 
 
+@pytest.mark.full
 def test_a_program_learns_of_a_neighbour_that_does_not_route(network):
     a, b, c = start(network.build("chain"), ZYRE_RELAY="off")
     meet(a, b)

@@ -52,6 +52,7 @@ def check_lock(one, other):
     assert other.ask(f"lock.acquire({PATIENCE})") > token
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("layout", "security"), CASES)
 def test_the_farthest_nodes_work_together(network, layout, security):
     first, *between, last = network.build(layout, security).start_nodes()

@@ -30,6 +30,7 @@ def laptop(network):
     return laptop
 
 
+@pytest.mark.full
 def test_the_endpoint_of_a_node_is_the_best_address(network, laptop):
     node = laptop.node()
 
@@ -49,6 +50,16 @@ def test_the_endpoint_of_a_node_is_the_best_address(network, laptop):
     expect("10.5.0.1")
     cable.pull()
     expect("10.42.0.1")
+
+
+@pytest.mark.full
+def test_the_urls_of_a_site_end_with_unplugged_interfaces_and_container_bridges(network, laptop):
+    network.lan(laptop, subnet="10.5.0")
+    network.lan(laptop, subnet="10.6.0")[0].pull()
+    command = Running(laptop, "web", "chat", "--no-wifi")
+    urls = command.latest("serving", "urls", command.latest("serving", "url"))
+    assert [url.split(":")[1] for url in urls] == ["//10.5.0.1", "//10.6.0.1", "//172.17.0.1"]
+    assert visit(network["c"], urls[-1])[0] == 200
 
 
 @pytest.mark.skipif(not os.access("/dev/net/tun", os.W_OK), reason="this system allows no tunnels")
@@ -77,6 +88,7 @@ def test_a_command_tells_the_address_in_the_lan_and_follows_it(network, laptop, 
     command.stop()
 
 
+@pytest.mark.full
 def test_a_site_that_starts_before_its_networks_invites_phones_in_each(network):
     pi, phone, tablet = network.computers("Apt")
     site = Running(pi, "web", "chat", "--no-wifi")

@@ -106,6 +106,7 @@ def test_a_relay_takes_over_from_a_direct_path(network):
     check_counts(a, c)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("layout", "security"), [pytest.param("diamond", "open", marks=slow), pytest.param("chain", "secret", marks=full)]
 )

@@ -56,6 +56,7 @@ def chat(computer, *options):
     return site, site.latest("serving", "name_url")
 
 
+@pytest.mark.full
 def test_a_bookmark_and_an_installed_authority_survive_a_new_address(network):
     pi, phone = network.computers("Ap")
     cable, _ = network.lan(pi, phone)

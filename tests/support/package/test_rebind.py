@@ -69,6 +69,7 @@ def test_hub_rebinds_its_port_at_once():
                 hub.bind(endpoint)
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("busy")
 def test_a_socket_is_bound_again_at_once():
     for endpoint in each_kind():
