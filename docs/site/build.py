@@ -20,6 +20,7 @@ ROOT = Path(__file__).parents[2]
 SOURCE, SITE = ROOT / "build" / "site-source", ROOT / "build" / "site"
 #: Folders and files to which pages link.
 PARTS = ("docs", "examples", "*.md", "LICENSE")
+_LINK = re.compile(r"(^\| )?\[[^]]*\]\(([^)#]+)\.md", re.MULTILINE)
 
 #: The modules whose documented names every later version keeps; see docs/compatibility.md.
 REFERENCE = (
@@ -46,9 +47,13 @@ def copy_pages() -> None:
 def contents(index: str) -> str:
     """The list of pages at the side, from the tables in docs/index.md. The first cell of a table is a caption."""
     parts = [_toctree("manual", ["docs/index"])]
+    with_row = {target for begins_row, target in _LINK.findall(index) if begins_row}
     for table in re.findall(r"(?:^\|.*\n)+", index, re.MULTILINE):
         caption = table.split("|")[1].strip()
-        pages = [Path("docs", target).as_posix() for target in re.findall(r"^\| \[[^]]*\]\(([^)#]+)\.md", table, re.M)]
+        links = _LINK.findall(table)
+        pages = list(
+            dict.fromkeys(f"docs/{target}" for begins_row, target in links if begins_row or target not in with_row)
+        )
         pages += ["examples/wishes/README"] * ("docs/../examples/README" in pages)
         parts.append(_toctree(caption, [page.replace("docs/../", "") for page in pages]))
     return "\n".join((*parts, _toctree("reference", [f"reference/{name}" for name in REFERENCE])))
