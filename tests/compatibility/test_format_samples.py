@@ -28,5 +28,7 @@ def test_a_sample_has_all_its_records(path, name, expected, tmp_path, monkeypatc
     for file, modified in expected["files"].items():
         os.utime(tmp_path / name / file, ns=(modified, modified))
     set_clock(monkeypatch, expected["time"] + 60)
+    # The end of a guest's access is a time of the uptime clock, which the sample states for the boot that wrote it.
+    monkeypatch.setattr("zyre.web.pages.door.guests.downtime", lambda then, now: now.uptime - then.uptime)
     assert set(expected["facts"]) - set(facts(stored.read(tmp_path / name))) == set()
     assert "damaged" not in caplog.text
