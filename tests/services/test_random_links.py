@@ -68,7 +68,7 @@ def history(seed):
             assert len(set(map(read, members))) == 1, f"seed {seed}"
 
 
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 500), marks=pytest.mark.full)])
+@pytest.mark.parametrize("seeds", [[*range(8), 491], pytest.param(range(8, 500), marks=pytest.mark.full)])
 def test_changes_arrive_over_any_links(seeds):
     for seed in seeds:
         history(seed)

@@ -5,6 +5,7 @@ A writer sends each change to all its partners. Nothing more is sent without a s
     sign                                               remedy
     a partner is late in confirming a change           each second, another partner is asked to compare with it
     the writer has other partners than the receiver    the receiver makes a round
+    a recent writer gets other partners than it had    the receiver makes a round, a second later
     a change came by a comparison                      the receiver makes a round
     the writer has an earlier version                  the receiver makes a round, a second later
     a recent writer is late, or a partner is gone      each member that notices it makes a round
@@ -128,6 +129,10 @@ class PassingOn:
         partner.frame = b"" if reach.asks or reach.unreached else encode_reach(*reach)
         if reach.audience != partner.audience:
             partner.audience, partner.audience_since = reach.audience, now
+            if now < partner.relied_at + _RECENT and reach.audience != self.audience:
+                # It may have given up a link before it could report that its change did not get through.
+                self._owe(partner, skips_twins=False)
+                self._plan_round(now + _PRECAUTION)
         partner.has_promised = reach.promises
         if reach.promises and partner.awaited_until != NEVER:
             partner.awaited_until = NEVER
