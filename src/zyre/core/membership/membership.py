@@ -574,7 +574,9 @@ class Membership(Part):
         if dialled is not None:
             self._relink(record, dialled.endpoint, dialled.link)
             record.adopt(dialled)
-        record.previous_link_received = record.received
+        # A connection that has brought only its HELLO does not replace the one on which messages may still arrive.
+        if record.received != 1 or record.previous_link_received < 0:
+            record.previous_link_received = record.received
         self._delivery.report_loss(record)
         stayed = record.groups.intersection(hello_fields.groups)
         self.apply_hello(record, hello_fields, now)

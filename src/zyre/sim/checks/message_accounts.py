@@ -136,7 +136,8 @@ class MessageAccounts(Checker):
         if message_id == zre.HELLO:
             life, _ = read_incarnation(zre.decode_hello(header).headers)
             again = is_known and 0 < life == self._lives.get(key) and "incarnation" in node.host.profile.extensions
-            self._former[key], self._lives[key] = last if again else -1, life
+            in_use = former if last == 1 and former >= 0 else last
+            self._former[key], self._lives[key] = in_use if again else -1, life
         elif sequence - 1 != last == 1 and 0 <= former == sequence - 1:
             self._former[key] = sequence
             return former
