@@ -1,5 +1,6 @@
 """Doors with real sockets on loopback. A plain listener stands for the inbox."""
 
+import asyncio
 import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -12,6 +13,7 @@ import pytest
 from tests.support.patience import PATIENCE
 from zyre.core.circuits.effects import DropCircuit, Hop, SetCircuit, TryPath
 from zyre.engine.circuits.door import Door
+from zyre.engine.circuits.loop import SocketLoop
 from zyre.wire.door import CALL_SIZE, Call, Purpose, encode_call
 
 HOST, TOKEN, BACK_TOKEN = "127.0.0.1", "ab" * 16, "cd" * 16
@@ -121,3 +123,22 @@ def test_only_the_other_end_passes_a_trial(row):
     assert passed.get(timeout=PATIENCE) is row.last
     row.link()
     assert passed.empty()
+
+
+def test_a_job_that_arrives_with_the_end_of_the_loop_is_cancelled():
+    loop, tasks = SocketLoop(), []
+
+    def stop_and_call():
+        asyncio.get_running_loop().stop()
+        loop.call(lambda: tasks.append(loop.spawn(asyncio.Event().wait)))
+
+    loop.call(stop_and_call)
+    loop.thread.join(PATIENCE)
+    assert [task.cancelled() for task in tasks] == [True]
+
+
+def test_a_closed_door_refuses_an_entrance(row):
+    row.first.close()
+    row.first.wait_closed(PATIENCE)
+    with pytest.raises(OSError, match="closed"):
+        row.first.open_entrance(1, TOKEN)

@@ -83,7 +83,9 @@ class Door:
         """Return the endpoint at which a link enters a circuit. Raises OSError."""
         listener = socket.create_server(("127.0.0.1", 0))
         endpoint, tasks = Endpoint("tcp", *listener.getsockname()), self._entrances.setdefault(link, {})
-        self._loop.call(self._serve, [listener], partial(self._board.on_own_link, token), tasks)
+        if not self._loop.call(self._serve, [listener], partial(self._board.on_own_link, token), tasks):
+            listener.close()
+            raise OSError("the door is closed")
         return endpoint
 
     def close_entrance(self, link: int, linger: float) -> None:

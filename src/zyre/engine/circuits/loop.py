@@ -10,7 +10,7 @@ import socket
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Final, TypeAlias
 
 from zyre.engine.direct.streams import keep_alive
@@ -37,17 +37,26 @@ class SocketLoop:
         self._loop = asyncio.SelectorEventLoop()
         self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self._tasks: Tasks = {}
+        self._takes_calls, self._lock = True, threading.RLock()
         self.thread = threading.Thread(target=self._run, name="zyre-circuits", daemon=True)
         self.thread.start()
 
     def _run(self) -> None:
         with asyncio.Runner(loop_factory=lambda: self._loop):  # cancels all tasks at the end
             self._loop.run_forever()
+            with self._lock:
+                self._takes_calls = False
+            # One more turn runs the last calls. A task that they began during the cancelling would never end.
+            self._loop.stop()
+            self._loop.run_forever()
         self.abandon()
 
-    def call(self, function: Callable[..., object], *arguments: object) -> None:
-        with suppress(RuntimeError):  # the loop has ended
-            self._loop.call_soon_threadsafe(function, *arguments)
+    def call(self, function: Callable[..., object], *arguments: object) -> bool:
+        """Run a function in the loop. Returns False if the loop has ended."""
+        with self._lock:
+            if self._takes_calls:
+                self._loop.call_soon_threadsafe(function, *arguments)
+            return self._takes_calls
 
     def stop(self) -> None:
         self.call(self._loop.stop)
