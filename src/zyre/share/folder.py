@@ -374,7 +374,8 @@ class SharedFolder(Closing):
         while not self._closed.is_set():
             epoch, since, before = self._seen.get(peer, ("", 0, ""))
             digest = self._keeper.replica.digest
-            question = Question("changes", self.name, epoch, since, () if digest == before else (digest,))
+            # A newcomer's index was empty at the last request. The digest saves it from sending back all that it got.
+            question = Question("changes", self.name, epoch, since, () if since and digest == before else (digest,))
             try:
                 frames = self._members.request(peer, question, _POLL, *self._notices.introduction(peer))
                 page = decode_page(frames[0]) if frames else None
