@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LONGEST_MINUTES = 20
 _CLOSING_LINE = re.compile(r"^(?:Under Wine: )?(?:\d+ \w+(?:, )?)+(?: in [\d.]+s.*)?$", re.MULTILINE)
 _COUNT = re.compile(r"(\d+) (passed|failed|error|skipped|xfailed)")
-_FAILURE = re.compile(r"^(?:FAILED|ERROR) (tests\S+)", re.MULTILINE)
+_FAILURE = re.compile(r"^(?:FAILED|ERROR) (tests.+?)(?: - .*)?$", re.MULTILINE)
 
 
 class Result(NamedTuple):
@@ -61,7 +61,9 @@ def summary(results):
     yield f"\n{'part':<16}{'result':<8}{'minutes':>7}  tests"
     for name, has_passed, minutes, output in results:
         counts = Counter()
-        for count, outcome in _COUNT.findall(" ".join(_CLOSING_LINE.findall(output))):
+        closing = _CLOSING_LINE.findall(output)
+        under_wine = [line for line in closing if line.startswith("Under Wine")]  # includes the lines of failed shards
+        for count, outcome in _COUNT.findall(" ".join(under_wine or closing)):
             counts[outcome] += int(count)
         tests = ", ".join(f"{count} {outcome}" for outcome, count in counts.items() if count)
         yield f"{name:<16}{'passed' if has_passed else 'FAILED':<8}{minutes:7.1f}  {tests}".rstrip()

@@ -11,7 +11,7 @@ _LONG_TESTS = {
     "networks": "lan",
     "bridges": "bridge devices",
     "web": "web",
-    "pages": "pages",
+    "pages-media": "pages/camera pages/engines pages/films pages/music pages/photos",
     "commands": "cli examples compute docs",
     "compatibility": "compatibility",
 }
@@ -49,7 +49,8 @@ def _long_tests(paths, without=()):
 PARTS = {
     **{name: [_long_tests(_paths(name))] for name in _LONG_TESTS},
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
-    "others": [_long_tests(["tests"], without=_paths(*_LONG_TESTS))],
+    "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
+    "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
     "large-cluster": [_run("pytest", _ALONE)],
     "released-tests": [_run("tests.compatibility.released_tests")],
     "program": [["make", "--no-print-directory", "program-check"]],

@@ -14,13 +14,13 @@ def program(output, status=0):
 
 
 def test_a_failure_is_in_the_summary_and_the_exit_code_and_stops_nothing(tmp_path, capfd):
-    failure = program("FAILED tests/test_a.py::test_b - KeyError\n1 failed, 2 passed in 0.50s", status=1)
+    failure = program("FAILED tests/test_a.py::test_b[c d] - KeyError\n1 failed, 2 passed in 0.50s", status=1)
     parts = {"first": [failure, program("3 passed in 61.00s (0:01:01)")], "second": [program("4 passed, 0 failed")]}
     assert main([], parts, tmp_path)
     first, test, second, *_, advice = capfd.readouterr().out.splitlines()[-6:]
     assert (first.split()[:2], first.split("  ")[-1]) == (["first", "FAILED"], "1 failed, 5 passed")
     assert (second.split()[:2], second.split("  ")[-1]) == (["second", "passed"], "4 passed")
-    assert test == "  tests/test_a.py::test_b"
+    assert test == "  tests/test_a.py::test_b[c d]"
     assert advice.endswith("make full PARTS=first")
     assert not main(["second"], parts, tmp_path)
 

@@ -46,6 +46,9 @@ class ProxyServer:
         self.port, self.upstream = unused_port(), unused_port()
         self.url = f"https://{PARTY}:{self.port}{path}"
         self.trust = ssl.create_default_context(cadata=make_certificate(folder / "site.pem", PARTY))
+        # TLS 1.3 sends session tickets after the handshake. The client of websockets reads them in one thread while
+        # another one writes, which OpenSSL does not allow (python-engineio, issue 461). Browsers still use TLS 1.3.
+        self.trust.maximum_version = ssl.TLSVersion.TLSv1_2
 
     @property
     def options(self):
