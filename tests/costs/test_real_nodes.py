@@ -19,6 +19,7 @@ from tests.support.patience import PATIENCE, patience
 from zyre.config import chosen_extensions
 from zyre.engine.transport.dealers import Dealers
 from zyre.share import SharedFolder
+from zyre.wire.state_sync import CHECK, CONFIRM
 
 GROUP = "ROOM"
 ATTEMPTS = 3
@@ -36,7 +37,8 @@ class Room(Hall):
 
         def counted_send(dealers, link, frames):
             with lock:
-                self.traffic.add(kind_of(frames), frames)
+                # The node checks the groups of its peers two seconds after a JOIN, when any action may be under way.
+                self.traffic.add("presence" if frames[0][2] in (CHECK, CONFIRM) else kind_of(frames), frames)
             return send(dealers, link, frames)
 
         monkeypatch.setattr(Dealers, "send_by_zeromq", counted_send)
