@@ -277,7 +277,7 @@ class Leaderless(FromPeer):
 
 @dataclass(frozen=True, slots=True)
 class Gap(FromPeer):
-    """Messages of a peer were lost. The peer is still present.
+    """Messages of a peer were lost: on their way, or because this node's event queue was full.
 
     ``missed`` is the number of lost messages, which may include messages of the protocol and of services. Several
     messages that were sent together may count as one. The delivery statistics of the sender (``fates``) count each.

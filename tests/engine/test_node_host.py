@@ -126,9 +126,10 @@ class TestSlowReader:
         until(all_accounted_for, "every message was read or dropped")
         assert [event.group for event in events if isinstance(event, Join)] == [f"a{number}" for number in range(20)]
         assert [event.group for event in events if isinstance(event, Leave)] == ["a0"]
-        assert not [event for event in events if isinstance(event, (Exit, Gap))]
+        assert not [event for event in events if isinstance(event, Exit)]
         kept = [number_of(event) for event in events if isinstance(event, Whisper)]
         assert kept == sorted(kept)
+        assert any(isinstance(event, Gap) for event in events)
 
         pass_in_order(alice, bob, 1000)  # once there is room, senders are blocked again instead of losing messages
 

@@ -83,7 +83,7 @@ def test_a_full_queue_keeps_the_newest_frame(when_full):
         film(camera, 5)
         await_skipped(reader, 5)
         assert reader.statistics().dropped["mailbox_full"]
-        assert frame(4) in contents(reader)
+        assert frame(4) in [event.content[0] for event in drain(reader) if isinstance(event, zyre.Shout)]
 
 
 def test_a_stream_skips_unread_whispers_and_ends_its_wish_when_it_is_dropped():

@@ -19,7 +19,7 @@ from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.engine.receiving.event_sizes import BATCH, FRAME, MESSAGE, measure, weight_of
 from zyre.engine.threads import ThreadParker
-from zyre.events import DurableWhisper, Enter, Evasive, Join, Leave, ReliableWhisper, Shout, Whisper
+from zyre.events import DurableWhisper, Enter, Evasive, Gap, Join, Leave, ReliableWhisper, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.wire.bundle import Bundle
 
@@ -120,7 +120,7 @@ class TestBounds:
         box = event_queue(mailbox_messages=3)
         box.shedding = True
         box.put([whisper(number) for number in range(5)])
-        assert [number_of(event) for event in take_all(box)] == [0, 1, 2]
+        assert take_all(box) == [*map(whisper, range(3)), Gap(PEER, "peer", 2)]
         assert box.dropped == 2
 
     def test_shedding_respects_the_size_of_messages(self):
@@ -128,7 +128,7 @@ class TestBounds:
         box.shedding = True
         box.put([whisper(1, 600)])
         box.put([whisper(2, 800), whisper(3, 100)])
-        assert [number_of(event) for event in take_all(box)] == [1, 3]
+        assert take_all(box) == [whisper(1, 600), Gap(PEER, "peer", 1), whisper(3, 100)]
         assert box.dropped == 1
 
     def test_shedding_the_oldest_keeps_new_and_protected_messages(self):
@@ -164,7 +164,7 @@ class TestBounds:
         box = event_queue(mailbox_messages=1)
         box.shedding = True
         box.put([Shout(PEER, "peer", "G", (b"1",)), Shout(PEER, "peer", "G", (b"2",))])
-        assert len(take_all(box)) == 1
+        assert list(map(type, take_all(box))) == [Shout, Gap]
         assert box.dropped == 1
 
     def test_membership_is_never_dropped(self):
@@ -176,7 +176,7 @@ class TestBounds:
         assert [event.name for event in events if isinstance(event, Enter)] == [f"peer-{n}" for n in range(1, 10, 2)]
         assert box.dropped == 5
 
-    def test_a_batch_that_was_dropped_wakes_no_reader(self):
+    def test_a_batch_that_was_dropped_wakes_a_reader_for_its_gap(self):
         box = event_queue(mailbox_messages=1)
         box.put([whisper(1)])
         assert select.select([box], [], [], 0)[0]
@@ -191,7 +191,7 @@ class TestBounds:
         take_all(box)
         assert box.park(waker)
         box.put([whisper(number, 100 << 20) for number in range(1)])
-        assert waker.call_count == 0
+        assert (waker.call_count, take_all(box)) == (1, [Gap(PEER, "peer", 1)])
         assert box.dropped == 1
 
     def test_room_is_reported_once_at_half(self):
@@ -514,7 +514,7 @@ def test_durable_messages_are_never_dropped():
         box.put_durable(durable_message(number), taken.append)
     box.get_nowait()
     box.put([whisper(number) for number in range(10, 15)])
-    assert [number_of(event) for event in take_all(box)][:3] == [1, 2, 3]
+    assert [number_of(event) for event in take_all(box)[:3]] == [1, 2, 3]
     assert taken == [durable_message(number) for number in range(4)]
 
 

@@ -126,7 +126,7 @@ def test_events_without_a_reader_count_as_unread_and_keep_the_limits(clock):
     clock.now = 101.1
     assert queue.release() == float("inf")
     assert (len(queue), queue.dropped) == (2, 2)
-    assert take_all(queue) == ["0", "1"]
+    assert [text_of(queue.poll()), text_of(queue.poll()), queue.poll().missed] == ["0", "1", 2]
 
 
 def test_the_descriptor_is_readable_at_the_moment():

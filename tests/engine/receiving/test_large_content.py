@@ -92,6 +92,7 @@ class TestTheSameAsAnyOther:
         for event in events:
             box.put([event])
         assert box.dropped == 3
+        assert box.get_nowait().missed == 3
         assert [box.get_nowait() for _ in range(2)] == events[3:]
         box.sheds_oldest = False
         for event in events:

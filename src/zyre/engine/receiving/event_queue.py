@@ -21,6 +21,7 @@ from zyre.config import Limits
 from zyre.core.host import Closed, Empty, Interceptor, Waker
 from zyre.core.messaging.bundles import ReceivedBundle, expand
 from zyre.core.newest.slots import Slot, Slots
+from zyre.engine.receiving.drops import Drops
 from zyre.engine.receiving.durable_event import DurableEvent
 from zyre.engine.receiving.event_sizes import FRAME, KEPT, MESSAGE, measure, weight_of
 from zyre.engine.receiving.flight_recorder import FlightRecorder
@@ -108,6 +109,10 @@ def _unread_of(batch: _Batch) -> list[Event | None]:
     return [*batch[3].unread] if isinstance(batch[3], (DurableEvent, Slot)) else [*batch[0]]
 
 
+def _may_be_dropped(event: Event) -> bool:
+    return isinstance(event, (Whisper, Shout)) and not isinstance(event, KEPT)
+
+
 class EventQueue:
     """A queue of events with limits, for any number of readers.
 
@@ -131,6 +136,7 @@ class EventQueue:
         on_relief: Callable[[], None] = lambda: None,
     ) -> None:
         self.dropped = 0
+        self.drops = Drops()
         self.shedding = False
         self.sheds_oldest = False
         """Whether to drop the oldest messages instead of new ones, when messages must be dropped."""
@@ -296,12 +302,10 @@ class EventQueue:
         _, messages, nbytes, _ = batch
         if self.sheds_oldest and messages and not self._fits(messages, nbytes):
             self._drop_oldest(messages, nbytes)
-        if self.shedding and messages and not self._fits(messages, nbytes):
-            events, messages, nbytes = self._trim(list(batch[0]))
-            if not events:
-                return
-            batch = _batch_of(events, messages, nbytes)
-        self._append(batch)
+        if messages and (self.drops.newest or (self.shedding and not self._fits(messages, nbytes))):
+            self._put_trimmed(list(batch[0]))
+        else:
+            self._append(batch)
 
     def put_durable(self, event: DurableWhisper | DurableShout, taken: Callable[[Event], object]) -> None:
         """Add a durable message in a batch of its own. When the reader asks for the next event, ``taken`` is called to
@@ -422,7 +426,7 @@ class EventQueue:
             passed: list[_Batch] = []
             while self._batches and not self._fits(messages, nbytes):
                 batch = self._batches.popleft()
-                passed.append(self._without_data(batch) if batch[1] else batch)
+                passed += self._without_data(batch) if batch[1] else (batch,)
             self._batches.extendleft(reversed(passed))
 
     def _take_back(self) -> None:
@@ -443,36 +447,48 @@ class EventQueue:
         if left:
             self._batches.appendleft(_batch_of(left, len(data), size))
 
-    def _without_data(self, batch: _Batch) -> _Batch:
+    def _without_data(self, batch: _Batch) -> Iterator[_Batch]:
+        """Drop the best-effort messages of a batch. Yields their gaps, and the other events."""
         events, messages, nbytes, _ = batch
         if isinstance(events, DurableEvent):
-            return batch
-        kept: list[Event] = [
-            event for event in events if isinstance(event, KEPT) or not isinstance(event, (Whisper, Shout))
-        ]
-        data = [event for event in kept if isinstance(event, KEPT)]
-        left = sum(map(weight_of, data))
-        self.dropped += messages - len(data)
-        self._messages -= messages - len(data)
-        self._bytes -= nbytes - left
-        return _batch_of(kept, len(data), left)
+            yield batch
+            return
+        self._messages -= messages
+        self._bytes -= nbytes
+        for is_dropped, run in groupby(events, _may_be_dropped):
+            alike: list[Any] = list(run)
+            if is_dropped:
+                self.dropped += len(alike)
+                gaps = (self.drops.add(event, self.drops.oldest) for event in alike)
+                yield from ((gap, 0, 0, gap) for gap in gaps if gap is not None)
+                continue
+            data = [event for event in alike if isinstance(event, KEPT)]
+            size = sum(map(weight_of, data))
+            self._messages += len(data)
+            self._bytes += size
+            yield _batch_of(alike, len(data), size)
 
-    def _trim(self, events: list[Event]) -> tuple[list[Event], int, int]:
-        """Drop the messages for which there is no room, except reliable ones. Returns the remaining events, the number
-        of messages among them, and the memory of these messages in bytes.
-        """
+    def _put_trimmed(self, events: list[Event]) -> None:
+        """Add events. With ``shedding``, a gap replaces the best-effort messages for which there is no room."""
         kept: list[Event] = []
         messages = nbytes = 0
         for event in events:
             if isinstance(event, (Whisper, Shout)):
                 size = weight_of(event)
-                if type(event) not in KEPT and not self._fits(messages + 1, nbytes + size):
+                if self.shedding and type(event) not in KEPT and not self._fits(messages + 1, nbytes + size):
                     self.dropped += 1
+                    if (gap := self.drops.add(event, self.drops.newest)) is not None:
+                        if kept:
+                            self._append(_batch_of(kept, messages, nbytes))
+                        self._append((gap, 0, 0, gap))
+                        kept, messages, nbytes = [], 0, 0
                     continue
+                self.drops.on_accepted(event.peer)
                 messages += 1
                 nbytes += size
             kept.append(event)
-        return kept, messages, nbytes
+        if kept:
+            self._append(_batch_of(kept, messages, nbytes))
 
     def close(self, defect: BaseException | None = None) -> None:
         """Accept no more events. The program still gets the events that are in the queue.
@@ -713,6 +729,7 @@ class EventQueue:
         """
         self.mutex = threading.Lock()  # before the fork, another thread may have held the lock
         self._signal = self.held = self.newest = None
+        self.drops = Drops()
         self.has_descriptor = False
         self._batches.clear()
         self._current = _NOTHING
