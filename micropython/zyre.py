@@ -91,17 +91,26 @@ class Message:
         raise ValueError("too large")
 
 
+def _to_json(value: object) -> str:
+    text = json.dumps(value)
+    try:
+        json.loads(text)  # MicroPython writes any object, and NaN, without an error
+    except ValueError:
+        raise ValueError("not JSON: " + text)  # noqa: B904 (MicroPython warns of "from")
+    return text
+
+
 def _to_frame(value: object) -> bytes:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)  # copies only what can change
-    return (value if isinstance(value, str) else json.dumps(value)).encode()
+    return (value if isinstance(value, str) else _to_json(value)).encode()
 
 
 def _encode(head: dict, content: list) -> list:
     """Return the parts of a record. Joining them would need the memory twice."""
     if content:
         head["sizes"] = list(map(len, content))
-    text = _to_frame(head)
+    text = json.dumps(head).encode()
     content.insert(0, len(text).to_bytes(2, "big") + text)
     return content
 
@@ -377,7 +386,7 @@ class State:
         return self.get(key)
 
     def __setitem__(self, key: str, value: object) -> None:
-        self._send(key, (bytes(value) if isinstance(value, (bytes, bytearray)) else json.dumps(value),))
+        self._send(key, (bytes(value) if isinstance(value, (bytes, bytearray)) else _to_json(value),))
 
     def __delitem__(self, key: str) -> None:
         self._send(key, ())
@@ -386,8 +395,6 @@ class State:
         value = frames[0] if frames else None
         if key not in self._values or len(_to_frame(value)) > self.longest:
             raise ValueError("not in keys=, or too long for room=")
-        if isinstance(value, str):
-            json.loads(value)  # MicroPython writes any object, and NaN, without an error
         head = {"type": "write", "group": self.group, "key": key, "bytes": isinstance(value, bytes)}
         self._device._session.post(head, frames, (self.group, key))
         self._change(key, value)

@@ -326,9 +326,10 @@ class PlainPeer(PeerError):
 
     def __str__(self) -> str:
         return (
-            f"{self.peer} does not support {self.mode} messages: it is a plain 36/ZRE node or behind a bridge, has the "
-            "extension disabled, or has no store for durable messages. Send with mode='best_effort', or check first "
-            f"whether {self.mode!r} is in peer.extensions"
+            f"{self.peer} does not support {self.mode} messages: it is a device, a page, a plain 36/ZRE node or behind "
+            "a bridge, has the extension disabled, or has no store for durable messages. Use node.request(), which "
+            "is answered, or node.state(), which a device gets after each return. Or send with mode='best_effort', or "
+            f"check first whether {self.mode!r} is in peer.extensions"
         )
 
 

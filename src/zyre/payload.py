@@ -78,7 +78,8 @@ class _Json:
     def __init__(self) -> None:
         import json
 
-        self._write = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+        encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_plain_number)
+        self._write = encoder.encode
         decoder = json.JSONDecoder(parse_constant=_refuse_constant)
         self._read = decoder.decode
         self._scan: Callable[[str, int], tuple[Any, int]] = decoder.scan_once  # type: ignore[attr-defined]
@@ -94,6 +95,12 @@ class _Json:
         except StopIteration:
             end = -1
         return value if end == len(text) else self._read(text)
+
+
+def _plain_number(value: object) -> object:
+    from zyre.arrays.plain import plain_number
+
+    return plain_number(value)
 
 
 def _refuse_constant(constant: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from datetime import date, datetime, timedelta
 from functools import lru_cache
@@ -27,7 +28,7 @@ def pack(value: object) -> list[bytes | memoryview] | None:
     else:
         return None
     if packer.is_json:
-        return [header]
+        return [_with_whole_emoji(header) if b"\\ud" in header else header]
     start = PREFIX.size + len(header)
     start += -start % ALIGNMENT
     if start > MOST_HEADER_BYTES:
@@ -36,6 +37,14 @@ def pack(value: object) -> list[bytes | memoryview] | None:
             "send long lists as one array, and long texts as bytes"
         )
     return [(PREFIX.pack(MARK, start) + header).ljust(start), *packer.data]
+
+
+def _with_whole_emoji(text: bytes) -> bytes:
+    """Write JSON in UTF-8. MicroPython reads the two escapes of an emoji as two invalid characters."""
+    try:
+        return json.dumps(json.loads(text), ensure_ascii=False, separators=(",", ":")).encode()
+    except UnicodeEncodeError:  # half an emoji can only be escaped
+        return text
 
 
 class _Packer:

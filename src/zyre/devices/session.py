@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
+from zyre.arrays.plain import plain_frames
 from zyre.devices.admission import Rights
 from zyre.devices.handover import Handover
 from zyre.devices.hello import MOST_GROUPS, Hello, Slot
@@ -225,7 +226,7 @@ class Session:
             self.mailbox.miss("on the way to the host", event.missed)
         elif isinstance(event, Whisper | Shout) and not self.calls.take(event) and not is_internal(event.content):
             group = event.group if isinstance(event, Shout) else ""
-            self.mailbox.put_message(message_delivery(event.peer, event.name, group, event.content))
+            self.mailbox.put_message(message_delivery(event.peer, event.name, group, plain_frames(event.content)))
         self.has_news.set()
 
     def next_delivery(self) -> bytes:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
+from zyre.arrays.plain import plain_frames
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
 from zyre.errors import DecodeError, UsageError
 from zyre.events import Shout, Whisper
@@ -170,7 +171,7 @@ class PeerCalls:
         del self._asked[id]
         if isinstance(message, Answer):
             try:
-                self._outbox.put_call({"type": "answer", "id": id}, event.content[1:])
+                self._outbox.put_call({"type": "answer", "id": id}, plain_frames(event.content[1:]))
             except UsageError as error:
                 self.fail(id, str(error))
         else:
@@ -185,7 +186,7 @@ class PeerCalls:
         self._asking[self._number] = _Asking(event.peer, ask.id, ask.left)
         record: Record = {"type": "request", "id": self._number, "peer": event.peer, "name": event.name}
         try:
-            self._outbox.put_call({**record, "service": ask.service}, event.content[1:])
+            self._outbox.put_call({**record, "service": ask.service}, plain_frames(event.content[1:]))
         except UsageError as error:
             self.answer({"id": self._number, "error": str(error)}, ())
 

@@ -9,8 +9,10 @@ from __future__ import annotations
 import json
 import math
 import struct
+from contextlib import suppress
 from typing import Final
 
+from zyre.arrays.plain import plain_number
 from zyre.state.replica import COUNTER, Replica, Slot
 from zyre.state.values import StateError
 
@@ -29,6 +31,9 @@ def add(replica: Replica, name: str, amount: float) -> dict[Slot, bytes | None]:
 
 def check_amount(name: str, amount: object) -> float:
     """Return ``amount`` if it can be added to a counter. Raises StateError."""
+    if type(amount) not in (int, float):
+        with suppress(TypeError):
+            amount = plain_number(amount)
     if isinstance(amount, bool) or not isinstance(amount, (int, float)) or amount != amount or abs(amount) > 1e300:
         raise StateError(name, f"{amount!r} cannot be added: give a number")
     return amount

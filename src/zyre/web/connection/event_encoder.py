@@ -6,6 +6,7 @@ from collections import OrderedDict
 from collections.abc import Hashable
 from typing import Final
 
+from zyre.arrays.plain import plain_frames
 from zyre.events import Enter, Event, Shout, Whisper
 from zyre.roster import Peer
 from zyre.support.event_json import event_record, timestamp
@@ -59,7 +60,7 @@ def _encode(event: Event) -> Frame:
     record["type"] = "shout" if isinstance(event, Shout) else "whisper"  # also if it is reliable, durable or late
     record.pop("content", None)
     record.pop("content_base64", None)
-    return encode_frame(record, event.content)
+    return encode_frame(record, plain_frames(event.content))
 
 
 def _encode_peer(peer: Peer | Enter, groups: list[str]) -> Frame:

@@ -12,11 +12,13 @@ from base64 import b64encode
 from contextlib import suppress
 from typing import Any, Final
 
+from zyre.arrays.plain import plain_frames
 from zyre.errors import NodeStopped, PayloadError, StoreError, UsageError
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.receipt import Receipt
 from zyre.eventlog.records import Record as LogRecord
 from zyre.node.base import BaseNode
+from zyre.payload import codec_of
 from zyre.state.guest_writes import DONE, Outcome
 from zyre.state.values import encode_value
 from zyre.web.edition import Edition
@@ -184,8 +186,8 @@ def _guest_of(record: LogRecord) -> dict[str, str]:
 
 def _encode(item: dict[str, Any], record: LogRecord) -> str:
     """Return the item for a record. Its value is the first frame: as JSON, as text, or in Base64."""
-    with suppress(PayloadError, ValueError, RecursionError):
-        return json_text({**item, "value": record.json()})
+    with suppress(ValueError, RecursionError):
+        return json_text({**item, "value": codec_of("json").decode(bytes(plain_frames(record.content)[0]))})
     first = bytes(record.content[0])
     try:
         return json_text({**item, "value": first.decode()})

@@ -1,0 +1,47 @@
+"""Turns NumPy's numbers into plain ones, for readers that have only JSON: pages, devices, and shared state."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from numbers import Integral, Real
+from typing import Final
+
+from zyre.arrays.layout import MARK, MOST_HEADER_BYTES
+
+__all__ = ["plain_frames", "plain_number"]
+
+#: A larger frame in bytes has arrays or bytes, and is passed on without a look.
+_LONGEST: Final = 2 * MOST_HEADER_BYTES
+
+
+def plain_number(value: object) -> bool | int | float:
+    """Return a number of NumPy as one of Python. Raises TypeError for other values, as the hook of ``json`` must."""
+    kind = getattr(getattr(value, "dtype", None), "kind", "")
+    if kind == "b" and getattr(value, "ndim", None) == 0:
+        return bool(value)
+    if kind in ("i", "u") and isinstance(value, Integral):
+        return int(value)
+    if kind == "f" and isinstance(value, Real):
+        return float(value)
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
+
+
+def plain_frames(frames: Sequence[bytes]) -> Sequence[bytes]:
+    """Replace each frame by JSON if only NumPy's numbers have given it the format for arrays."""
+    if any(frame[: len(MARK)] == MARK for frame in frames):
+        return [_as_json(frame) or frame for frame in frames]
+    return frames
+
+
+def _as_json(frame: bytes) -> bytes | None:
+    from zyre.arrays.unpacking import unpack
+
+    if frame[: len(MARK)] != MARK or len(frame) > _LONGEST or b'"$":"scalar"' not in bytes(frame):
+        return None
+    try:
+        value = unpack(memoryview(frame), False)
+        text = json.dumps(value, default=plain_number, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+        return text.encode()
+    except Exception:  # the frame has more than JSON can express, or a peer has made it up
+        return None
