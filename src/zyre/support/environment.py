@@ -8,10 +8,19 @@ import sys
 from collections.abc import Mapping
 from typing import Final
 
-__all__ = ["TRIGGER_HEADER", "environment_with", "from_environment", "misspelt_variables", "warn_of_misspelt_variables"]
+__all__ = [
+    "MAY_STAY",
+    "TRIGGER_HEADER",
+    "environment_with",
+    "from_environment",
+    "misspelt_variables",
+    "warn_of_misspelt_variables",
+]
 
-#: A short command that the program of a trigger starts has this header, with the value of ``ZYRE_TRIGGER``.
+#: A command that the program of a trigger starts has this header, with the value of ``ZYRE_TRIGGER``.
 TRIGGER_HEADER: Final = "X-TRIGGER"
+#: Follows that value if the command may keep running as a service.
+MAY_STAY: Final = "+"
 _PREFIX: Final = "ZYRE_"
 #: The settings that environment variables can have, without the prefix.
 _SETTINGS: Final = (

@@ -58,15 +58,15 @@ class TriggerMachine:
         self._waiting: deque[Item] = deque()
         self._size = 0
         self._dropped = 0
-        self._is_running = False
+        self.is_running = False
         self._next_start = float("-inf")
 
-    def take(self, event: Event, encode: Callable[[Event], bytes], now: float) -> bool:
+    def take(self, event: Event, encode: Callable[[Event], bytes], now: float, *, is_own: bool = False) -> bool:
         """Handle an event of the node. Returns True if the rule selects it: ``next_timeout`` may then have changed.
-        ``encode`` makes the JSON line of a selected event."""
+        ``encode`` makes the JSON line of a selected event. An event that ``is_own`` is never selected."""
         known = self._cluster.take(event)
         self._drop_ended(event)
-        if not self._rule.selects(event, known):
+        if is_own or not self._rule.selects(event, known):
             return False
         item = Item(event, encode(event), known.address)
         if self._rule.lasting:
@@ -107,7 +107,7 @@ class TriggerMachine:
     @property
     def next_timeout(self) -> float:
         """The earliest time at which ``start`` may return a batch."""
-        if self._is_running:
+        if self.is_running:
             return float("inf")
         if self._waiting:
             return self._next_start
@@ -115,7 +115,7 @@ class TriggerMachine:
 
     def start(self, now: float) -> Batch | None:
         """The events for a program that must be started now; None if there are none, or if it is too early."""
-        if self._is_running or now < self._next_start:
+        if self.is_running or now < self._next_start:
             return None
         while self._maturing and next(iter(self._maturing.values()))[0] <= now:
             self._add(self._take_out(next(iter(self._maturing))))
@@ -126,10 +126,10 @@ class TriggerMachine:
         batch = Batch(tuple(self._waiting), self._dropped)
         self._waiting.clear()
         self._size = self._dropped = 0
-        self._is_running = True
+        self.is_running = True
         self._next_start = now + max(_PAUSE, self._rule.quiet)
         return batch
 
     def ended(self) -> None:
         """Note that the program has ended, so that it can start again."""
-        self._is_running = False
+        self.is_running = False

@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable, Sequence
-from typing import IO, Any
+from typing import IO, Any, Final
 
 from zyre.errors import InvalidConfig
-from zyre.events import Enter, Event, Exit
+from zyre.events import Enter, Evasive, Event, Exit, Leave, Silent
 from zyre.identity import PeerId
 from zyre.support.closing import Closing
 from zyre.support.deadline import require_seconds
-from zyre.support.environment import TRIGGER_HEADER
+from zyre.support.environment import MAY_STAY, TRIGGER_HEADER
 from zyre.support.event_json import event_record, json_line
 from zyre.triggers.machine import Batch, TriggerMachine
 from zyre.triggers.program import Program, Run
 from zyre.triggers.rule import Rule
 
 __all__ = ["Trigger"]
+
+#: Seconds after the end of the program within which the Exit of its last command arrives, even after a crash.
+_GRACE: Final = 2.0
+_FAILURES: Final = Evasive, Silent, Exit, Leave
 
 _log = logging.getLogger("zyre")
 
@@ -60,7 +65,9 @@ class Trigger(Closing):
         """Number of runs that had another exit code than 0, took too long, or could not start."""
         self._program = Program([command] if isinstance(command, str) else command, timeout, stdout)
         self._machine = TriggerMachine(rule)
-        self._own_peers: set[PeerId] = set()
+        self._own_peers: dict[PeerId, float | None] = {}
+        """The commands that the program has started, each with the time from which it counts as a service. None while
+        the program still runs."""
         self._on_run = on_run
         self._changed = threading.Condition()
         self._is_closed = False
@@ -70,18 +77,26 @@ class Trigger(Closing):
     def take(self, event: Event) -> None:
         """Handle an event of the node. This never waits for the program."""
         with self._changed:
-            if not self._is_own(event) and self._machine.take(event, _encode, time.monotonic()):
+            now = time.monotonic()
+            if self._machine.take(event, _encode, now, is_own=self._is_own(event, now)):
                 # The thread starts the program, because starting it here would take longer; see bench/triggers.py.
                 self._changed.notify()
 
-    def _is_own(self, event: Event) -> bool:
-        """Whether an event comes from a command that the program has started. It would start the program again."""
-        if isinstance(event, Enter) and event.headers.get(TRIGGER_HEADER) == self._program.mark:
-            self._own_peers.add(event.peer)
-        is_own = event.peer in self._own_peers
-        if isinstance(event, Exit):
-            self._own_peers.discard(event.peer)
-        return is_own
+    def _is_own(self, event: Event, now: float) -> bool:
+        """Whether an event comes from a command that the program has started. It would start the program again.
+
+        The failure of a service that has outlived the program is news, because the program may have to start it again.
+        """
+        if isinstance(event, Enter):
+            mark = event.headers.get(TRIGGER_HEADER)
+            if mark == self._program.mark:
+                self._own_peers[event.peer] = math.inf
+            elif mark == self._program.mark + MAY_STAY:
+                self._own_peers[event.peer] = None if self._machine.is_running else now + _GRACE
+        if event.peer not in self._own_peers:
+            return False
+        service_from = self._own_peers.pop(event.peer) if isinstance(event, Exit) else self._own_peers[event.peer]
+        return not (isinstance(event, _FAILURES) and service_from is not None and now > service_from)
 
     def close(self) -> None:
         """End the program if it runs, with its children. Events that wait are dropped."""
@@ -108,6 +123,8 @@ class Trigger(Closing):
             run = self._program.run(batch)
             with self._changed:
                 self._machine.ended()
+                staying = [peer for peer, service_from in self._own_peers.items() if service_from is None]
+                self._own_peers |= dict.fromkeys(staying, time.monotonic() + _GRACE)
                 self.runs += 1
                 self.failures += bool(run.trouble)
             if self._on_run is not None:

@@ -18,7 +18,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
 from zyre.support.disk.textfiles import user_path
-from zyre.support.environment import TRIGGER_HEADER, from_environment
+from zyre.support.environment import MAY_STAY, TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
 from zyre.support.system.command_lines import quote
 
@@ -44,7 +44,7 @@ Decorator: TypeAlias = Callable[[Command], Command]
 
 #: Largest accepted time in seconds. It is a year, because not every platform accepts a longer timeout.
 _MOST_SECONDS = 86400.0 * 365
-#: Commands that the trigger which has started them ignores. It still watches those that keep running.
+#: Commands that end by themselves. The trigger that has started one ignores its end, however late that comes.
 _SHORT_COMMANDS = ("shout", "whisper", "send", "peers")
 #: A secret with fewer characters causes a warning. Each guess takes 0.1 s of processor time, so many computers together
 #: can try all 2e9 secrets of 6 lowercase letters and digits within days.
@@ -142,7 +142,9 @@ class NodeSettings:
         secret: str | None = None,
     ) -> zyre.Node:
         """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
-        trigger = from_environment("ZYRE_TRIGGER") if command in _SHORT_COMMANDS else ""
+        trigger = from_environment("ZYRE_TRIGGER")
+        if trigger and command not in _SHORT_COMMANDS:
+            trigger += MAY_STAY
         node = zyre.Node(
             self.name or f"{command}@{socket.gethostname()}",
             uuid=uuid,
