@@ -396,6 +396,13 @@ class Driver:
         self.machine.reliable.refuse(messages)
         self._settle()
 
+    def ask_for_reports(self, peers: Sequence[PeerId]) -> dict[PeerId, tuple[int, int]]:
+        """Ask peers at once which messages have arrived; see ``DeliveryReports.ask_now``."""
+        self._record("change", "ask_for_reports", (tuple(peers),))
+        asked = self.machine.delivery_reports.ask_now(peers)
+        self._settle()
+        return asked
+
     def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         """Add a subscriber. It first gets the result of ``question``, a function of the state machine, and then all
         later events."""

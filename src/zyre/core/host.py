@@ -331,6 +331,8 @@ class Host(ABC):
     driver: Driver
     """Without the node's lock, only ``recognise`` and ``flooded`` may be used; see ``calling``."""
     _store_path: object = None
+    started_at: float
+    """The ``unadjusted_time`` of the start."""
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
 
@@ -364,6 +366,10 @@ class Host(ABC):
     def unadjusted_time(self) -> float:
         """Time in seconds by a clock of this computer that is never set or corrected. It drifts, and continues while
         the computer sleeps."""
+
+    @abstractmethod
+    def protocol_time(self) -> float:
+        """The time in seconds by the clock of the state machine's timers."""
 
     @abstractmethod
     def new_parker(self) -> Parker:
@@ -555,6 +561,12 @@ class Host(ABC):
             with self.calling("shout") as driver:
                 driver.miss_shouts(group, 1)
         return self.roster.in_group(group)
+
+    def cut_off_members(self, group: str, mode: str, keep: float) -> list[PeerId]:
+        """Return the members of a group that fell silent in the last ``keep`` seconds, and support a mode."""
+        if not self.machine.gaps.absences.members(group):  # one lookup, which is safe without the lock
+            return []
+        return self.ask(lambda machine: machine.gaps.absences.awaited(group, mode, self.protocol_time() - keep))
 
     def refuse(self, messages: int) -> None:
         """Count messages that were not sent, because their receivers do not support reliable or durable messages."""

@@ -216,7 +216,7 @@ class NodeMachine:
             shared, reach, dispatch=self.dispatch, access_control=self._access_control, await_entries=await_entries
         )
         self._announcer = Announcer(shared)
-        self.reliable = Reliable(shared, reach, await_entries=await_entries)
+        self.reliable = Reliable(shared, reach, self.gaps.absences, await_entries=await_entries)
         self.durable = DurableSender(shared, reach, self.reliable, await_entries)
         self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
         self.newest_sender = NewestSender(shared, self.transfers)
@@ -393,6 +393,11 @@ class NodeMachine:
     def headers(self) -> Mapping[str, str]:
         """The headers that this node shows to its peers."""
         return self._own_hello.headers
+
+    @property
+    def delivery_reports(self) -> DeliveryReports:
+        """The component that asks peers which messages have arrived."""
+        return self._delivery_reports
 
     @property
     def own_groups(self) -> frozenset[str]:

@@ -84,7 +84,7 @@ class LeaderWatch(_Follower[Leadership]):
 
     def __init__(self, host: Host, group: str) -> None:
         self._group = group
-        super().__init__(host, "leader", lambda machine: machine.leases.leading(group))
+        super().__init__(host, "leader", lambda machine: machine.leases.leading(group, host.protocol_time()))
 
     def take(self, event: object) -> None:
         if isinstance(event, Leader) and event.group == self._group:
@@ -112,7 +112,7 @@ class _Holding(_Follower[int]):
         self._lock_of = (group, name)
         self.is_freed = False
         """Whether this node has lost the lock, or has left the group, since it last requested the lock."""
-        super().__init__(host, "lock", lambda machine: machine.leases.lock_token(group, name))
+        super().__init__(host, "lock", lambda machine: machine.leases.lock_token(group, name, host.protocol_time()))
 
     def take(self, event: object) -> None:
         if isinstance(event, LockTaken) and event[:2] == self._lock_of:
@@ -171,7 +171,10 @@ class BaseLock:
         lower than an earlier one.
         """
         request = self._requests.by_lock.get((self.group, self.name))
-        return None if request is None else request.holding.value
+        if request is None or request.holding.value is None:
+            return None
+        host = self._host  # after a pause of this process, the event for the end of the lease may not have come yet
+        return host.ask(lambda machine: machine.leases.lock_token(self.group, self.name, host.protocol_time()))
 
     @property
     def held(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -116,7 +117,7 @@ class Sends:
 
         Raises InvalidConfig, and PlainPeer if no member supports the mode. Members can be guests: peers without a node,
         which another node represents. If a node represents members, but is not a member itself, this method sends it
-        the message at once, best-effort.
+        the message at once, best-effort. It also keeps the message for members that were cut off.
         """
         require_ttl(mode, ttl)
         members = self._host.begin_shout(group)
@@ -130,6 +131,10 @@ class Sends:
             for gateway in dict.fromkeys(peer.via for peer in members):
                 if gateway is not None and nodes.get(gateway) is None:
                     self._sending.shout_to_nowait(gateway, group, content)
+        for peer in self._host.cut_off_members(group, mode, self._modes.timing.keep):
+            if nodes.get(peer) is None:  # otherwise it has just been removed
+                with suppress(WouldBlock):  # it gets a Gap instead
+                    self._assured(self._sending.post_nowait, peer, group, content, mode, ttl)
         return iter(able)
 
     def _assured_to_all(

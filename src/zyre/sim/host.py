@@ -51,7 +51,7 @@ class SimHost(Host):
     __slots__ = (
         "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "driver", "endpoint",
         "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
-        "sending", "stalled", "store", "transport",
+        "sending", "stalled", "started_at", "store", "transport",
     )  # fmt: skip
 
     life: Life
@@ -123,7 +123,7 @@ class SimHost(Host):
         if self.life is Life.STOPPED:
             raise self._error("start")
         if self.life is Life.NEW:
-            self.life = Life.RUNNING
+            self.life, self.started_at = Life.RUNNING, self.unadjusted_time()
             self.ready = not self.stalled
             try:
                 if self.store is not None:
@@ -267,6 +267,8 @@ class SimHost(Host):
 
     def unadjusted_time(self) -> float:
         return self.box.clock.now()
+
+    protocol_time = unadjusted_time
 
     def new_parker(self) -> SimParker:
         return self._scheduler.new_parker()

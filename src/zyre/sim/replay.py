@@ -293,6 +293,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "recall": Driver.connect_earlier_peers,
     "gossiped": Driver.on_gossip,
     "miss_shouts": Driver.miss_shouts,
+    "ask_for_reports": Driver.ask_for_reports,
     "want_newest": Driver.want_newest,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,

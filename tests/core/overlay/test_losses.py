@@ -11,7 +11,7 @@ from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.journal.checkpoint import freeze
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.send_queue import MessagesLost
-from zyre.events import Exit, Gap
+from zyre.events import Exit, Gap, Shout
 from zyre.sim import all_checkers
 from zyre.sim.checks.loss_checker import _CALLS, check_losses
 from zyre.sim.replay import Replay
@@ -156,7 +156,7 @@ def test_newcomers_get_every_shout_once_the_sender_knows_them(extensions):
         assert (texts(node, sender)[-len(owed) :], missed(node, sender)) == (owed, 0)
 
 
-def test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap():
+def test_a_reliable_shout_waits_for_a_paused_node():
     with simulated(seed=1) as lan:
         sender, receiver = lan.node("sender"), lan.node("receiver", groups=["all"])
         lan.settle()
@@ -164,7 +164,8 @@ def test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap():
         lan.run_for(15.0)
         sender.shout("all", "missed", mode="reliable")
         lan.run_for(5.0)
-        assert missed(*lan.sims([receiver, sender])) == 1
+        assert missed(*lan.sims([receiver, sender])) == 0
+        assert next(receiver.stream().of(Shout).timeout(1)).text == "missed"
 
 
 @pytest.mark.slow

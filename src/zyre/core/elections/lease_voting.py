@@ -20,6 +20,7 @@ from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.states import PeerState
+from zyre.core.timers import NEVER
 from zyre.events import Leader, Leaderless
 from zyre.identity import PeerId
 from zyre.roster import Leadership
@@ -117,18 +118,24 @@ class Leases(Part):
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due, _Over: self._on_over}
 
-    def leading(self, group: str) -> Leadership | None:
-        """The leader of a group by majority vote, or else by libzyre's election. None if no leader is known."""
-        return self._leaders.get(group) or self._terms.leadership(group)
+    def leading(self, group: str, now: float = -NEVER) -> Leadership | None:
+        """The leader of a group by majority vote, or else by libzyre's election. None if no leader is known.
 
-    def leader(self, group: str) -> PeerId | None:
+        A program gives ``now``, because the timer for the end of a lease may not have run yet after a pause.
+        """
+        if (known := self._leaders.get(group)) is None:
+            return self._terms.leadership(group)
+        claim = self._claims.get((group, LEADER)) if known.peer == self._own else None
+        return known if now < (self._led_until.get(group, NEVER) if claim is None else claim.held_until) else None
+
+    def leader(self, group: str, now: float = -NEVER) -> PeerId | None:
         """The identity of a group's leader, which may be this node; None if no leader is known."""
-        return None if (leadership := self.leading(group)) is None else leadership.peer
+        return None if (leadership := self.leading(group, now)) is None else leadership.peer
 
-    def lock_token(self, group: str, name: str) -> int | None:
+    def lock_token(self, group: str, name: str, now: float = -NEVER) -> int | None:
         """The fencing token of a lock that this node holds; None if it does not hold the lock."""
         claim = self._claims.get((group, name))
-        return token_of(claim.term, self._own) if claim is not None and claim.held else None
+        return token_of(claim.term, self._own) if claim is not None and claim.held and now < claim.held_until else None
 
     # -- requesting a lease for this node ------------------------------------------------------------------------
 
@@ -232,6 +239,8 @@ class Leases(Part):
         return not now < self._started_at + seconds
 
     def _count(self, claim: Claim, voter: PeerId, now: float) -> None:
+        if claim.held and not now < claim.held_until:
+            return  # the program may have seen the end of the lease, so the timer that is due must report it
         present = 1 + sum(1 for _ in self._voting_peers(claim.group))
         if claim.count(voter, present) and now < claim.held_until:
             self._win(claim, now)
@@ -305,6 +314,8 @@ class Leases(Part):
         voter_state = self._voter_state(held.group, held.name)
         voter_state.seen = max(voter_state.seen, held.term)
         if held.name == LEADER and self._last_term.get(held.group, 0) <= held.term:
+            if self.leading(held.group, now) is None:  # as in ``_count``
+                self._clear_leader(held.group, record.peer)
             self._set_leader(held.group, record.peer, record.name, held.term)
             self._led_until[held.group] = now + held.milliseconds / 1000
             self._timers.add(self._led_until[held.group], _Over(held.group, self._leaders[held.group]))

@@ -655,7 +655,7 @@ class Membership(Part):
             return
         entered = record.state is READY
         if entered:
-            self._delivery.losses.on_exit(record.to_public(), record.incarnation, reason)
+            self._delivery.losses.on_exit(record.to_public(), record.incarnation, reason, record.quiet_at)
         self._close(record, flush=reason == "revoked")
         self._groups.remove(record)
         if entered:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from zyre.identity import PeerId
 from zyre.roster import Peer
 
-__all__ = ["Absences"]
+__all__ = ["Absences", "CutOff"]
 
 
 @dataclass(slots=True)
@@ -26,15 +26,24 @@ class Absence(NamedTuple):
     """Each group of the peer, with its count of shouts when the peer was removed."""
 
 
+class CutOff:
+    """A peer that fell silent at the time ``since``, and has ``kept`` shouts that wait for its return."""
+
+    def __init__(self, peer: Peer, since: float) -> None:
+        self.since, self.kept = since, 0
+        self.modes = frozenset(peer.extensions & {"reliable", "durable"})
+
+
 class Absences:
     """The peers that were removed without a goodbye: the latest ``most``, or as many as the cluster had."""
 
-    __slots__ = ("_most", "groups", "peers")
+    __slots__ = ("_most", "cut_off", "groups", "peers")
 
     def __init__(self, most: int) -> None:
         self._most = most
         self.peers: dict[PeerId, Absence] = {}
         self.groups: dict[str, MissedGroup] = {}
+        self.cut_off: dict[PeerId, CutOff] = {}
 
     def begin(self, peer: Peer, incarnation: int, cluster_size: int) -> tuple[PeerId, ...]:
         """Count for a peer from now on. Returns the peers that are forgotten to make room."""
@@ -52,10 +61,13 @@ class Absences:
         """Return the number of shouts that a returning peer has missed; None if it is another process."""
         absence = self.peers[peer.uuid]
         missed = sum(self.groups[name].shouts - before for name, before in absence.shouts if name in peer.groups)
+        if peer.uuid in self.cut_off:
+            missed = max(0, missed - self.cut_off[peer.uuid].kept)
         self._remove(peer.uuid)
         return missed if absence.incarnation == incarnation else None
 
     def _remove(self, peer: PeerId) -> None:
+        self.cut_off.pop(peer, None)
         for name, _ in self.peers.pop(peer).shouts:
             self.groups[name].members -= 1
             if not self.groups[name].members:
@@ -65,6 +77,11 @@ class Absences:
         """Number of absent members of a group. Can be read without the node's lock."""
         missed = self.groups.get(group)
         return 0 if missed is None else missed.members
+
+    def awaited(self, group: str, mode: str, since: float) -> list[PeerId]:
+        """The members of a group that support a mode, and fell silent after the time ``since``."""
+        recent = (peer for peer, one in self.cut_off.items() if one.since > since and mode in one.modes)
+        return [peer for peer in recent if any(name == group for name, _ in self.peers[peer].shouts)]
 
     def miss(self, group: str, shouts: int) -> None:
         """Count shouts that only the present members of a group get."""

@@ -11,7 +11,7 @@ unconfirmed messages, and keep further ones in their own queues, where messages 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
 from typing import Final
 
@@ -121,6 +121,21 @@ class DeliveryReports(Part):
                 )
         self._sent = -1 if self._asked else sent
         return True
+
+    def ask_now(self, peers: Iterable[PeerId]) -> dict[PeerId, tuple[int, int]]:
+        """Ask peers for a report at once. Returns, for each peer that owes one, the arguments for ``has_reported``."""
+        asked = {}
+        for record in filter(None, map(self._directory.by_id.get, peers)):
+            account = record.books
+            if account is not None and account.tallied != account.offered and "tally" in record.extensions:
+                asked[record.peer] = record.link, account.offered
+                self._delivery.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(*asked[record.peer]))
+        return asked
+
+    def has_reported(self, peer: PeerId, link: int, messages: int) -> bool:
+        """Whether the reports of a peer cover the first ``messages`` on a link. Also true if it has another link."""
+        record = self._directory.by_id.get(peer)
+        return record is not None and (record.link != link or record.account.tallied >= messages)
 
     def _on_tally(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         link, sent = delivery_reports.decode_tally(frames[1])

@@ -79,6 +79,10 @@ class DurableDisk(Part):
         are written."""
         return now < self._retry_at
 
+    def peers(self) -> set[PeerId]:
+        """The peers with data that is being written."""
+        return {writing.peer for writing in self._writing}
+
     def keep(self, peer: PeerId, stream: int, number: int, group: str, content: tuple[bytes, ...], left: float) -> None:
         """Write a message to disk. ``left`` is its remaining time to live in seconds."""
         serial = self._register(peer, stream, number, is_mark=False)

@@ -32,9 +32,11 @@ from zyre.wire import batch, durable
 from zyre.wire.durable import ANSWER, ASK, GAP, NEW, TOO_LOW, Offer
 from zyre.wire.extensions import decode_extension, encode_extension
 
-__all__ = ["DurableSender"]
+__all__ = ["KNOWN_RECEIVERS", "DurableSender"]
 
 EXTENSION: Final = "durable"
+#: Number of absent receivers without messages that are remembered at least, for ``fates`` and their streams.
+KNOWN_RECEIVERS: Final = 1000
 #: Minimum time in seconds between two searches for expired messages. Each search looks at all stored messages.
 _SWEEP: Final = 0.5
 #: Largest distance between a stream and the one that is derived from it. Two starts from the same backup must not take
@@ -82,6 +84,8 @@ class DurableSender(Part):
         self._outboxes: dict[PeerId, DurableOutbox] = {}
         self._written: dict[PeerId, None] = {}
         """Peers with messages that have just been written to disk, and can now be sent."""
+        self._forget_at = 2 * KNOWN_RECEIVERS
+        self._first_number = 1
         self._messages = self._octets = 0
         self._looking = False
         self._sweep_at = NEVER
@@ -158,6 +162,8 @@ class DurableSender(Part):
         octets = sum(map(len, content))
         if self._is_full(octets):
             return Outcome.BLOCKED
+        if group and (cut_off := self._reliable.absences.cut_off.get(peer)) is not None:
+            cut_off.kept += 1
         self._accept(peer, ticket, group, content, ttl, now)
         return Outcome.SENT
 
@@ -167,7 +173,8 @@ class DurableSender(Part):
         """Give a message the next number, and write it to disk."""
         outbox = self._outboxes.get(peer)
         if outbox is None:
-            outbox = self._outboxes[peer] = DurableOutbox(peer, self._life)
+            self._forget_receivers()
+            outbox = self._outboxes[peer] = DurableOutbox(peer, self._life, self._first_number)
             self._await_entries(self)
         if not outbox.own_stream:
             outbox.own_stream = self._life
@@ -179,6 +186,21 @@ class DurableSender(Part):
         self._sweep_by(now + ttl, now)
         if outbox.probed is None and not outbox.open and (connected := self._connected(peer)) is not None:
             self._ask_progress(connected, outbox, now)
+
+    def _forget_receivers(self) -> None:
+        """If there are many, forget the oldest absent receivers without messages. One that returns gets a new stream
+        with higher numbers, so that neither it nor a late deletion takes a new message for an old one."""
+        if len(self._outboxes) < self._forget_at:
+            return
+        busy = {*self._written, *self._disk.peers()}
+        idle = [
+            one for peer, one in self._outboxes.items() if not (one.letters or peer in busy or self._connected(peer))
+        ]
+        for outbox in idle[:-KNOWN_RECEIVERS]:
+            del self._outboxes[outbox.peer]
+            self._life = max(self._life, outbox.own_stream + 1, outbox.stream + 1)
+            self._first_number = max(self._first_number, outbox.next)
+        self._forget_at = 2 * max(KNOWN_RECEIVERS, len(self._outboxes))
 
     def _is_full(self, octets: int) -> bool:
         limits = self._limits
@@ -406,4 +428,6 @@ class DurableSender(Part):
                 self._settle(list(late.values()), Fate.EXPIRED)
                 self._disk.discard(outbox.peer, 0, tuple(late))
                 self._flush(outbox, now)
+        self._forget_at = min(self._forget_at, 2 * max(KNOWN_RECEIVERS, self._messages))
+        self._forget_receivers()
         self._sweep_next(now)

@@ -14,11 +14,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from zyre.core.messaging.absences import Absences
+from zyre.core.messaging.absences import Absences, CutOff
 from zyre.core.messaging.send_queue import LossCounter
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
+from zyre.core.timers import NEVER
 from zyre.events import Event, ExitReason, Gap
 from zyre.identity import PeerId
 from zyre.roster import Peer
@@ -88,11 +89,13 @@ class Gaps(Part, LossCounter):
 
     # -- peers that come and go ----------------------------------------------------------------------------------
 
-    def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason) -> None:
+    def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason, quiet_at: float = -NEVER) -> None:
         if EXTENSION in peer.extensions and incarnation and reason != "left":
             self._await_entries(self)
             for oldest in self.absences.begin(peer, incarnation, len(self._directory.listed)):
                 self._forget(oldest)
+            if reason in ("expired", "unreachable") and quiet_at != -NEVER:
+                self.absences.cut_off[peer.uuid] = CutOff(peer, quiet_at)
 
     def on_return(self, peer: Peer, incarnation: int) -> None:
         """Handle the Enter event of a peer that is in ``absences``."""

@@ -17,6 +17,7 @@ from enum import Enum
 from typing import Final
 
 from zyre.core.effects import Pressure
+from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.messaging.reliable_stream import IncomingStream, OutgoingStream, UnackedMessage, longer_wait
 from zyre.core.own_addresses import Locality
@@ -67,8 +68,11 @@ class _Due(Enum):
 class Reliable(Part):
     """Sends and receives the reliable messages of one node. The outcomes of sent messages are added to ``settled``."""
 
-    def __init__(self, shared: Shared, reach: Reach, *, await_entries: Callable[[Part], None]) -> None:
+    def __init__(
+        self, shared: Shared, reach: Reach, absences: Absences, *, await_entries: Callable[[Part], None]
+    ) -> None:
         super().__init__(shared)
+        self.absences = absences
         self._reach = reach
         profile = shared.profile
         self.settled = self._delivery.settled
@@ -132,7 +136,8 @@ class Reliable(Part):
         """Send a reliable message. The result SENT means that it is stored; the outcome is reported later."""
         record = self._reach.receiver(peer)
         if record is None:
-            return self._refuse("absent", Outcome.ABSENT)
+            is_kept = group and self._keep_for_return(peer, ticket, group, content, now)
+            return Outcome.SENT if is_kept else self._refuse("absent", Outcome.ABSENT)
         if EXTENSION not in record.extensions:
             return self._refuse("plain_peer", Outcome.PLAIN)
         flow = self._outgoing.get(peer)
@@ -151,6 +156,22 @@ class Reliable(Part):
             self._packing.append(peer)
         self._schedule_check(now)
         return Outcome.SENT
+
+    def _keep_for_return(self, peer: PeerId, ticket: int, group: str, content: tuple[bytes, ...], now: float) -> bool:
+        """Keep a shout for a member that was cut off. Returns False for other peers, and if there is no room."""
+        cut_off, flow = self.absences.cut_off.get(peer), self._outgoing.get(peer)
+        if cut_off is None or (flow is not None and flow.kept and self._is_full(flow, sum(map(len, content)))):
+            return False
+        if flow is None:
+            self._streams += 1
+            flow = self._outgoing[peer] = OutgoingStream(peer, self._streams)
+            flow.absent_since = cut_off.since
+            self._await_entries(self)
+        cut_off.kept += 1
+        self._ledger.keep()
+        flow.accept((group, content), ticket)
+        self._schedule_check(now)
+        return True
 
     def _refuse(self, reason: str, outcome: Outcome) -> Outcome:
         self._counters.dropped[reason] += 1
@@ -445,6 +466,7 @@ class Reliable(Part):
             elif flow.absent_since is None:
                 flow.absent_since = now
             elif not now < flow.absent_since + self._timing.keep:
+                self.absences.cut_off.pop(flow.peer, None)  # so that a Gap tells it of the kept shouts, too
                 self._end(flow, Fate.EXPIRED)
                 continue
             self._schedule_check(now)

@@ -127,8 +127,8 @@ class LossCounter:
     def on_forbidden(self, record: PeerRecord, messages: int) -> None:
         """Count messages that have arrived, but that the peer may not send."""
 
-    def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason) -> None:
-        """Called before a peer is removed."""
+    def on_exit(self, peer: Peer, incarnation: int, reason: ExitReason, quiet_at: float = -inf) -> None:
+        """Called before a peer is removed. ``quiet_at`` is the time at which a connected one fell silent."""
 
 
 class Delivery:

@@ -17,10 +17,12 @@ import sqlite3
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import islice
 from queue import Empty, SimpleQueue
 from typing import Any, Final, TypeAlias
 
 from zyre.core.effects import Discard, Keep, Mark, NotPersisted, Persisted, Restored, StoredMessage
+from zyre.core.messaging.durable_sender import KNOWN_RECEIVERS
 from zyre.engine import clock
 from zyre.engine.storage.downtime import Moment, downtime, this_moment
 from zyre.engine.storage.message_tables import CLOCKS, FORMAT, LETTERS, STREAMS, TAKEN, unpack_frames
@@ -40,6 +42,8 @@ _MOST_CHANGES: Final = 4096
 _LOCK_TIMEOUT: Final = 1.0
 #: Seconds between two notes of the store's age while messages wait. After a power failure, this time may not count.
 _AGE_INTERVAL: Final = 600.0
+#: Largest number of receivers and of senders with a row. A forgotten sender can repeat its last unconfirmed messages.
+_KNOWN_PEERS: Final = {STREAMS: KNOWN_RECEIVERS, TAKEN: 5000}
 
 _NO_WAITER: Final = threading.Event()
 
@@ -247,6 +251,7 @@ class _Content:
         for (table, _), row in self._changed.items():
             self._file.write(table, row)
         self._changed.clear()
+        self._forget_peers()
         if now >= self._note_at:
             self._note_at = now + _AGE_INTERVAL
             moment, former = this_moment(), self._file.find(CLOCKS, 1)
@@ -254,6 +259,17 @@ class _Content:
                 CLOCKS, [1, former and former[1], moment.is_synchronised, moment.uptime - self._born, *moment[1:]]
             )
         self._file.commit()
+
+    def _forget_peers(self) -> None:
+        """Delete the rows of the peers that were used longest ago. A receiver's row matters only until the next start
+        has a later date, because its messages tell the same."""
+        for table, rows in self._places.items():
+            if len(rows) > _KNOWN_PEERS[table]:
+                gone = [rows.pop(peer) for peer in list(islice(rows, len(rows) - _KNOWN_PEERS[table]))]
+                self._file.delete(table, gone)
+                for *_, peer in gone if table is STREAMS else ():
+                    if not self._file.select(LETTERS, "peer = ?", peer, limit=1):
+                        self._streams.pop(peer, None)
 
     def _keep(self, keep: Keep, age: float) -> None:
         peer = keep.peer.octets
@@ -281,8 +297,7 @@ class _Content:
         if table not in self._places:
             self._places[table] = {row[-1]: list(row) for row in self._file.read(table)}
         rows = self._places[table]
-        if peer not in rows:
-            rows[peer] = [self._new_id(), None, *[0] * (table.width - 3), peer]
+        rows[peer] = rows.pop(peer, []) or [self._new_id(), None, *[0] * (table.width - 3), peer]
         self._changed[table, peer] = rows[peer]
         return rows[peer]
 

@@ -1,0 +1,80 @@
+"""Every loss is told, and an answer that depends on a lease reads the clock."""
+
+from random import Random
+
+import pytest
+
+import zyre
+from tests.support.nodes import drain, until
+from zyre.engine.receiving.event_queue import EventQueue
+from zyre.identity import PeerId
+
+PEERS = [PeerId.parse(bytes([number]) * 16) for number in (1, 2, 3)]
+
+
+def full_queue(*, sheds_oldest=False):
+    queue = EventQueue(zyre.Limits(mailbox_messages=20), lambda: None)
+    queue.shedding, queue.sheds_oldest = True, sheds_oldest
+    return queue
+
+
+@pytest.mark.parametrize("sheds_oldest", [False, True])
+@pytest.mark.parametrize("seed", range(20))
+def test_gaps_stand_where_a_full_queue_has_dropped_messages(sheds_oldest, seed):
+    queue, chance, events = full_queue(sheds_oldest=sheds_oldest), Random(seed), []
+    sent, told = dict.fromkeys(PEERS, 0), dict.fromkeys(PEERS, 0)
+    for _ in range(200):
+        batch = []
+        for peer in chance.choices(PEERS, k=chance.randrange(1, 9)):
+            batch.append(zyre.Whisper(peer, "", (b"%d" % sent[peer],)))
+            sent[peer] += 1
+        queue.put(batch)
+        events += filter(None, (queue.poll() for _ in range(chance.choice((0, 0, 1, 8)))))
+    for event in [*events, *iter(queue.poll, None)]:
+        assert isinstance(event, zyre.Gap) or int(event.text) == told[event.peer]
+        told[event.peer] += getattr(event, "missed", 1)
+    assert told == sent
+    assert queue.dropped
+
+
+@pytest.mark.parametrize("sheds_oldest", [False, True])
+def test_a_flood_takes_one_gap_and_one_warning(sheds_oldest, caplog):
+    queue = full_queue(sheds_oldest=sheds_oldest)
+    queue.drops.warns = True
+    with zyre.Node(port=0, interface="lo"):  # its thread logs
+        for _ in range(1000):
+            queue.put([zyre.Whisper(PEERS[0], "camera", (b"",))])
+        until(lambda: caplog.records)
+    assert [event.missed for event in iter(queue.poll, None) if isinstance(event, zyre.Gap)] == [980]
+    assert ["'camera'" in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize(("away", "is_whole"), [(45, True), (100, False)])
+def test_reliable_shouts_wait_for_a_member_that_is_cut_off(lan, away, is_whole):
+    sender, reader = lan.node("sender"), lan.node("reader", groups=["G"])
+    lan.run_for(3)
+    lan.partition(sender, reader)
+    for number in range(away):
+        sender.shout("G", str(number), mode="reliable")
+        lan.run_for(1)
+    assert not sender.peers
+    lan.heal()
+    lan.run_for(10)
+    events = drain(reader)
+    numbers = [int(event.text) for event in events if isinstance(event, zyre.Shout)]
+    assert (numbers == list(range(away))) == is_whole
+    assert bool(sender.statistics().fates.expired) != is_whole
+    assert not (is_whole and any(isinstance(event, zyre.Gap) for event in events))
+
+
+def test_a_lease_ends_by_the_clock_before_any_timer_runs(lan):
+    nodes = [lan.node(name, groups=["G"]) for name in "abc"]
+    for node in nodes:
+        node.group("G").contest(size=3, lease=2.0)
+    lan.run_for(10)
+    (leader,) = (node for node in nodes if node.leader("G") == node.uuid)
+    lock = leader.group("G").lock("door", size=3, lease=2.0)
+    lock.acquire()
+    lan.stall(leader, 5)
+    lan.run_for(4)
+    assert (leader.group("G").leader_now, lock.held, lock.token) == (None, False, None)
