@@ -124,6 +124,7 @@ if _typing.TYPE_CHECKING:  # many programs never use these names, so ``__getattr
     from zyre.calls.values import Reply, Request
     from zyre.clock import Clock as Clock
     from zyre.diagnosis import Diagnosis, Finding
+    from zyre.engine.earlier_nodes import stop_node
     from zyre.engine.security.certificate_files import load_certificate, new_certificate, save_certificate
     from zyre.eventlog import EventLog as EventLog
     from zyre.eventlog import Missed as Missed
@@ -226,6 +227,7 @@ __all__ = [
     "new_certificate",
     "save_certificate",
     "once",
+    "stop_node",
     "ZyreError",
     "UsageError",
     "Timeout",
@@ -316,6 +318,7 @@ _LATER: _typing.Final = {
     "Access": "security.access_rules",
     "Certificate": "security.certificate",
     "once": "node.exactly_once",
+    "stop_node": "engine.earlier_nodes",
     "NoMajority": "eventlog.agreed.log",
     # Types for annotations. They are not in __all__, because "import *" would replace a program's own State or Job.
     "Clock": "clock",

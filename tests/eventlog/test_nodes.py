@@ -153,7 +153,7 @@ def test_readers_of_the_latest_records_begin_after_two_seconds_without_new_ones(
         log.append(f"{number}")
     programs = [lan.spawn(log.read(since).get) for since in (2, 1)]
     lan.run_for(1.9)
-    assert (programs[0].finished, texts(log.read(order="time"))) == (False, [])
+    assert (programs[0].finished, texts(log.read(order="time"))) == (False, list("01234"))
     lan.run_for(0.2)
     assert programs[0].finished
     programs.append(lan.spawn(log.read("now").get))

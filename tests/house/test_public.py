@@ -16,7 +16,7 @@ from tests.house.checks import LAYERS, ROOT
 
 PUBLIC = {
     # nodes
-    "Node", "AsyncNode", "Group", "AsyncGroup",
+    "Node", "AsyncNode", "Group", "AsyncGroup", "stop_node",
     "Gossip", "AsyncGossip", "Delivery",
     # peers and fates
     "PeerId", "Peer", "Roster", "Statistics", "Fates", "Fate", "Receipt", "Receipts",

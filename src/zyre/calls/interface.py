@@ -66,6 +66,9 @@ class Offering:
     #: Whether services may be coroutine functions.
     _has_loop = False
 
+    def _note(self, step: Callable[[Offering], object]) -> None:
+        """Remember a call that a forked process must repeat; see ``zyre.node.forks``."""
+
     def _attach_calls(self, config: NodeConfig) -> None:
         self._calls_config = config
         self._calls_guard = threading.Lock()
@@ -129,6 +132,7 @@ class Offering:
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")
             self._calls.offer(name, function, codec=codec, at_once=at_once, in_loop=in_loop)
+            self._note(lambda node: node.service(name, codec=codec, at_once=at_once)(function))
             return function
 
         return register

@@ -71,7 +71,7 @@ class Exchange(DigestExchange[DocPartner]):
     """The protocol for one document. ``send`` sends the frames of a message to a peer."""
 
     def __init__(self, name: str, own: PeerId, replica: Replica, send: Callable[..., object], now: float) -> None:
-        super().__init__(own, DocPartner, now)
+        super().__init__(own, DocPartner, now, blank=replica.digest())
         self._name, self._replica, self._send_frames = name, replica, send
         self._edits = 0
         self._passed_on: dict[PeerId, float] = {}
@@ -85,6 +85,7 @@ class Exchange(DigestExchange[DocPartner]):
     def edited(self, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
         self._edits += 1
+        self.was_taken = False
         self.passing_on.on_sent(now)
         for peer in self.partners:
             self._send(peer, _EDIT, update)
@@ -157,6 +158,8 @@ class DocumentMachine(GroupMachine[Exchange]):
     def __init__(self, own: PeerId) -> None:
         super().__init__()
         self._own = own
+        self.users: set[PeerId] = set()
+        """Peers that have sent a message about any document. Others may not run this service, and never answer."""
 
     def open(self, name: str, replica: Replica, now: float) -> None:
         """Begin to synchronise a document with the other nodes."""
@@ -178,6 +181,10 @@ class DocumentMachine(GroupMachine[Exchange]):
         """Send the digests of all documents to a new peer."""
         super().peer_entered(peer, name, (CLUSTER,), now)
 
+    def peer_exited(self, peer: PeerId, now: float) -> None:
+        super().peer_exited(peer, now)
+        self.users.discard(peer)
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         for exchange in self.groups.values():
             exchange.passing_on.on_late(peer, now)
@@ -186,7 +193,11 @@ class DocumentMachine(GroupMachine[Exchange]):
         """Process a message of a peer about a document."""
         try:
             kind, number, name = _read_head(frames)
-            if name in self.groups and self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
+            self.users.add(peer)
+            if name not in self.groups:
+                if kind == _CHECK:  # the peer's program may be waiting for an answer
+                    self.send(peer, _HEAD.pack(_VERSION, _CLOSED, 0) + pack_string(name), b"")
+            elif self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), frames[2:], now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.refused += 1

@@ -19,13 +19,17 @@ from zyre.core.host import require_started
 from zyre.core.timers import NEVER
 from zyre.documents.machine import DocumentMachine
 from zyre.documents.replica import DocReplica, first_update, new_document
-from zyre.errors import InvalidConfig, NodeStopped, RecvTimeout
+from zyre.documents.shared_doc import SharedDoc, holds_transaction
+from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
 from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.first_copy import FirstCopy
+from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_text
@@ -34,7 +38,6 @@ from zyre.wire.services import DOCUMENT
 if TYPE_CHECKING:
     from pycrdt import TransactionEvent
 
-    from zyre.documents.shared_doc import SharedDoc
     from zyre.node.base import BaseNode
 
 __all__ = ["Documents"]
@@ -99,6 +102,46 @@ class Documents:
         host.spawn(self._work)
         node._last_messages.add(self._send_last_edits)
         node._last_messages.after_stop.append(self._complete_files)
+        self._handover = handover_of(node)
+        self._handover.sources.append(self._all_writes)
+        self._mute: frozenset[PeerId] = frozenset()
+        """Peers that had not answered for an earlier document. A peer that begins to use documents sends a message."""
+
+    def _answers(self, name: str) -> Answers:
+        """How far the exchange of a document has come. The protocol's thread may not have opened it yet."""
+        if name not in self._documents:
+            raise ObjectClosed("document", name)
+        if (exchange := self._machine.groups.get(name)) is None:
+            return Answers(is_fetching=True)
+        answers, users = exchange.answers, self._machine.users
+        return answers._replace(silent=[peer for peer in answers.silent if peer in users or peer not in self._mute])
+
+    def _writes(self, name: str) -> list[Writes]:
+        exchange, file = self._machine.groups.get(name), self._files.get(name)
+        if exchange is None or not exchange.has_written or self._is_over.is_set():
+            return []
+        is_kept = file is not None and not file.failure
+        return [Writes(f"the document {name!r}", partial(self._answers_after_sending, name), is_kept)]
+
+    def _all_writes(self) -> list[Writes]:
+        return [one for name in list(self._documents) for one in self._writes(name)]
+
+    def _answers_after_sending(self, name: str) -> Answers:
+        """Like ``_answers``, when the protocol's thread has sent all its messages."""
+        seen, done = self._answers(name), Feed[bool](self._host)
+        self._jobs.put(partial(done.put, True))
+        try:
+            done.get(ANSWER_TIME)
+        except RecvTimeout:  # the thread waits for a transaction
+            return Answers(is_serving=True)
+        return seen
+
+    def wait_for(self, name: str, document: SharedDoc) -> None:
+        """Wait until a document that was just opened has the edits of the present peers."""
+        if (copy := document._first_copy) is None or copy.is_known or holds_transaction():
+            return
+        if copy.wait() and (exchange := self._machine.groups.get(name)) is not None:
+            self._mute = frozenset(exchange.answers.silent)
 
     def _send_edit(self, name: str, update: bytes) -> None:
         self._machine.edited(name, update, self._host.unadjusted_time())
@@ -131,6 +174,9 @@ class Documents:
                     self._jobs.put(replica.take_edits)
 
                 document.follow(on_change)
+                answers = partial(self._answers, name)
+                subject, opening = f"the document {name!r}", f"node.document({name!r})"
+                document._first_copy = FirstCopy(self._host, subject, opening, answers)
                 self._jobs.put(partial(self._machine.open, name, replica, self._host.unadjusted_time()))
                 self._documents[name] = document
                 self._replicas[name] = replica
@@ -154,8 +200,8 @@ class Documents:
         """End the exchange of a document that the program closes."""
         if self._host.life.over:
             return
-        if not self._runner.is_alone():
-            self._send_last_edits(ANSWER_TIME, name)
+        self._send_last_edits(_CHECK if self._runner.is_alone() else ANSWER_TIME, name)
+        self._handover.wait(self._writes(name))
         ended: Feed[bool] = Feed(self._host)
         self._jobs.put(partial(self._end, name, document), partial(ended.put, True))
         while not self._host.life.over:  # a node that stops ends all its documents
@@ -181,7 +227,7 @@ class Documents:
         """Wait up to ``timeout`` seconds until the thread has sent the edits that the program has made so far, also to
         peers that this node has just met. With ``only``, wait for one document."""
         deadline = self._host.unadjusted_time() + timeout
-        while True:
+        while not self._is_over.is_set():
             self._runner.catch_up()  # so that the thread knows all peers
             checked: Feed[bool] = Feed(self._host)
             self._jobs.put(partial(self._check_undelivered, only, checked))
@@ -201,6 +247,9 @@ class Documents:
         """End the protocol's thread, and wait for it. Otherwise Python would kill the thread at exit, and the process
         would crash if the thread was running code of pycrdt."""
         if self._process == os.getpid():  # a forked process has no copy of the thread
+            if not self._host.life.over:  # the node stops only after this call, when the thread has ended
+                self._send_last_edits(ANSWER_TIME)
+                self._handover.wait(self._all_writes())
             self._jobs.close()
             self._is_over.wait(_EXIT_TIMEOUT)
 

@@ -17,11 +17,11 @@ from typing import Any, Final, cast
 import pycrdt
 
 from zyre.errors import ObjectClosed, StoreError, UsageError
-from zyre.services.closing import Closable
 from zyre.services.content_file import ContentFile
+from zyre.services.meeting.first_copy import SharedData
 from zyre.support.signals import ends_program
 
-__all__ = ["SharedDoc"]
+__all__ = ["SharedDoc", "holds_transaction"]
 
 #: The encoded state of a document without edits.
 _EMPTY: Final = b"\0"
@@ -34,6 +34,11 @@ class _Transactions(threading.local):
 
 
 _transactions: Final = _Transactions()
+
+
+def holds_transaction() -> bool:
+    """Whether the calling thread has a transaction. The protocol's thread may be waiting for it, or be this thread."""
+    return _transactions.count > 0
 
 
 class _Turn:
@@ -94,7 +99,7 @@ class _Turn:
             self._release()
 
 
-class SharedDoc(pycrdt.Doc[Any], Closable):
+class SharedDoc(pycrdt.Doc[Any], SharedData):
     """A document that all threads can read and edit. ``client_id`` is the number by which Yjs identifies its edits."""
 
     def __init__(self, client_id: int, name: str, remove: Callable[[SharedDoc], object] | None) -> None:
@@ -114,6 +119,8 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
         super().__init__(client_id=client_id)
 
     def __getitem__(self, key: str) -> Any:
+        if self._first_copy is not None:
+            self._first_copy.warn_if_early()
         shared = self._shared.get(key)
         return super().__getitem__(key) if shared is None else shared  # None if only peers have given it a type
 
@@ -172,7 +179,7 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
         """Remove the node's functions that observe the document, because the node has stopped or the program closes the
         document. Python's garbage collector cannot see pycrdt's references to them, so they would keep the node in
         memory."""
-        self._remove = None
+        self._remove = self._first_copy = None
         while self._followers:
             self.unobserve(self._followers.pop())
 
@@ -213,10 +220,10 @@ class SharedDoc(pycrdt.Doc[Any], Closable):
     def close(self) -> None:
         """Close the document on this node, for all threads. ``node.document`` opens it again.
 
-        If this node has just met other nodes, it first sends them its edits, which can take half a second. The end of a
-        ``with`` block closes the document, too. Raises UsageError within a transaction, also of another document.
+        The call first waits until another node has the edits of this one, as ``node.stop`` does. The end of a ``with``
+        block closes the document, too. Raises UsageError within a transaction, also of another document.
         """
-        if _transactions.count:  # the protocol's thread may be waiting for the transaction's end, or be this thread
+        if holds_transaction():
             raise UsageError("a document cannot be closed within a transaction, or by a function that observes one")
         with self._turn:  # another thread may have a transaction
             remove = self._remove

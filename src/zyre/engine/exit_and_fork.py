@@ -18,10 +18,11 @@ import zmq.utils.garbage  # noqa: F401
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.context import destroy_context, terminate_context
 from zyre.support.disk.file_threads import wait_for_file_threads
+from zyre.support.event_loop import ask_if_loaded
 from zyre.support.inherited import close_inherited
 from zyre.support.signals import was_told_to_end
 
-__all__ = ["register", "unregister"]
+__all__ = ["register", "running_hosts", "unregister"]
 
 #: Seconds for which each node may delay the end of the program, while it says goodbye to its peers.
 _STOP_TIMEOUT = 2.0
@@ -43,16 +44,47 @@ class _Stoppable(Protocol):
 
 
 _running: weakref.WeakSet[_Stoppable] = weakref.WeakSet()
+_prepared_children: set[int] = set()
 
 
 def register(host: _Stoppable) -> None:
     """Stop this node when the program ends."""
     _running.add(host)
+    if os.getpid() not in _prepared_children and _is_forked_child():
+        from multiprocessing.util import Finalize
+
+        _prepared_children.add(os.getpid())
+        Finalize(None, _end_child, exitpriority=0)
+
+
+def _is_forked_child() -> bool:
+    """Whether ``multiprocessing`` has forked this process. It then ends with ``os._exit``, without exit functions."""
+    is_child = ask_if_loaded("multiprocessing", "parent_process") is not None
+    return is_child and ask_if_loaded("multiprocessing", "get_start_method") != "spawn"
+
+
+def _end_child() -> None:
+    if threading.main_thread().is_alive():  # before Python 3.12.4, the child waits for its threads only after this call
+        threading.Thread(target=_stop_after_threads, name="zyre-exit", daemon=False).start()
+    else:
+        _stop_after_threads()
+
+
+def _stop_after_threads() -> None:
+    own = threading.current_thread()
+    while others := [one for one in threading.enumerate() if not one.daemon and one.is_alive() and one is not own]:
+        others[0].join()
+    _end()
 
 
 def unregister(host: _Stoppable) -> None:
     """Forget a node that has stopped."""
     _running.discard(host)
+
+
+def running_hosts() -> list[object]:
+    """Return the nodes and gossip hubs that run in this process."""
+    return list(_running)
 
 
 def _end_readers() -> None:

@@ -19,6 +19,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from zyre.config import SAME_UUID
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
@@ -40,6 +41,7 @@ from zyre.engine.direct.states import CLOSED, NOTHING
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.join_addresses import Seed, Seeds
+from zyre.engine.earlier_nodes import warn_of_namesake
 from zyre.engine.exit_and_fork import register, unregister
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.changes import NetworkChanges, shared_news
@@ -110,6 +112,9 @@ class NodeHost(Host):
     sending: Sending
     event_queue: EventQueue
     event_reader: InboxReader
+    is_dropped = False
+    """Whether the program has no reference to the node any more, so that it is about to stop."""
+    _has_sent_last = False
     _dropped_until = 0.0
     """Time until which a node that the program has dropped may send its last messages."""
 
@@ -130,7 +135,7 @@ class NodeHost(Host):
         self.machine = NodeMachine(profile)
         self._limits = config.limits
         self._crash_check = _CRASH_CHECK * config.timing.verify
-        self._lock = threading.Lock()
+        self._lock, self._ending = threading.Lock(), threading.Lock()
         self._engine = shared_engine()
         self._backpressure = Backpressure(
             config, self.attend, self._read_on, self._read, self._tell, self.machine.limits_bytes
@@ -156,7 +161,7 @@ class NodeHost(Host):
             *(self.machine, self.transport, self._alarm, self._store_link, self._recorder, self._full_links.on_settled),
             circuits=self.circuits.perform,
             direct_links=self._direct,
-            has_identity_file=kept_identity is not None,
+            has_fixed_identity=kept_identity is not None or SAME_UUID in profile.extensions,
         )
         self.driver = self._driver
         self.flight_recorder = new_flight_recorder(config, self.event_queue, self._lock, self._driver, self.statistics)
@@ -255,6 +260,10 @@ class NodeHost(Host):
     def has_journal(self) -> bool:
         return self._recorder is not None
 
+    @property
+    def identity_path(self) -> str:
+        return "" if self._kept_identity is None else str(self._kept_identity.path)
+
     def start(self) -> None:
         """Open the sockets and announce the node to others.
 
@@ -299,9 +308,11 @@ class NodeHost(Host):
                 self._store_link.close()
                 self._engine.release(*self._alarms)
                 raise
+            self.started_at = self.unadjusted_time()
             self.sending.life = Life.RUNNING
             self.endpoint = self.machine.endpoint
         register(self)
+        warn_of_namesake(self)
         self._engine.call(partial(self._guarded, self._watch))
         self._seeds.open(self._engine)
         if self._known_peers is not None:
@@ -395,9 +406,16 @@ class NodeHost(Host):
         """Stop the node when the program ends. Only daemon threads can still wait for events then, and they end without
         a traceback.
         """
-        self.before_exit(timeout)
+        self._send_last(timeout)
         self.event_queue.close(SystemExit())
         self.stop(timeout)
+
+    def _send_last(self, timeout: float) -> None:
+        """Call ``before_exit`` once. A node that is dropped at the end of ``main`` gets here in two threads."""
+        with self._ending:
+            if not self._has_sent_last:
+                self.before_exit(timeout)
+                self._has_sent_last = True
 
     def _end_records(self) -> None:
         """Close the files of the node: its journal, its message store and its identity, which another node can then
@@ -447,8 +465,17 @@ class NodeHost(Host):
         thread, when the program has dropped its last reference to the node.
         """
         if self.life is Life.RUNNING or self.gossip.running:
-            self._dropped_until = clock.now() + stop_times(None)[0]
+            self.is_dropped = True
             self.transport.expect_release()  # the next line of the program may start another node at this port
+            self._engine.call_soon(partial(spawn, self._end_dropped))
+
+    def _end_dropped(self) -> None:
+        """Let the services of a dropped node send their last messages. They wait, so this needs a thread of its own."""
+        seconds = stop_times(None)[0]
+        try:
+            self._send_last(seconds)
+        finally:
+            self._dropped_until = clock.now() + seconds
             self._engine.call_soon(self._stop_when_sent)
 
     def _stop_when_sent(self) -> None:
@@ -494,6 +521,7 @@ class NodeHost(Host):
 
     now = staticmethod(time.monotonic)
     unadjusted_time = staticmethod(clock.unadjusted)
+    protocol_time = staticmethod(clock.now)
 
     def new_parker(self) -> ThreadParker:
         return ThreadParker()

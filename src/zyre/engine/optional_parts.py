@@ -77,7 +77,7 @@ def new_driver(
     on_settled: Callable[[], None],
     circuits: Callable[[CircuitEffect], object],
     direct_links: DirectLinks | None = None,
-    has_identity_file: bool = False,
+    has_fixed_identity: bool = False,
 ) -> Driver:
     """Create the driver, which connects the protocol code with the sockets and the event queue.
 
@@ -88,7 +88,7 @@ def new_driver(
     clock: Clock = MonotonicClock()
     logs = _log.isEnabledFor(logging.DEBUG)
     deliver: Callable[[list[Any]], None] = store_link.deliver
-    if has_identity_file:
+    if has_fixed_identity:
         deliver = partial(_warn_of_collisions, deliver)
     if logs:
         deliver = partial(_log_and_put, machine.name, deliver)
@@ -127,7 +127,8 @@ def _warn_of_collisions(put: Callable[[list[Any]], None], events: list[Event]) -
         if isinstance(event, Collision) and event.lost:
             _log.warning(
                 "%r has lost all peers: the node %r at %s has the same identity and was started later. If one of them "
-                "has a copy of the other's store or identity file, delete the copy and start that program again",
+                "has a copy of the other's store or identity file, delete the copy and start that program again. "
+                "With uuid=, give each process another one",
                 *(event.rival_name, event.name, event.address),
             )
     put(events)

@@ -18,9 +18,11 @@ from zyre.eventlog.wire import MOST_FRAMES, Content
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.services.bell import Bell
-from zyre.services.closing import Closable
 from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.first_copy import FirstCopy, SharedData
+from zyre.services.meeting.handover import Handover, Writes
 from zyre.support.signals import ShieldedLock
 
 if TYPE_CHECKING:
@@ -49,8 +51,10 @@ _SHARE_WAITING: Final = 0.03
 _MOST_BYTES: Final = 1024 * 1024
 
 
-class EventLog(Closable):
+class EventLog(SharedData):
     """The event log of a group: see ``node.eventlog``. Its methods may be called from any thread."""
+
+    _first_copy: FirstCopy
 
     def __init__(
         self,
@@ -62,8 +66,12 @@ class EventLog(Closable):
         waits: bool,
         remove: Callable[[EventLog], object],
         limit: GroupLimit | None = None,
+        handover: Handover | None = None,
     ) -> None:
         self.group = replica.group
+        self._subject = f"the event log of {self.group!r}"
+        self._first_copy = FirstCopy(bell.host, self._subject, f"node.eventlog({self.group!r})", self._answers)
+        self._handover = handover or Handover(bell.host)
         self._limit = limit
         self._runner = runner
         self._replica = replica
@@ -91,6 +99,17 @@ class EventLog(Closable):
         self._own_receipt: Receipt | None = None
         if isinstance(replica, Replica):
             replica.are_copies_wanted = self._receipts.exist
+
+    def _answers(self) -> Answers:
+        with self._runner.use():
+            self.require_running()
+            return self._replica.answers
+
+    @property
+    def _writes(self) -> list[Writes]:
+        """The program's records, if it has appended any. A record with agreed order is safe only with a majority."""
+        is_kept = isinstance(self._disk, Disk) and not self._disk.failure
+        return [Writes(self._subject, self._answers, is_kept)] if self._number else []
 
     # -- appending -------------------------------------------------------------------------------------------------
 
@@ -272,6 +291,7 @@ class EventLog(Closable):
         """From now on, wake this reader when there are new records. First send the records that are still waiting, so
         that the reader finds them."""
         self._flush_now()
+        reading.before_read = self._first_copy.before_read
         with self._mutex:
             living = (known for known in self._readings if known() is not None)
             self._readings = (*living, weakref.ref(reading))
@@ -284,11 +304,15 @@ class EventLog(Closable):
     def wait_complete(self, timeout: float | None = None) -> bool:
         """Wait until this node has all records that the connected members have. Returns False after ``timeout``
         seconds."""
-        return self.wait_until(lambda: self._replica.is_complete, timeout)
+        is_complete = self.wait_until(lambda: self._replica.is_complete, timeout)
+        self._first_copy.is_known |= is_complete
+        return is_complete
 
     async def wait_complete_async(self, timeout: float | None = None) -> bool:
         """Like ``wait_complete``, for a task of asyncio or trio."""
-        return await self.wait_until_async(lambda: self._replica.is_complete, timeout)
+        is_complete = await self.wait_until_async(lambda: self._replica.is_complete, timeout)
+        self._first_copy.is_known |= is_complete
+        return is_complete
 
     # -- waiting ---------------------------------------------------------------------------------------------------
 
@@ -343,13 +367,14 @@ class EventLog(Closable):
     def close(self) -> None:
         """Close the log on this node, for all threads, and leave the group if nothing else of this node needs it.
 
-        Members that this node has just met still get its records, which can take half a second. Loops over records end.
-        ``node.eventlog`` opens the log again. The end of a ``with`` block closes it, too.
+        The call first waits until another member has the records of this node, as ``node.stop`` does. Loops over
+        records end. ``node.eventlog`` opens the log again. The end of a ``with`` block closes it, too.
         """
         if not self._is_over and not self._bell.host.life.over:
             self._flush_now()
             if self._replica.has_one_order or not self._runner.is_alone(self.group):  # a single voter must commit, too
                 self._runner.send_rest(ANSWER_TIME, self._replica.has_undelivered)
+            self._handover.wait(self._writes)
             self._remove(self)
         if self._disk is not None:
             self._disk.wait()

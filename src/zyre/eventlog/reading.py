@@ -78,6 +78,10 @@ class Reading:
         position."""
         self.on_moved: Callable[[], object] | None = None
         """Called when the position of the reader has changed."""
+        self.before_read: Callable[[], bool] = lambda: False
+        """Waits until a log that was just opened has the records of the present members. Returns whether it has."""
+        self._is_alone = False
+        """Whether that wait has found no other member."""
         self._turn = 0
         self._from_time = 0
         """Records before this time, in microseconds since 1970, are skipped."""
@@ -207,6 +211,8 @@ class Reading:
 
     def at_hand(self) -> Iterator[Entry]:
         """Iterate over the records that have arrived. The iteration ends instead of waiting for new ones."""
+        if not self._is_new_only:
+            self._is_alone = self.before_read() and not self._replica.members
         try:
             while True:
                 yield self.get_nowait()
@@ -264,7 +270,7 @@ class Reading:
     def _is_complete(self) -> bool:
         """Whether this reader can begin, because no older records are expected. Also true after the end of the log,
         except for a named reader: it begins in the next run, which can fetch the missing records."""
-        return self._replica.is_complete or (self.feed.is_closed and self.on_moved is None)
+        return self._replica.is_complete or self._is_alone or (self.feed.is_closed and self.on_moved is None)
 
     def _next_chunk(self) -> list[Entry]:
         chunk: list[Entry] = []

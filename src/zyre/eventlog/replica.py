@@ -20,6 +20,7 @@ from zyre.eventlog.history import History, Stream
 from zyre.eventlog.wire import MOST_RECORDS, Batch, Content, Span, StreamKey
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME, Frames
+from zyre.services.meeting.answers import Answers
 from zyre.services.passing_on import PassingOn
 from zyre.wire.fields import Cursor
 
@@ -141,6 +142,8 @@ class Replica:
         self._age = age
         self._on_added = on_added
         self._began = now
+        self._taken = 0
+        """Number of the last record of this node that was sent to a former member."""
         self._present: set[PeerId] = set()
         self._members: dict[PeerId, _Member] = {}
         self._searches: dict[StreamKey, _Search] = {}
@@ -231,8 +234,9 @@ class Replica:
         """Remove a member that is gone, or has left the group."""
         self._present.discard(peer)
         self._filling = {key: asked for key, asked in self._filling.items() if asked != peer}
-        if self._members.pop(peer, None) is None:
+        if (member := self._members.pop(peer, None)) is None:
             return
+        self._taken = max(self._taken, member.next.get(self.own, 0) - 1)
         for key, search in list(self._searches.items()):
             search.sources.pop(peer, None)
             if not search.sources:
@@ -275,7 +279,23 @@ class Replica:
             return False
         if now < self._met_at + ANSWER_TIME and len(self._members) < max(1, len(self._present)):
             return True
-        return any(member.next.get(self.own, 0) <= last for member in self._members.values())
+        return not all(map(self._is_served, self._members.values()))
+
+    @property
+    def answers(self) -> Answers:
+        """How far the exchange has come."""
+        takers = [peer for peer, member in self._members.items() if self._is_served(member)]
+        return Answers(
+            silent=sorted(self._present - self._members.keys()),
+            has_content=bool(self._members) and any(key != self.own for key in self.old),
+            is_fetching=bool(self._lacking),
+            is_serving=len(takers) < len(self._members),
+            takers=takers,
+            was_taken=self._taken >= self.history.streams[self.own].last,
+        )
+
+    def _is_served(self, member: _Member) -> bool:
+        return member.next.get(self.own, 0) > self.history.streams[self.own].last
 
     def is_ahead(self, now: float, patience: float) -> bool:
         """Whether a member lacks so many records of this node that some could be removed before the member gets them. A

@@ -25,6 +25,7 @@ from zyre.eventlog.reader_positions import file_name
 from zyre.node.node import Node
 from zyre.services.bell import Bell
 from zyre.services.group_limit import GroupLimit
+from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
@@ -57,6 +58,8 @@ class EventLogs:
         self._limit = machine.limit = GroupLimit(node, "node.eventlog")
         self._runner = Runner(host, machine, self._after)
         node._last_messages.add(self._runner.send_rest)
+        self._handover = handover_of(node)
+        self._handover.sources.append(lambda: [one for log in [*self._logs.values()] for one in log._writes])
 
     def open(self, group: str, limits: Limits, order: str | None, votes: int) -> EventLog:
         """Return the log of a group, and join the group."""
@@ -99,7 +102,9 @@ class EventLogs:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
             waits = isinstance(self._node, Node)
-            log = EventLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit)
+            log = EventLog(
+                self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
+            )
             self._logs[group] = log
         if disk is not None:
             store_limits(keep, disk.folder)
@@ -133,7 +138,9 @@ class EventLogs:
             if votes and replica.chosen and votes != replica.chosen:
                 _log.warning("the event log of %r began with size=%d; size=%d is ignored", group, replica.chosen, votes)
             waits = isinstance(self._node, Node)
-            log = AgreedLog(self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit)
+            log = AgreedLog(
+                self._runner, replica, self._bell, self._clock, disk, waits, self._remove, self._limit, self._handover
+            )
             if disk is not None:
                 last = replica.consensus.last
                 summary = replica.summary(disk.has_many_files)

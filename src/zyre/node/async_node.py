@@ -73,7 +73,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """Join the network. Raises NoInterface, AddressInUse, NodeStopped."""
         runner = new_runner()
         await checkpoint()  # before the start, so that a task that is cancelled here leaves no running node
-        self._host.start()
+        self._start()
         self._serve_in(runner)
 
     async def stop(self, timeout: float | None = None) -> None:

@@ -6,9 +6,9 @@ import math
 import os
 import re
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
-from typing import TYPE_CHECKING, Final, Self
+from typing import TYPE_CHECKING, Final, Self, TypeVar, cast
 
 from zyre.calls.interface import Offering
 from zyre.config import DISCOVERY_PORT, PRIVATE, NodeConfig, require_room
@@ -21,6 +21,7 @@ from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
 from zyre.fates import Fates
 from zyre.identity import PeerId
+from zyre.node.forks import Blueprint
 from zyre.node.handlers import Handlers, Registering
 from zyre.node.headers import Headers
 from zyre.node.sending import Sends
@@ -44,6 +45,8 @@ if TYPE_CHECKING:
 
 __all__ = ["BaseNode"]
 
+T = TypeVar("T")
+
 
 #: Matches a duration that was passed as text. Text with more digits may be a uuid.
 _NUMBER: Final = re.compile(r"[0-9]{1,6}(\.[0-9]*)?")
@@ -57,8 +60,21 @@ def _duration(seconds: object) -> float:
     return duration
 
 
+def _lasting(argument: T) -> T:
+    """Return an argument in a form that can be read twice."""
+    return cast("T", tuple(argument)) if isinstance(argument, Iterator) else argument
+
+
+def _with_new_identity(profile: NodeProfile, name: str | None) -> NodeProfile:
+    life = begin_life(None, None)
+    name = life.identity.short if name is None else profile.name
+    return profile._replace(identity=life.identity, incarnation=life.incarnation, name=name, groups=(), headers={})
+
+
 class BaseNode(Offering, Registering, Sends, Services):
     """The methods that ``Node`` and ``AsyncNode`` share. Only ``diagnose`` waits."""
+
+    _blueprint: Blueprint | None = None
 
     def __init__(
         self,
@@ -107,16 +123,23 @@ class BaseNode(Offering, Registering, Sends, Services):
                 private=private,
                 same_uuid=uuid is not None or life.kept is not None,
             )
-            protection = protect_if_asked(profile, certificate, access, secret, membership)
-            if protection is not None:
-                profile = protection.introduce(profile)
             # these modules take time to load, so load them only when a program creates a node
             from zyre.engine.factory import JournalOptions, open_host
 
-            journal_wanted = JournalOptions(journal, journal_contents, journal_limit)
-            host = open_host(profile, interface, join, journal_wanted, protection, store, remember, life.kept)
-            self._attach(host, profile.config, protection)
-            self._private = private
+            secrets, seeds, interfaces = _lasting(secret), _lasting(join), _lasting(interface)
+
+            def build(node: BaseNode, profile: NodeProfile) -> None:
+                protection = protect_if_asked(profile, certificate, access, secrets, membership)
+                if protection is not None:
+                    profile = protection.introduce(profile)
+                journal_wanted = JournalOptions(journal, journal_contents, journal_limit)
+                host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
+                node._attach(host, profile.config, protection)
+                node._private = private
+
+            build(self, profile)
+            if uuid is None and life.kept is None and journal is None:
+                self._blueprint = Blueprint(lambda node: build(node, _with_new_identity(profile, name)))
             self._begin_gossip(gossip_bind, gossip_connect)
         except BaseException:
             if life.kept is not None:
@@ -136,6 +159,26 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._handlers = Handlers()
         self._finalizer = weakref.finalize(self, host.stop_soon)
         self._finalizer.atexit = False  # at exit, the engine's background thread says goodbye for all nodes together
+
+    def _note(self, step: Callable[[BaseNode], object]) -> None:
+        if self._blueprint is not None:
+            self._blueprint.steps.append(step)
+
+    def _start(self) -> None:
+        """Start the node. If a copy of it has started in another process, first give it a new identity."""
+        blueprint, self._blueprint = self._blueprint, None
+        # Objects of services cannot move to another host. Such a node keeps its identity, and the clash is reported.
+        if blueprint is not None and not blueprint.is_first() and self._host.life is Life.NEW and not self._services:
+            groups, headers, handlers = self.groups, dict(self.headers), self._handlers
+            self._finalizer.detach()
+            blueprint.build(self)
+            self._handlers = handlers
+            for step in blueprint.steps:
+                step(self)
+            for group in sorted(groups):
+                self.join(group)
+            self.headers.update(headers)
+        self._host.start()
 
     @classmethod
     def on_host(cls, host: Host, config: NodeConfig) -> Self:
@@ -166,6 +209,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         elif newest is False:
             self._end_wish(group)
         self._host.join(group)
+        self._note(lambda node: node.join(group, newest=newest))
 
     def _end_wish(self, group: str) -> None:
         if self._host.has_wish(group):
@@ -174,6 +218,7 @@ class BaseNode(Offering, Registering, Sends, Services):
     def leave(self, group: str) -> None:
         """Leave a group. This has no effect if the node is not a member. Raises InvalidName."""
         self._host.leave(check_group(group))
+        self._note(lambda node: node.leave(group))
         self._end_wish(group)
 
     def contest(self, group: str) -> None:
@@ -185,6 +230,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         GroupLimit(self, "node.contest").require_now(self._joinable(group))
         self._host.contest(group)
+        self._note(lambda node: node.contest(group))
 
     def _joinable(self, group: str) -> str:
         machine = self._host.machine
@@ -209,6 +255,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         target = target_of(endpoint, public_key, self._protection)
         self._host.connect(target, None if peer is None else PeerId.parse(peer))
+        self._note(lambda node: node.connect(endpoint, peer, public_key))
 
     def set_access(self, access: Access | str | os.PathLike[str]) -> None:
         """Replace the rules that say which peers this node accepts. Peers that are no longer allowed are disconnected.
@@ -218,6 +265,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         from zyre.engine.security.factory import replace_access
 
         replace_access(self._protection, access)
+        self._note(lambda node: node.set_access(access))
 
     def set_secret(self, secret: str | Iterable[str]) -> None:
         """Replace the shared secret while the node runs. Peers that know none of the new secrets are disconnected.
@@ -230,7 +278,8 @@ class BaseNode(Offering, Registering, Sends, Services):
         """
         from zyre.engine.security.factory import replace_secret
 
-        replace_secret(self._protection, secret)
+        replace_secret(self._protection, secrets := _lasting(secret))
+        self._note(lambda node: node.set_secret(secrets))
 
     @property
     def peers_by_other_secret(self) -> tuple[Peer, ...]:
@@ -259,6 +308,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         This is also possible before the start. Returns the endpoint, with its port if ``*`` was given. Raises
         InvalidEndpoint, AddressInUse, NetworkError.
         """
+        self._blueprint = None  # the hub has a port and a thread, which a forked process cannot take over
         return str(self._gossip.bind(Endpoint.parse(endpoint)))
 
     def gossip_connect(self, endpoint: str, public_key: str | None = None, *, encrypted: bool = True) -> None:
@@ -279,6 +329,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         if not encrypted and (public_key is not None or "|" in endpoint):
             raise UsageError("gossip_connect(encrypted=False) uses no public key: leave out one of them")
         self._gossip.connect(target_of(endpoint, public_key, self._protection if encrypted else None), encrypted)
+        self._note(lambda node: node.gossip_connect(endpoint, public_key, encrypted=encrypted))
 
     def gossip_unpublish(self, peer: object) -> bool:
         """Remove a dead node from the gossip hubs, so that other nodes no longer try to connect to it.
@@ -370,8 +421,8 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def leader(self, group: str) -> PeerId | None:
         """Return the leader of a group, which may be this node. None if the group has no leader."""
-        name = check_group(group)
-        return require_own_process(self._host, "leader").ask(lambda machine: machine.leases.leader(name))
+        name, host = check_group(group), require_own_process(self._host, "leader")
+        return host.ask(lambda machine: machine.leases.leader(name, host.protocol_time()))
 
     def statistics(self) -> Statistics:
         """Return counters since the start: messages, losses, refusals, protocol violations, and more."""

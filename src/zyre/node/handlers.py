@@ -15,6 +15,7 @@ from typing import Final, Literal, NamedTuple, TypeVar
 from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
 from zyre.events import Event
 from zyre.identity import PeerId
+from zyre.support.haste import handling
 from zyre.valid_names import check_group
 
 __all__ = ["HANDLED", "Handlers", "Registering", "Registrar", "call_handlers", "matcher", "require_kinds"]
@@ -75,7 +76,11 @@ def call_handlers(handlers: Iterable[Callable[..., object]], event: Event) -> No
     cannot be awaited here.
     """
     for handler in handlers:
-        result = handler(event)
+        was_active, handling.is_active = handling.is_active, True
+        try:
+            result = handler(event)
+        finally:
+            handling.is_active = was_active
         if result is HANDLED:
             return
         if inspect.iscoroutine(result):

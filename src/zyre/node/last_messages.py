@@ -4,6 +4,7 @@ that had no receiver."""
 from __future__ import annotations
 
 import logging
+import math
 import sys
 from collections.abc import Callable
 from typing import Final
@@ -16,6 +17,8 @@ __all__ = ["LastMessages"]
 #: Longest time in seconds for which one service delays the stop of its node. Even peers that the node has just met can
 #: answer within this time, and get the last data of the program.
 _LONGEST: Final = 0.5
+#: Part of a program's own timeout after which it no longer waits for a member. The rest is for the goodbye.
+_SHARE: Final = 0.8
 
 _log = logging.getLogger("zyre")
 
@@ -26,6 +29,8 @@ class LastMessages:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._functions: list[Callable[[float], object]] = []
+        self.hand_over: Callable[[float], object] = lambda timeout: None
+        """Waits until another member has the program's writes to shared data; see ``Handover``."""
         self.after_stop: list[Callable[[float], object]] = []
         """Functions that complete files when the node has stopped. Each gets the seconds that it may take."""
         self.reason: BaseException | None = None
@@ -60,16 +65,18 @@ class LastMessages:
             )
 
     def stop_node(self, timeout: float, drain: float) -> None:
-        """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds."""
-        deadline, left = self._host.unadjusted_time() + timeout, 0.0
+        """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds. The default
+        timeout, which has no ``drain``, does not include the wait for a member that takes the program's writes."""
+        left = 0.0
         try:
-            left = self.send(timeout)
+            left = self.send(timeout, is_strict=timeout == drain)
         finally:  # stop the node even if Ctrl-C has interrupted the wait
+            deadline = self._host.unadjusted_time() + left
             self._host.stop(left, drain)
         for function in self.after_stop:
             function(max(0.0, deadline - self._host.unadjusted_time()))
 
-    def send(self, timeout: float) -> float:
+    def send(self, timeout: float, *, is_strict: bool = False) -> float:
         """Call all functions. Returns how many of the ``timeout`` seconds are left. If a function fails, for example
         because the disk is full, the others are still called."""
         began = self._host.now()
@@ -85,4 +92,6 @@ class LastMessages:
             except Exception:
                 _log.exception("the last messages of a service were not sent")
         self.reason = None  # its traceback would keep the program's objects in memory
-        return max(0.0, began + timeout - self._host.now())
+        before = self._host.now()
+        self.hand_over(max(0.0, began + timeout * _SHARE - before) if is_strict else math.inf)
+        return max(0.0, began + timeout - (self._host.now() if is_strict else before))

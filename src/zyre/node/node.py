@@ -97,7 +97,7 @@ class Node(BaseNode, Bulk, Caller):
             AddressInUse: if a fixed TCP port or the UDP port is taken.
             NodeStopped: if the node was stopped.
         """
-        self._host.start()
+        self._start()
 
     def stop(self, timeout: float | None = None) -> None:
         """Say goodbye and leave the network. Events that arrived before can still be read; then readers get
@@ -107,6 +107,8 @@ class Node(BaseNode, Bulk, Caller):
         slow peers. Without a ``timeout``, small best-effort messages have only half a second. After that, libzmq still
         sends the messages that it already has, in the background and for at most the same time again. An exiting
         process waits for this. A second call does nothing.
+
+        Without a ``timeout``, the call first waits up to 4 s if no other member has the writes to shared data yet.
         """
         seconds, drain = stop_times(timeout)
         self._finalizer.detach()
@@ -116,7 +118,7 @@ class Node(BaseNode, Bulk, Caller):
         self._last_messages.stop_node(seconds, drain)
 
     def __enter__(self) -> Self:
-        self._host.start()
+        self._start()
         return self
 
     def __exit__(

@@ -241,7 +241,10 @@ class Services:
         """
         from zyre.documents.service import Documents
 
-        return self._service("documents", Documents).open(name, initial, store)
+        documents = self._service("documents", Documents)
+        document = documents.open(name, initial, store)
+        documents.wait_for(name, document)  # here, because each edit reads the text, and a transaction cannot wait
+        return document
 
     def jobs(self, group: str) -> Jobs:
         """Join a group, and return its jobs. Each job goes to one free worker of the group; see ``zyre.jobs``.

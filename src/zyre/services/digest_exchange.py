@@ -14,6 +14,7 @@ from typing import Final, Generic, TypeVar
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.meeting.answers import Answers
 from zyre.services.passing_on import PassingOn
 
 __all__ = ["DigestExchange", "Partner"]
@@ -30,12 +31,15 @@ class Partner:
         """The last digest of the partner's copy. None if it is unknown or outdated."""
         self.is_different = False
         """Whether the partner may have something that this node lacks."""
+        self.has_answered = False
+        """Whether this node knows if the partner has something new."""
         self.is_served = False
         """Whether the partner has what this node wrote before they met. Later writes are sent to it at once."""
 
     def has_more(self) -> None:
         """Note that the partner has something that this node lacks."""
         self.is_different, self.digest = True, None
+        self.has_answered = True
 
 
 P = TypeVar("P", bound=Partner)
@@ -43,12 +47,17 @@ P = TypeVar("P", bound=Partner)
 
 class DigestExchange(ABC, Generic[P]):
     """The exchange of one copy with those of other members. Implements ``GroupProtocol``. ``new_partner`` creates the
-    record of a partner."""
+    record of a partner. ``blank`` is the digest of a copy that has nothing new for this node."""
 
-    def __init__(self, own: PeerId, new_partner: Callable[[], P], now: float) -> None:
+    def __init__(self, own: PeerId, new_partner: Callable[[], P], now: float, blank: int = 0) -> None:
+        self._blank = blank
         self.partners: dict[PeerId, P] = {}
         self.members: dict[PeerId, None] = {}
         """All peers that could have the content. Those that have answered are in ``partners``."""
+        self.was_taken = False
+        """Whether a partner with all writes of this node has left. Each write resets it."""
+        self._declined: set[PeerId] = set()
+        """Members that have said that they do not have the content open."""
         self._new_partner = new_partner
         self._met_at = now
         """Time at which this node opened the content, or at which the latest member joined."""
@@ -99,6 +108,20 @@ class DigestExchange(ABC, Generic[P]):
             return True
         return not all(partner.is_served for partner in self.partners.values())
 
+    @property
+    def answers(self) -> Answers:
+        """How far the exchange has come. Any thread may ask, but ``takers`` may still have messages in the outbox."""
+        partners = self.partners.copy()
+        answered = {peer: partner for peer, partner in partners.items() if partner.has_answered}
+        return Answers(
+            silent=[peer for peer in self.members.copy() if peer not in answered and peer not in self._declined],
+            has_content=any(partner.digest != self._blank for partner in answered.values()),
+            is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
+            is_serving=not all(partner.is_served for partner in partners.values()),
+            takers=[peer for peer, partner in partners.items() if partner.is_served],
+            was_taken=self.was_taken,
+        )
+
     def enter(self, peer: PeerId, now: float) -> None:
         """Add a peer, perhaps again after a restart of its program."""
         self.leave(peer, now)
@@ -110,9 +133,13 @@ class DigestExchange(ABC, Generic[P]):
         """Remove a peer."""
         self.members.pop(peer, None)
         self.end_partnership(peer, now)
+        self._declined.discard(peer)
 
     def end_partnership(self, peer: PeerId, now: float) -> None:
         """Exchange nothing more with a peer, because its program has closed the content. It may open it again."""
+        if peer in self.members:
+            self._declined.add(peer)
+        self.was_taken |= peer in self.partners and self.partners[peer].is_served
         self._remove_partner(peer, now)
         if self._asked == peer:
             self._forget_question()
@@ -130,6 +157,7 @@ class DigestExchange(ABC, Generic[P]):
         partner = self.partners.get(peer)
         if partner is None:
             partner = self.partners[peer] = self._new_partner()
+            self._declined.discard(peer)
             self.passing_on.add(peer, now)
             partner.is_served = not self.has_written
             self.greet(peer, now)
@@ -140,6 +168,7 @@ class DigestExchange(ABC, Generic[P]):
         partner.is_served |= digest == own
         partner.is_different = digest not in (0, own)
         partner.digest = digest
+        partner.has_answered = True  # last, because other threads read ``answers``
 
     def answered(self, peer: PeerId, is_complete: bool = True) -> None:
         """Process that a partner has sent what this node lacked. Other partners with the same digest need not be asked

@@ -18,6 +18,8 @@ class Batch:
     def __init__(self, owner: object) -> None:
         self.owner = owner
         self.values: dict[Slot, bytes | None] = {}
+        self.defaults: set[Slot] = set()
+        """The keys in ``values`` that have only a default."""
         self.amounts: dict[str, float] = {}
 
 

@@ -17,6 +17,9 @@ from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ANSWER_TIME
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.first_copy import FirstCopy
+from zyre.services.meeting.handover import Handover, Writes
 from zyre.services.runner import Runner
 from zyre.state import counters
 from zyre.state.batch import batch_of, new_batch
@@ -102,14 +105,21 @@ class Content:
         clock: Callable[[], float],
         remove: Callable[[Content], object],
         limit: GroupLimit,
+        handover: Handover,
     ) -> None:
         self.group = sync.group
+        self._subject = f"the state of {self.group!r}"
+        self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
+        self._handover = handover
+        self._has_written = False
         self._limit = limit
         self._host, self._runner, self._clock, self._remove = host, runner, clock, remove
         self._open_sync: GroupSync | None = sync
         """None after the program has closed the state."""
         self._watches: WeakSet[Watch[object]] = WeakSet()
         self.observers: set[Observer] = set()
+        self.is_for_guests = False
+        """Whether pages or devices of this node read the state. Then no other member needs to take its writes."""
         self._waits: WeakSet[Feed[int]] = WeakSet()
         self._file: ContentFile | None = None
         self._file_life = 0
@@ -125,6 +135,10 @@ class Content:
 
     def _closed(self) -> ObjectClosed:
         return ObjectClosed("state", self.group)
+
+    def _answers(self) -> Answers:
+        with self._runner.use():
+            return self._sync.answers
 
     @contextmanager
     def locked(self) -> Iterator[GroupSync]:
@@ -156,10 +170,14 @@ class Content:
         if batch is not None and slot in batch.values:
             return batch.values[slot]
         item = self._sync.replica.get(slot)
+        if not self.first_copy.is_known and (item is None or item.life != self._sync.replica.life):
+            self.first_copy.before_read()
+            item = self._sync.replica.get(slot)
         return None if item is None else item.value
 
     def section(self, name: str) -> dict[str, bytes]:
         """Return a consistent copy of all keys and values of a section."""
+        self.first_copy.before_read()
         with self._runner.use():
             items = list(self._sync.replica.sections.get(name, {}).items())
         found = {key: item.value for key, item in items if item.value is not None}
@@ -173,17 +191,20 @@ class Content:
 
     def count(self, section: str) -> int:
         """Return the number of keys in a section."""
+        self.first_copy.before_read()
         if batch_of(self) is not None:
             return len(self.section(section))
         return len(self._sync.replica.sections.get(section, ()))
 
     def names(self, prefix: str) -> list[str]:
         """Return the names of all counters, or all maps, that have content."""
+        self.first_copy.before_read()
         with self._runner.use():
             return sorted(name.removeprefix(prefix) for name in self._sync.replica.sections if name.startswith(prefix))
 
     def total(self, counter: str) -> float:
         """Return the value of a counter."""
+        self.first_copy.before_read()
         batch = batch_of(self)
         with self._runner.use():
             total = counters.total(self._sync.replica, counter)
@@ -197,8 +218,19 @@ class Content:
         batch = batch_of(self)
         if batch is not None:
             batch.values.update(values)
+            batch.defaults -= values.keys()
         elif values:
             self._write(values, {})
+
+    def write_default(self, slot: Slot, value: bytes) -> None:
+        """Give a key a value that never replaces another one, unless the key exists."""
+        batch = batch_of(self)
+        if batch is None:
+            self._write({}, {}, {slot: value})
+            return
+        if slot not in batch.values:  # otherwise the batch deletes the key, and so replaces its value anyway
+            batch.defaults.add(slot)
+        batch.values[slot] = value
 
     def add(self, counter: str, amount: float) -> None:
         """Add to a counter."""
@@ -217,19 +249,27 @@ class Content:
         with new_batch(self) as batch:
             yield
         if batch.values or batch.amounts:
-            self._write(batch.values, batch.amounts)
+            defaults = {slot: batch.values.pop(slot) or b"" for slot in sorted(batch.defaults)}
+            self._write(batch.values, batch.amounts, defaults)
 
-    def _write(self, values: dict[Slot, bytes | None], amounts: dict[str, float]) -> None:
+    def _write(
+        self, values: dict[Slot, bytes | None], amounts: dict[str, float], defaults: dict[Slot, bytes] | None = None
+    ) -> None:
         if self._runner.over:
             raise why_not(self._host.life, "state")
         with self._runner.use():
             replica = self._sync.replica
             self._limit.require(self.group)
-            self._check_room(replica, values)
+            self._check_room(replica, {**values, **defaults} if defaults else values)
             everything = dict(values)
             for counter, amount in amounts.items():
                 everything |= counters.add(replica, counter, amount)
-            self._sync.write(everything, self._host.unadjusted_time())
+            now = self._host.unadjusted_time()
+            if defaults:
+                self._sync.add_defaults(defaults, now, is_last=not everything)
+            if everything:
+                self._has_written = True
+                self._sync.write(everything, now)
             # The message leaves at the end of this block (``Runner._end_use``), or some milliseconds later with others.
 
     def write_stored(self, values: dict[Slot, bytes | None], is_urgent: bool) -> None:
@@ -360,6 +400,7 @@ class Content:
                     watch.add(found)
                     watch.feed.put()
         if self._waits and self._sync.is_agreed:
+            self.first_copy.is_known = True
             for wait in self._waits:
                 wait.put(self._sync.agreeing)
             self._waits.clear()
@@ -380,12 +421,19 @@ class Content:
 
     # -- closing -----------------------------------------------------------------------------------------------------
 
+    @property
+    def writes(self) -> list[Writes]:
+        """The program's writes, if it has made any."""
+        is_kept = (self._file is not None and not self._file.failure) or self.is_for_guests
+        return [Writes(self._subject, self._answers, is_kept)] if self._has_written else []
+
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""
         sync = self._open_sync  # another thread may close the state at the same time
         if sync is not None and not self._host.life.over:
             if not self._runner.is_alone(self.group):
                 self._runner.send_rest(ANSWER_TIME, sync.has_undelivered)
+            self._handover.wait(self.writes)
             self._remove(self)
         if self._file is not None:
             self._file.wait()

@@ -68,6 +68,8 @@ class GroupSync(DigestExchange[StatePartner]):
         self._send_frames = send
         self._time = time
         self._unsent: dict[Slot, None] = {}
+        self._unsent_defaults: set[int] = set()
+        """The writers of the defaults in ``_unsent``."""
         self._flags = Flag(0)
         """Flags of the next message with writes."""
         self._sent_upto = 0
@@ -159,7 +161,17 @@ class GroupSync(DigestExchange[StatePartner]):
         time = self._time()
         self.replica.write(values, time)
         self._note_setting(time, now)
+        self.was_taken = False
         self._plan(values, now)
+
+    def add_defaults(self, values: dict[Slot, bytes], now: float, *, is_last: bool) -> None:
+        """Give missing keys values that lose against all others. Without ``is_last``, the next write sends them."""
+        for slot, value in values.items():
+            if self.replica.get(slot) is None:
+                self._unsent_defaults.add(self.replica.write_default(slot, value, self._time()))
+                self._unsent[slot] = None
+        if is_last:
+            self._plan({}, now)
 
     def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
         """Like ``write``, with this ``time`` of the cluster. Partners confirm the write when they have it."""
@@ -241,8 +253,10 @@ class GroupSync(DigestExchange[StatePartner]):
         self.passing_on.on_sent(now)
         body = b""
         if self.partners:
-            body = encode_body(self.replica.own_changes(self._unsent, self._sent_upto)._replace(flags=self._flags))
+            changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
+            body = encode_body(changes._replace(flags=self._flags))
         self._unsent.clear()
+        self._unsent_defaults.clear()
         self._flags = Flag(0)
         self._sent_upto = self.replica.known[self.replica.life]
         for peer in self.partners:

@@ -59,6 +59,7 @@ class GuestAccess:
         self._copied = _ALL
         with self._content.locked():
             self._content.observers.add(self)
+            self._content.is_for_guests = True
 
     def close(self) -> None:
         """Stop following the state. It stays open."""

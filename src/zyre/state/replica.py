@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import struct
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from functools import reduce
 from hashlib import blake2b
 from itertools import repeat
@@ -79,6 +79,8 @@ class Replica:
         self.time_sums: dict[str, int] = {}
         """For each section, the sum of the times of its items, which changes with each write to it."""
         self._digest = 0
+        self._defaults: dict[bool, int] = {}
+        """The writers of this node's defaults: one for new keys, and one for deleted keys."""
 
     @property
     def digest(self) -> int:
@@ -104,6 +106,24 @@ class Replica:
         self.heard.add(self.life)
         for slot, value in values.items():
             self._put(slot, Item(time, self.life, value))
+
+    def write_default(self, slot: Slot, value: bytes, now: int) -> int:
+        """Give a missing key a value that loses against every other write to it, also one that arrives later.
+
+        The item has the earliest possible time. The times of a writer must rise, so defaults have writers of their own.
+        Returns the writer.
+        """
+        deletion = self.deleted.get(slot)
+        life = self._defaults.get(deletion is not None)
+        if life is None or (deletion is not None and self.known.get(life, 0) > deletion.time):
+            life = self._defaults[deletion is not None] = _default_life(self.life, life or bool(deletion), now)
+            self.names[life] = self.names[self.life]
+        time = self.known[life] = 1 + (self.known.get(life, 0) if deletion is None else deletion.time)
+        self.heard.add(life)
+        self._put(slot, Item(time, life, value))
+        self.latest = max(self.latest, time)
+        self.write({}, now)  # a partner that misses the default then notices a gap in the writes of this node
+        return life
 
     def _put(self, slot: Slot, item: Item, lost: bytes | None = None) -> None:
         self._remove(slot)
@@ -162,6 +182,7 @@ class Replica:
         future = [(slot, item) for slot, item in (*self.items(), *self.deleted.items()) if item.time > limit]
         self.names[life] = self.names[self.life]
         self.life = life
+        self._defaults.clear()
         self.known = {writer: upto for writer, upto in self.known.items() if upto <= limit}
         self.latest = max(self.known.values(), default=0)
         self.write({slot: item.value for slot, item in future}, now)
@@ -190,18 +211,20 @@ class Replica:
                 sections.setdefault(section, {})[key] = item
         return Changes(self.digest, writers, list(sections.items()), flags)
 
-    def own_changes(self, slots: Iterable[Slot], after: int) -> Changes:
+    def own_changes(self, slots: Iterable[Slot], after: int, defaults: Container[int] = ()) -> Changes:
         """Return the writes that this node has made since the time ``after``. ``slots`` are the keys with such
-        writes."""
+        writes, and ``defaults`` the writers of the defaults among them."""
         sections: dict[str, dict[str, Item]] = {}
+        lives = {self.life: after}
         for slot in slots:
             item = self.get(slot) or self.deleted.get(slot)
             if item is None:  # deleted together with so many others that the record of it was dropped
                 item = Item(self.known[self.life], self.life, None)
-            if item.life == self.life:
+            if item.life == self.life or item.life in defaults:
                 sections.setdefault(slot[0], {})[slot[1]] = item
-        writer = Writer(self.life, after, self.known[self.life], self.names[self.life])
-        return Changes(self.digest, [writer], list(sections.items()))
+                lives.setdefault(item.life, 0)
+        writers = [Writer(life, first, self.known[life], self.names[life]) for life, first in lives.items()]
+        return Changes(self.digest, writers, list(sections.items()))
 
     def merge(self, changes: Changes, seen: int) -> bool:
         """Add changes from a peer. ``seen`` is the time up to which the peer had this node's writes when it sent the
@@ -272,6 +295,12 @@ class Replica:
         for slot, item in gone:
             self._remove(slot)
             self.updates.append(Update(slot, Item(item.time, 0, None)))
+
+
+def _default_life(life: int, former: int, now: int) -> int:
+    """Return a new writer for defaults. It falls with the time, so that the earlier of two equal defaults wins."""
+    chance = blake2b(_TIMES.pack(life, former), digest_size=4).digest()
+    return (~(now // 1_000_000) & 0xFFFFFFFF) << 32 | int.from_bytes(chance)
 
 
 def _beats(slot: Slot, new: Item, old: Item) -> bool:

@@ -12,6 +12,7 @@ from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
+from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.state.content import Content
 from zyre.state.machine import StateMachine
@@ -45,6 +46,8 @@ class States:
         machine.circles = circles_of(node)
         self._runner = Runner(host, machine, self._tell)
         node._last_messages.add(self._runner.send_rest)
+        self._handover = handover_of(node)
+        self._handover.sources.append(lambda: [one for content in [*self._contents.values()] for one in content.writes])
         machine.circles.listeners.append(self._on_circle)
 
     def _on_circle(self, group: str, peer: PeerId) -> None:
@@ -62,7 +65,9 @@ class States:
                 content = self._contents.get(group)
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())
-                    content = Content(self._host, self._runner, sync, self._clock, self._remove, self._limit)
+                    content = Content(
+                        self._host, self._runner, sync, self._clock, self._remove, self._limit, self._handover
+                    )
                     self._contents[group] = content
         if store is not None:
             content.keep(store)

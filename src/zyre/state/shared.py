@@ -7,8 +7,8 @@ from contextlib import AbstractContextManager
 from typing import Any, Final
 
 from zyre.errors import ObjectClosed, RecvTimeout
-from zyre.services.closing import Closable
 from zyre.services.feed import Feed
+from zyre.services.meeting.first_copy import SharedData
 from zyre.state import counters
 from zyre.state.content import Content
 from zyre.state.guest_notes import author_of
@@ -80,6 +80,18 @@ class _Section(MutableMapping[str, Any]):
             self._check_open(key)
         self._content.write({(self._section, key): encode_value(key, value) for key, value in values.items()})
 
+    def setdefault(self, key: str, default: Any = None) -> Any:
+        """Return the value of a key. If there is none, write ``default``. It never replaces a value of another member,
+        even one that arrives later."""
+        slot = self._section, check_key(key)
+        if (value := self._content.get(slot)) is None:
+            self._check_open(key)
+            self._content.write_default(slot, value := encode_value(key, default))
+            if (written := self._content.get(slot)) in (None, value):
+                return default
+            value = written
+        return decode_value(value)
+
     def clear(self) -> None:
         """Delete all keys."""
         keys = self.keys()
@@ -114,11 +126,12 @@ class _Section(MutableMapping[str, Any]):
         return f"with {count:,} keys" if count > _MOST_SHOWN else repr(self.copy())
 
 
-class State(_Section, Closable):
+class State(_Section, SharedData):
     """A dict shared by all members of a group: see ``node.state``."""
 
     def __init__(self, content: Content) -> None:
         super().__init__(content, "")
+        self._first_copy = content.first_copy
 
     @property
     def group(self) -> str:
@@ -173,8 +186,8 @@ class State(_Section, Closable):
     def close(self) -> None:
         """Close the state on this node, for all threads, and leave the group if nothing else of this node needs it.
 
-        Members that this node has just met still get its writes, which can take half a second. Loops over ``changes``
-        end. ``node.state`` opens the state again. The end of a ``with`` block closes it, too.
+        The call first waits until another member has the writes of this node, as ``node.stop`` does. Loops over
+        ``changes`` end. ``node.state`` opens the state again. The end of a ``with`` block closes it, too.
         """
         self._content.close()
 

@@ -14,6 +14,7 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.group_limit import CLUSTER, GroupLimit
 from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.meeting.answers import Answers
 from zyre.services.passing_on import PassingOn
 from zyre.timeline.plan import Cue, Plan, Rank
 from zyre.timeline.wire import ANSWER, CODEC, Digest, NamedPlan
@@ -72,6 +73,9 @@ class TimelineMachine(ServiceMachine):
         self._peers: dict[PeerId, None] = {}  # simulations need a fixed order, which a set does not have
         self._check_at = NEVER
         self._passing_on = PassingOn(me)
+        self._users: dict[PeerId, None] = {}
+        """The peers that have answered. Others do not use timelines."""
+        self._has_received = self._was_taken = False
 
     def plan(self, name: str, now: float) -> Plan:
         """The present plan of a timeline."""
@@ -99,6 +103,7 @@ class TimelineMachine(ServiceMachine):
         plan = self.plans[name] = self.plans.get(name, self._empty).with_cue(cue, writer, time)
         self._forget_oldest()
         self._passing_on.on_sent(now)
+        self._was_taken = False
         for peer in self._peers:
             self._send(peer, NamedPlan(name, plan))
 
@@ -112,6 +117,18 @@ class TimelineMachine(ServiceMachine):
     def has_undelivered(self, now: float) -> bool:
         """Whether commands wait for the common time, and there are peers to send them to."""
         return bool(self._early and self._peers)
+
+    @property
+    def answers(self) -> Answers:
+        """How far the exchange has come. Plans mean nothing until the common time is known."""
+        return Answers(
+            silent=[peer for peer in self._peers if peer not in self._users],
+            has_content=self._has_received,
+            is_fetching=self._has_received and not self._is_settled(),
+            is_serving=bool(self._early and self._users),
+            takers=[] if self._early else list(self._users),
+            was_taken=self._was_taken and not self._early,
+        )
 
     def send_early(self, now: float) -> None:
         """Send the commands that were given before the common time was known, if it is known now."""
@@ -162,6 +179,8 @@ class TimelineMachine(ServiceMachine):
         self._compare(peer, True)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
+        self._was_taken |= peer in self._users
+        self._users.pop(peer, None)
         self._peers.pop(peer, None)
         self._passing_on.remove(peer, now)
         self._waiting.pop(peer, None)
@@ -188,6 +207,8 @@ class TimelineMachine(ServiceMachine):
             message = CODEC.decode(frames[0])
         except DecodeError:
             return  # the sender has a later version
+        if peer in self._peers:
+            self._users[peer] = None
         was_known = self._passing_on.takes_part(peer)
         self._passing_on.hear(peer, frames[1:], now)
         if isinstance(message, NamedPlan):
@@ -201,7 +222,7 @@ class TimelineMachine(ServiceMachine):
         own = self.plans.get(name)
         is_newer = own is None or plan.rank > own.rank or not self._is_possible(own)
         if is_newer and self._is_possible(plan):
-            self.plans[name] = plan
+            self.plans[name], self._has_received = plan, True
             self._forget_oldest()
             if name in self.plans:
                 (self._passing_on.on_fetched if is_answer else self._passing_on.on_received)(peer, now)

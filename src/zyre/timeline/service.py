@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import math
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Self
 
 from zyre.clock import Clock
 from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, RecvTimeout, UsageError
 from zyre.services.group_limit import CLUSTER, GroupLimit
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.first_copy import FirstCopy
+from zyre.services.meeting.handover import Writes, handover_of
 from zyre.services.runner import Runner
 from zyre.timeline.machine import TimelineMachine
 from zyre.timeline.plan import MOST_CUES, Cue, Plan
@@ -44,6 +47,19 @@ class Timelines:
         )
         self._runner = Runner(host, self._machine)
         node._last_messages.add(self._send_rest)
+        self.first_copy = FirstCopy(host, "a timeline", "node.timeline(name)", self._answers)
+        self._is_player = False
+        """Whether the program reads positions. Then its commands were not only meant for others."""
+        self._commanded: set[str] = set()
+        """Timelines to which the program has given a command: at least one, and all until ``first_copy`` is known."""
+        handover_of(node).sources.append(self._writes)
+
+    def _answers(self) -> Answers:
+        with self._runner.use() as machine:
+            return machine.answers
+
+    def _writes(self) -> list[Writes]:
+        return [Writes("a timeline", self._answers, self._is_player)] if self._commanded else []
 
     def _send_rest(self, timeout: float) -> None:
         """If commands wait for the common time, wait up to ``timeout`` seconds for it, and then send them."""
@@ -54,7 +70,14 @@ class Timelines:
                 machine.send_early(self._local())
 
     def plan(self, name: str) -> Plan:
-        """The current plan of a timeline."""
+        """The current plan of a timeline, for a program that reads it."""
+        self._is_player = True
+        return self.plan_to_change(name, is_needed=True)
+
+    def plan_to_change(self, name: str, *, is_needed: bool) -> Plan:
+        """The current plan of a timeline. If it ``is_needed``, the first call waits for the plans of the peers."""
+        if is_needed and not (self.first_copy.is_known or name in self._commanded):
+            self.first_copy.before_read()
         return self._machine.plan(name, self._local())
 
     def add(self, name: str, cue: Cue) -> None:
@@ -71,6 +94,8 @@ class Timelines:
                     f"the timeline {name!r} has {MOST_CUES} commands before this one: wait until some are over"
                 )
             machine.add(name, cue, self._local())
+            if not (self._commanded and self.first_copy.is_known):
+                self._commanded.add(name)
 
 
 class Timeline:
@@ -84,6 +109,21 @@ class Timeline:
     def __init__(self, timelines: Timelines, name: str) -> None:
         self.name = name
         self._timelines = timelines
+
+    def __enter__(self) -> Self:
+        """Wait until this node has the timelines of its present peers. The end of the block closes nothing."""
+        self._timelines.first_copy.wait()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        pass
+
+    async def __aenter__(self) -> Self:
+        await self._timelines.first_copy.wait_async()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        pass
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
@@ -103,8 +143,9 @@ class Timeline:
         clock = self._timelines.clock
         if at is not None:
             clock.check("at", at)
+        plan = self._timelines.plan_to_change(self.name, is_needed=position is None or speed is None)
         moment = clock.now() if at is None else at
-        before = self._timelines.plan(self.name).cue_at(moment)
+        before = plan.cue_at(moment)
         where = before.position_at(moment) if position is None else position
         self._timelines.add(self.name, Cue(moment, where, before.speed if speed is None else speed))
 
@@ -117,7 +158,11 @@ class Timeline:
     @property
     def position(self) -> float:
         """The current position."""
-        return self.position_at(self._timelines.clock.now())
+        plan, now = (
+            self._timelines.plan(self.name),
+            self._timelines.clock.now(),
+        )  # in this order, because the first call may wait
+        return plan.cue_at(now).position_at(now)
 
     @property
     def speed(self) -> float:
@@ -151,7 +196,8 @@ class Timeline:
     def _apart(self, player_position: float, delay: float) -> float:
         if not (isinstance(player_position, (int, float)) and math.isfinite(player_position)):
             raise InvalidConfig(f"the player's position is {player_position!r}; it must be a number of seconds")
-        return self.position_at(self._timelines.clock.now() + delay) - player_position
+        plan, moment = self._timelines.plan(self.name), self._timelines.clock.now() + delay
+        return plan.cue_at(moment).position_at(moment) - player_position
 
     def __repr__(self) -> str:
         return f"<Timeline {self.name} at {self.position:.3f} s, speed {self.speed:g}>"

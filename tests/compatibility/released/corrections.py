@@ -6,7 +6,17 @@ A key is a commit and a name: a test as pytest prints it, a page of the manual, 
 
 import pytest
 
+_SILENT_DROP = "a full event queue dropped messages without a Gap"
+
 CORRECTED = {
+    ("8a5a45de", "tests/newest/test_real_nodes.py::test_a_full_queue_keeps_the_newest_frame"): _SILENT_DROP,
+    ("8a5a45de", "tests/core/overlay/test_losses.py::test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap"): (
+        "a reliable shout skipped a member that was cut off, although the manual promised to keep it"
+    ),
+    (
+        "8a5a45de",
+        "tests/eventlog/test_nodes.py::test_readers_of_the_latest_records_begin_after_two_seconds_without_new_ones",
+    ): "`at_hand()` gave no records of a log that had five",
     ("0dfd30be", "tests/examples/test_wishes.py::test_photos_reach_the_cloud_when_the_computer_at_home_wakes_up"): (
         "the inbox demanded a name that it does not need. This example types into that dialog, which 8a5a45de removed"
     ),

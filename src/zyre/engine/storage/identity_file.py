@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import IO
 
 from zyre.engine import clock
+from zyre.engine.earlier_nodes import name_holder
 from zyre.engine.storage.identity import new_identity, new_incarnation
 from zyre.engine.storage.zplfile import load_zpl, save_zpl
 from zyre.errors import IdentityInUse, InvalidConfig, InvalidPeer, StoreError, ZyreError
@@ -100,7 +101,8 @@ class KeptIdentity:
             except BlockingIOError:
                 if not time.monotonic() < deadline:
                     file.close()
-                    raise IdentityInUse(str(self.path)) from None
+                    name_holder(error := IdentityInUse(str(self.path)), error.path)
+                    raise error from None
             time.sleep(_PAUSE)
         self._lock, self._owner = file, os.getpid()
 

@@ -38,6 +38,7 @@ from zyre.eventlog.wire import (
     tail_of,
 )
 from zyre.identity import PeerId
+from zyre.services.meeting.answers import Answers
 from zyre.wire.fields import Cursor
 
 __all__ = ["AgreedReplica"]
@@ -402,6 +403,17 @@ class AgreedReplica:
         """Whether records of this node are not committed yet, but may soon be: another member is present, or this node
         is the only voter."""
         return bool(self._pending) and (bool(self._present) or self.consensus.voters == (self.consensus.own,))
+
+    @property
+    def answers(self) -> Answers:
+        """How far the exchange has come. Only a majority takes a record, and only a leader knows the content."""
+        return Answers(
+            silent=[] if self.is_complete else sorted(self._present),
+            has_content=self.is_complete,
+            is_fetching=self._known_commit > self._applied,
+            is_serving=self.has_undelivered(0.0),
+            was_taken=not self._pending,
+        )
 
     def probe(self, number: int) -> None:
         """Nothing to do: in this log, records are always confirmed as soon as possible."""

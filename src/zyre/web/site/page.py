@@ -139,7 +139,9 @@ class Page:
     def state(self) -> State:
         """The shared state of the page's group: ``await room.state()`` in the page."""
         store = state_file(self.surroundings.data, self.group) if self.stores_state else None
-        return self.node.state(self.group, store=store)
+        state = self.node.state(self.group, store=store)
+        state._content.is_for_guests = True  # also if none comes
+        return state
 
     @property
     def people(self) -> dict[str, dict[str, Any]]:

@@ -1,0 +1,27 @@
+"""The knowledge of one copy about the other members."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from zyre.identity import PeerId
+
+__all__ = ["Answers"]
+
+
+class Answers(NamedTuple):
+    """How far the exchange of one copy has come."""
+
+    silent: Sequence[PeerId] = ()
+    """Members that were greeted, and have not answered. They are held up, or do not use the data."""
+    has_content: bool = False
+    """Whether a member that has content has answered."""
+    is_fetching: bool = False
+    """Whether a member has content that this copy lacks."""
+    is_serving: bool = False
+    """Whether a member has answered, but lacks writes of this node."""
+    takers: Sequence[PeerId] = ()
+    """Members to which all writes of this node were sent."""
+    was_taken: bool = False
+    """Whether such a member has left since the last write."""

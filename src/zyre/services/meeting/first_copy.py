@@ -1,0 +1,114 @@
+"""Keeps one rule: "not known yet" is not "empty". The first read of shared data waits for the present members."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from typing import Final, Self
+
+from zyre.core.host import Host
+from zyre.errors import NodeStopped
+from zyre.node.waiting import new_async_parker
+from zyre.services.closing import Closable
+from zyre.services.machine import ANSWER_TIME
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.search import CHECK, HELD_UP, Search
+from zyre.support.haste import handling, is_in_haste
+
+__all__ = ["FirstCopy", "SharedData"]
+
+#: Seconds after its start at which a node is alone if it has met no member. It has sent four beacons by then.
+_ALONE: Final = 0.8
+#: The same time for a node that has got content. Its source may have just started, too, and lack older content.
+_MET: Final = 0.2
+#: Seconds after the opening until which content may be on its way. The largest state takes that long on slow Wi-Fi.
+_LONGEST: Final = 30.0
+
+_log = logging.getLogger("zyre")
+
+
+class FirstCopy:
+    """The wait of one object, such as "the state of 'HOME'". ``opening`` is the call that has opened it."""
+
+    def __init__(self, host: Host, subject: str, opening: str, answers: Callable[[], Answers]) -> None:
+        self.is_known = False
+        """Whether the wait is over. It happens only once."""
+        self._host, self._subject, self._opening, self._answers = host, subject, opening, answers
+        self._opened_at = host.unadjusted_time()
+        self._search = Search(host)
+        self._has_warned = False
+
+    def before_read(self) -> bool:
+        """Like ``wait``. In an event loop or a handler, warn if the content may be missing."""
+        if not self.wait():
+            self.warn_if_early()
+        return self.is_known
+
+    def warn_if_early(self) -> None:
+        """Log one warning if the content of the present members may be missing."""
+        if not (self._is_over() or self._has_warned or self._has_content()):
+            self._has_warned = True
+            _log.warning(
+                "%s was read before other members could send it, so it may seem empty. An event loop or a handler "
+                "cannot wait for that: open it earlier with 'async with %s', or with 'with' in a thread",
+                *(self._subject, self._opening),
+            )
+
+    def wait(self) -> bool:
+        """Wait for the content of the present members. Returns False in an event loop or a handler, which must not."""
+        if self.is_known or is_in_haste():
+            return self.is_known
+        try:
+            handling.is_active = True  # a signal handler that interrupts the wait must not begin another one
+            while not self._is_over():
+                self._host.new_parker().park(CHECK)
+        finally:
+            handling.is_active = False
+        return True
+
+    async def wait_async(self) -> None:
+        """Like ``wait``, for a task of asyncio or trio."""
+        while not self._is_over():
+            await new_async_parker().park(CHECK)
+
+    def _has_content(self) -> bool:
+        answers = self._answers()
+        return answers.has_content and not answers.is_fetching
+
+    def _is_over(self) -> bool:
+        if not self.is_known:
+            try:
+                self.is_known = self._host.life.over or not self._expects_more(self._host.unadjusted_time())
+            except NodeStopped:  # or the object was closed
+                self.is_known = True
+        return self.is_known
+
+    def _expects_more(self, now: float) -> bool:
+        if now > self._opened_at + _LONGEST:
+            return False
+        answers = self._answers()
+        if answers.is_fetching:
+            return True
+        if answers.has_content:
+            is_early = now < self._host.started_at + _MET
+            return is_early or (bool(answers.silent) and now < self._opened_at + ANSWER_TIME)
+        if now > self._opened_at + HELD_UP:
+            return False
+        return self._search.awaits(answers.silent, now) or self._search.may_meet(_ALONE, now)
+
+
+class SharedData(Closable):
+    """An object with shared data. Its ``with`` or ``async with`` block begins when it has the members' content."""
+
+    _first_copy: FirstCopy | None = None
+    """None if no node shares the object."""
+
+    def __enter__(self) -> Self:
+        if self._first_copy is not None:
+            self._first_copy.wait()
+        return self
+
+    async def __aenter__(self) -> Self:
+        if self._first_copy is not None:
+            await self._first_copy.wait_async()
+        return self

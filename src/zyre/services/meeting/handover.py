@@ -1,0 +1,111 @@
+"""Keeps one rule: the accepted writes of a program leave before it ends, or it says so."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from zyre.core.host import Host
+from zyre.errors import NodeStopped
+from zyre.services.machine import ANSWER_TIME
+from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.search import CHECK, HELD_UP, Search
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
+
+__all__ = ["Handover", "Writes", "handover_of"]
+
+#: Number of lost objects that the warning names.
+_MOST_NAMED: Final = 5
+
+_log = logging.getLogger("zyre")
+
+
+class Writes(NamedTuple):
+    """The writes of a program to one object, such as "the state of 'HOME'"."""
+
+    subject: str
+    answers: Callable[[], Answers]
+    is_kept: bool
+    """Whether a store has them, or they were meant for this node, too. Then only known members are waited for."""
+
+
+class Handover:
+    """Waits until another member has the writes of a node that stops, or of an object that is closed."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self.sources: list[Callable[[], Iterable[Writes]]] = []
+        """For each service, a function that returns the writes to its open objects."""
+        self._lost: dict[str, None] = {}
+        self._has_lost_more = False
+        self._has_finished = False
+
+    def wait(self, all_writes: Iterable[Writes], timeout: float = HELD_UP) -> None:
+        """Wait until a member has confirmed each of the writes, or none can be expected. ``finish`` reports losses."""
+        deadline = self._host.unadjusted_time() + min(timeout, HELD_UP)
+        waits = [_Wait(self._host, writes) for writes in all_writes]
+        while True:
+            now = self._host.unadjusted_time()
+            try:
+                has_hope = [wait.has_hope(now) for wait in waits]
+            except NodeStopped:  # in another thread
+                return
+            if now >= deadline or not any(has_hope):
+                break
+            self._host.new_parker().park(CHECK)
+        for wait in waits:
+            # A short timeout leaves no time for a confirmation. Writes that were sent have most probably arrived.
+            if not (wait.is_taken or wait.writes.is_kept or (wait.is_sent and timeout < ANSWER_TIME)):
+                self._note_loss(wait.writes.subject)
+
+    def _note_loss(self, subject: str) -> None:
+        if len(self._lost) < _MOST_NAMED:
+            self._lost[subject] = None
+        self._has_lost_more |= subject not in self._lost
+
+    def finish(self, timeout: float) -> None:
+        """Wait for the writes to all open objects, and log one warning if any were lost during this run."""
+        self.wait([writes for source in self.sources for writes in source()], timeout)
+        if self._lost and not self._has_finished:
+            self._has_finished = True
+            _log.warning(
+                "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
+                "same data run meanwhile, or keep the data in a file, with store=",
+                *(self._host.machine.name, ", ".join(self._lost) + (" and more" if self._has_lost_more else "")),
+            )
+
+
+class _Wait:
+    """The wait for a member that takes the writes to one object."""
+
+    def __init__(self, host: Host, writes: Writes) -> None:
+        self.writes = writes
+        self.is_sent = self.is_taken = False
+        self._greetings, self._copies = Search(host), Search(host)
+
+    def has_hope(self, now: float) -> bool:
+        """Whether the writes are not taken yet, but may be soon."""
+        if self.is_taken:
+            return False
+        answers = self.writes.answers()
+        self.is_sent = bool(answers.takers)
+        self.is_taken = answers.was_taken or bool(self._copies.confirmed(answers.takers, now))
+        if self.is_taken:
+            return False
+        if self.is_sent or answers.is_serving or self._greetings.awaits(answers.silent, now):
+            return True
+        return self._greetings.may_meet(0.0 if self.writes.is_kept else HELD_UP, now)
+
+
+def handover_of(node: BaseNode) -> Handover:
+    """The handover of a node. The first call creates it."""
+    return node._service(Handover, _new_handover)
+
+
+def _new_handover(node: BaseNode) -> Handover:
+    handover = Handover(node._host)
+    node._last_messages.hand_over = handover.finish
+    return handover

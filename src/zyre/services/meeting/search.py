@@ -1,0 +1,57 @@
+"""Tells whether a member may still answer: "none has answered yet" is not "there are none"."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from zyre.core.host import Host
+from zyre.core.states import PENDING
+from zyre.identity import PeerId
+from zyre.services.machine import ANSWER_TIME
+
+if TYPE_CHECKING:
+    from zyre.core.node import NodeMachine
+
+__all__ = ["CHECK", "HELD_UP", "Search"]
+
+#: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
+HELD_UP: Final = 4.0
+#: Seconds between two checks while a program waits for members.
+CHECK: Final = 0.005
+
+
+class Search:
+    """One wait for members. A delivery report shows that a peer's node runs, and has all earlier messages."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._asked: dict[PeerId, tuple[int, int]] = {}
+        self._confirmed_at: dict[PeerId, float] = {}
+
+    def confirmed(self, peers: Sequence[PeerId], now: float) -> list[PeerId]:
+        """Return those peers that have the messages from before their first mention here. Raises NodeStopped."""
+        if open_ones := [peer for peer in peers if peer not in self._confirmed_at]:
+            with self._host.calling("sync") as driver:
+                if new := [peer for peer in open_ones if peer not in self._asked]:
+                    self._asked |= driver.ask_for_reports(new)
+                for peer in open_ones:
+                    if peer not in self._asked or driver.machine.delivery_reports.has_reported(
+                        peer, *self._asked[peer]
+                    ):
+                        self._confirmed_at[peer] = now
+        return [peer for peer in peers if peer in self._confirmed_at]
+
+    def awaits(self, silent: Sequence[PeerId], now: float) -> bool:
+        """Whether a silent member has not had the time to answer, since its node has got the greeting."""
+        running = self.confirmed(silent, now)
+        return len(running) < len(silent) or any(now < self._confirmed_at[peer] + ANSWER_TIME for peer in running)
+
+    def may_meet(self, discovery: float, now: float) -> bool:
+        """Whether the node may meet further peers: it is connecting to one, or is not ``discovery`` seconds old."""
+        return now < self._host.started_at + discovery or self._host.ask(_is_connecting)
+
+
+def _is_connecting(machine: NodeMachine) -> bool:
+    """Only a beacon proves that a peer exists. A given or remembered address may lead nowhere."""
+    return any(record.state is PENDING and record.found_by == "beacon" for record in machine.directory)

@@ -1,0 +1,91 @@
+"""A program that has just started reads what the present members have."""
+
+import asyncio
+
+import pytest
+
+import zyre
+from tests.shortest.kinds import kind  # noqa: F401, a fixture
+from tests.support.nodes import until
+
+
+def test_the_first_read_has_the_content_of_a_member(lan, kind, caplog):  # noqa: F811
+    kind.write(kind.open(lan.node("keeper")))
+    lan.run_for(10)
+    assert kind.read(kind.open(lan.node("newcomer"))) == 23
+    assert not caplog.records
+
+
+def test_a_node_that_is_alone_waits_once_and_less_than_a_second(lan, kind):  # noqa: F811
+    shared = kind.open(lan.node("alone"))
+    assert not kind.read(shared)
+    waited = lan.now
+    assert not kind.read(shared)
+    assert lan.now == waited < 1
+
+
+def test_a_member_that_is_held_up_is_waited_for(lan, kind):  # noqa: F811
+    keeper, reader = lan.node("keeper"), lan.node("reader")
+    kind.write(kind.open(keeper))
+    lan.run_for(10)
+    lan.stall(keeper, 3)
+    assert kind.read(kind.open(reader)) == 23
+
+
+def test_a_handler_does_not_wait_but_warns_once(lan, caplog):
+    lan.node("keeper").state("G")["a"] = 23
+    reader, seen = lan.node("reader"), []
+    reader.wait_for("keeper")
+    state, now = reader.state("G"), lan.now
+    reader.on(zyre.Enter)(lambda event: seen.extend((state.get("a"), len(state))))
+    reader.recv()
+    assert (seen, lan.now) == ([None, 0], now)
+    assert ["node.state('G')" in message for message in caplog.messages] == [True]
+
+
+def test_a_task_waits_at_the_start_of_its_block(port, caplog):
+    async def read():
+        async with zyre.AsyncNode(port=port, interface="lo") as node:
+            await node.wait_for("keeper")
+            async with node.state("G") as state:
+                return state["a"]
+
+    with zyre.Node("keeper", port=port, interface="lo") as keeper:
+        keeper.state("G")["a"] = 23
+        assert asyncio.run(read()) == 23
+    assert "was read before" not in caplog.text
+
+
+@pytest.mark.parametrize("was_deleted", [False, True])
+@pytest.mark.parametrize("in_batch", [False, True])
+def test_a_default_loses_against_an_older_value_that_arrives_late(lan, was_deleted, in_batch):
+    nodes = [lan.node(name, config=zyre.NodeConfig(relay=False)) for name in ("heating", "display", "witness")]
+    heating, display, witness = states = [node.state("HOME") for node in nodes]
+    if was_deleted:
+        heating["target"] = 20
+        del heating["target"]
+    lan.run_for(5)
+    lan.partition(nodes[0], nodes[1:])
+    heating["target"] = 23
+    lan.run_for(60)
+    if in_batch:
+        with display.batch():
+            display["unit"] = "C"
+            display.setdefault("target", 18)
+    assert (display.setdefault("target", 18), display.setdefault("mode", "day")) == (18, "day")
+    lan.run_for(1)
+    assert witness.copy() == display.copy()
+    lan.heal()
+    lan.run_for(30)
+    assert {(state["target"], state["mode"]) for state in states} == {(23, "day")}
+
+
+def test_a_stored_default_still_loses(port, tmp_path):
+    with zyre.Node(port=port, interface="lo") as heating:
+        (home := heating.state("HOME", store=tmp_path / "heating"))["target"] = 23
+        with zyre.Node(port=0, interface="lo") as display:
+            display.state("HOME", store=tmp_path / "display").setdefault("target", 18)
+        with zyre.Node(port=port, interface="lo") as display:
+            state = display.state("HOME", store=tmp_path / "display")
+            until(lambda: state["target"] == 23)
+        assert home["target"] == 23

@@ -1,0 +1,98 @@
+"""However a program ends, its writes leave, or it says so."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+import zyre
+from tests.shortest.kinds import kind  # noqa: F401, a fixture
+from tests.support.nodes import until
+from tests.support.patience import PATIENCE
+
+
+@pytest.mark.parametrize("is_known", [False, True])
+def test_a_member_that_is_held_up_for_three_seconds_gets_the_write(lan, kind, is_known, caplog):  # noqa: F811
+    kept = kind.open(keeper := lan.node("keeper"))
+    lan.run_for(10)
+    if is_known:
+        writer = lan.node("writer")
+        lan.run_for(10)
+    lan.stall(keeper, 3)
+    if not is_known:
+        writer = lan.node("writer")
+    kind.write(kind.open(writer))
+    writer.stop()
+    lan.run_for(5)
+    assert (kind.read(kept), caplog.messages) == (23, [])
+
+
+def test_one_warning_names_the_writes_that_no_member_has_taken(lan, caplog):
+    writer = lan.node("writer")
+    with writer.state("CLOSED") as state:
+        state["a"] = 1
+    writer.eventlog("OPEN").append("record")
+    writer.state("READ").setdefault("a", 1)
+    writer.stop()
+    (warning,) = caplog.messages
+    assert [word in warning for word in ("CLOSED", "OPEN", "store=", "READ")] == [True, True, True, False]
+
+
+def test_a_write_into_a_broken_link_is_reported(lan, caplog):
+    keeper, writer = lan.node("keeper"), lan.node("writer")
+    _, state = keeper.state("G"), writer.state("G")
+    lan.run_for(10)
+    lan.partition(keeper, writer)
+    state["a"] = 1
+    writer.stop()
+    assert "the state of 'G'" in caplog.text
+
+
+def test_a_program_ends_at_once_if_a_member_runs_or_has_left_with_the_writes(lan, kind, caplog):  # noqa: F811
+    first, second = lan.node("first"), lan.node("second")
+    shared = kind.open(first), kind.open(second)
+    lan.run_for(10)
+    for one in shared:
+        kind.write(one)
+    lan.run_for(0.1)
+    began = lan.now
+    first.stop()
+    second.stop()
+    assert lan.now - began < 0.1
+    assert not caplog.records
+
+
+def test_the_timeout_of_stop_includes_the_wait(lan):
+    (writer := lan.node("writer")).state("G")["a"] = 1
+    writer.stop(timeout=1)
+    assert lan.now <= 1
+
+
+PROGRAM = """
+import multiprocessing, sys, zyre
+def main():
+    node = zyre.Node(port=int(sys.argv[1]), interface="lo")
+    node.start()
+    node.state("G")["a"] = 23
+    node.eventlog("G").append("23")
+    node.document("G")["text"] += "23"
+    {}
+"""
+ENDS = {
+    "return": PROGRAM.format("") + "main()",
+    "exit": PROGRAM.format("sys.exit()") + "main()",
+    "fork": PROGRAM.format("") + "multiprocessing.get_context('fork').Process(target=main).start()",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", [end for end in ENDS if end != "fork" or hasattr(os, "fork")])
+def test_each_end_of_a_program_hands_over(end, port):
+    pytest.importorskip("pycrdt")
+    with zyre.Node("keeper", port=port, interface="lo") as keeper:
+        state, log, document = keeper.state("G"), keeper.eventlog("G"), keeper.document("G")
+        result = subprocess.run([sys.executable, "-c", ENDS[end], str(port)], capture_output=True, timeout=PATIENCE)
+        assert (result.returncode, result.stderr) == (0, b"")
+        until(lambda: state.get("a") == 23 and str(document["text"]) == "23")
+        assert log.read().get(PATIENCE).text == "23"
