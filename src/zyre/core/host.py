@@ -343,6 +343,11 @@ class Host(ABC):
     def life(self) -> Life:
         """Whether the node is new, running or stopped."""
 
+    @property
+    def is_hidden(self) -> bool:
+        """Whether the node has no way to find peers, and no fixed address at which they could find it."""
+        return False
+
     @abstractmethod
     def start(self) -> None:
         """Start the node. Raises NetworkError."""

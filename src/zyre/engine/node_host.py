@@ -261,6 +261,11 @@ class NodeHost(Host):
         return self._recorder is not None
 
     @property
+    def is_hidden(self) -> bool:
+        seeks = self.machine.port or self.seed_addresses or self._seeds.requested or self.gossip.running
+        return not (seeks or self._known_peers is not None or self.config.endpoint or self.config.peer_port)
+
+    @property
     def identity_path(self) -> str:
         return "" if self._kept_identity is None else str(self._kept_identity.path)
 

@@ -49,7 +49,8 @@ class Search:
 
     def may_meet(self, discovery: float, now: float) -> bool:
         """Whether the node may meet further peers: it is connecting to one, or is not ``discovery`` seconds old."""
-        return now < self._host.started_at + discovery or self._host.ask(_is_connecting)
+        is_young = now < self._host.started_at + discovery and not self._host.is_hidden
+        return is_young or self._host.ask(_is_connecting)
 
 
 def _is_connecting(machine: NodeMachine) -> bool:
