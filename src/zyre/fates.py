@@ -55,7 +55,7 @@ class Fates:
     refused: int = 0
     """Messages that were never sent: the peer was not present, read too slowly, or does not support the mode."""
     lost: int = 0
-    """Messages that did not arrive, as the peer's node has reported."""
+    """Messages that did not arrive, or were dropped by a full event queue, as the peer's node has reported."""
     unknown: int = 0
     """Messages that were sent, and may or may not have arrived. Peers that do not use this package confirm nothing, and
     a peer that is gone no longer can.

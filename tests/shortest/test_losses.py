@@ -6,6 +6,8 @@ import pytest
 
 import zyre
 from tests.support.nodes import drain, until
+from tests.support.patience import PATIENCE
+from zyre.engine.receiving.drop_notices import DropNotices
 from zyre.engine.receiving.event_queue import EventQueue
 from zyre.identity import PeerId
 
@@ -40,13 +42,49 @@ def test_gaps_stand_where_a_full_queue_has_dropped_messages(sheds_oldest, seed):
 @pytest.mark.parametrize("sheds_oldest", [False, True])
 def test_a_flood_takes_one_gap_and_one_warning(sheds_oldest, caplog):
     queue = full_queue(sheds_oldest=sheds_oldest)
-    queue.drops.warns = True
+    DropNotices(queue.drops, print, warns=True)
     with zyre.Node(port=0, interface="lo"):  # its thread logs
         for _ in range(1000):
             queue.put([zyre.Whisper(PEERS[0], "camera", (b"",))])
         until(lambda: caplog.records)
     assert [event.missed for event in iter(queue.poll, None) if isinstance(event, zyre.Gap)] == [980]
     assert ["'camera'" in message for message in caplog.messages] == [True]
+
+
+def small_queue(when_full):
+    return zyre.NodeConfig(limits=zyre.Limits(mailbox_messages=8), when_full=when_full)
+
+
+def told_of(events):
+    """The numbers of messages that have arrived, and that gaps have replaced."""
+    gaps = sum(event.missed for event in events if isinstance(event, zyre.Gap))
+    return sum(isinstance(event, zyre.Whisper) for event in events), gaps
+
+
+@pytest.mark.parametrize("when_full", ["drop_newest", "drop_oldest"])
+@pytest.mark.parametrize("size", [10, 1_000_000])
+def test_the_sender_counts_as_lost_what_a_full_queue_drops(port, when_full, size):
+    place, config = {"port": port, "interface": "lo"}, small_queue(when_full)
+    with zyre.Node("reader", config=config, **place) as reader, zyre.Node(**place) as sender:
+        sender.wait_for("reader", timeout=PATIENCE)
+        for _ in range(30):
+            sender.whisper("reader", bytes(size))
+        until(lambda: not (fates := sender.statistics().fates).in_flight and fates.delivered <= 8)
+        until(lambda: sender.statistics().fates.lost == sum(reader.statistics().dropped.values()))
+        fates = sender.statistics().fates
+        assert told_of(drain(reader)) == (fates.delivered, fates.lost)
+        assert fates.delivered + fates.lost == 30
+
+
+@pytest.mark.parametrize("when_full", ["block", "drop_newest", "drop_oldest"])
+def test_a_simulated_queue_tells_both_sides(lan, when_full):
+    sender, reader = lan.node("sender"), lan.node("reader", config=small_queue(when_full))
+    lan.run_for(3)
+    for _ in range(30):
+        sender.whisper("reader", "text")
+    lan.run_for(30)
+    fates = sender.statistics().fates
+    assert told_of(drain(reader)) == (fates.delivered, fates.lost) == (8, 22)
 
 
 @pytest.mark.parametrize(("away", "is_whole"), [(45, True), (100, False)])

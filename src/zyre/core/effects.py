@@ -29,6 +29,7 @@ __all__ = [
     "DirectShared",
     "DirectWritten",
     "Discard",
+    "Dropped",
     "Effect",
     "ExpectDirect",
     "Hasten",
@@ -450,6 +451,13 @@ class Pressure(NamedTuple):
     asleep: bool = False
 
 
+class Dropped(NamedTuple):
+    """The full event queue has dropped messages of a peer."""
+
+    peer: PeerId
+    messages: int
+
+
 class StoredMessage(NamedTuple):
     """A durable message that was read from disk. ``left`` is its remaining time to live in seconds.
 
@@ -517,6 +525,7 @@ Report: TypeAlias = (
     | PeerJudged
     | PeerRefused
     | Pressure
+    | Dropped
     | Restored
     | RouteFound
     | Persisted

@@ -192,7 +192,8 @@ class NodeHost(Host):
     def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
         optional = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
-        return [*(part.alarm for part in (*timed, *optional)), *(() if self._direct is None else self._direct.alarms)]
+        alarms = [part.alarm for part in (*timed, *optional, self._backpressure.drop_notices)]
+        return [*alarms, *(() if self._direct is None else self._direct.alarms)]
 
     def _new_reader(self) -> InboxReader:
         return InboxReader(

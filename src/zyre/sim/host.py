@@ -16,6 +16,7 @@ from zyre.core.beacon import Source
 from zyre.core.driver import Driver, Tap
 from zyre.core.effects import HelloFrom, LocalityChanged, Pressure, Report, Taken
 from zyre.core.host import Host, Interceptor, Life
+from zyre.core.messaging.drops import REPORT_DELAY
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
@@ -51,7 +52,7 @@ class SimHost(Host):
     __slots__ = (
         "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "driver", "endpoint",
         "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
-        "sending", "stalled", "started_at", "store", "transport",
+        "sending", "stalled", "started_at", "stop_with_services", "store", "transport",
     )  # fmt: skip
 
     life: Life
@@ -91,6 +92,7 @@ class SimHost(Host):
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_pressure, self._on_taken
         )
         self.event_queue.sheds_oldest = config.when_full == "drop_oldest"
+        self.event_queue.drops.on_untold = lambda sender: self._call_later(REPORT_DELAY, self._report_drops)
         self.transport = SimTransport(
             *(network, box, self, profile.identity.octets, config.limits, profile.cluster.port, interface),
             wanted_port=config.peer_port,
@@ -244,6 +246,16 @@ class SimHost(Host):
         elif event_queue.pressed:
             patience = self.profile.config.limits.mailbox_patience
             agenda.at(agenda.now() + patience, partial(self._check_reader, event_queue.read))
+
+    def _report_drops(self) -> None:
+        if self.stalled:
+            self._call_later(REPORT_DELAY, self._report_drops)
+            return
+        for report in self.event_queue.drops.take_reports():
+            self.on_report(report)
+
+    def _call_later(self, seconds: float, job: Callable[[], object]) -> None:
+        self._scheduler.agenda.at(self.now() + seconds, job)
 
     def _on_taken(self, event: DurableWhisper | DurableShout) -> None:
         self.on_report(Taken(event.peer, event.stream, event.number))

@@ -6,13 +6,16 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from typing import Final
 
 from zyre.config import Limits
 from zyre.core.host import Closed, Empty, Interceptor, Parker, Waker
+from zyre.core.messaging.drops import Drops, OpenGap
 from zyre.core.newest.slots import Slot, Slots
 from zyre.errors import UsageError
 from zyre.events import DurableShout, DurableWhisper, Event, ReliableShout, ReliableWhisper, Shout, Whisper
+from zyre.identity import PeerId
 
 __all__ = ["SimEventQueue"]
 
@@ -39,6 +42,7 @@ class SimEventQueue:
         "_on_taken",
         "_wakers",
         "dropped",
+        "drops",
         "interceptor",
         "newest",
         "pressed",
@@ -58,6 +62,7 @@ class SimEventQueue:
         self._handed: DurableWhisper | DurableShout | None = None
         """The durable message that the program read last. It is confirmed when the program asks for the next event."""
         self.dropped = 0
+        self.drops = Drops(nullcontext())
         self.interceptor: Interceptor | None = None
         self.newest: Slots | None = None
         self.pressed = False
@@ -69,7 +74,7 @@ class SimEventQueue:
         self._limits = limits
         self._now = now
         self._new_parker = new_parker
-        self._events: deque[Event | Slot] = deque()
+        self._events: deque[Event | Slot | OpenGap] = deque()
         self._data = 0
         self._octets = 0
         self._wakers: deque[Waker] = deque()
@@ -77,7 +82,7 @@ class SimEventQueue:
         self._defect: BaseException | None = None
 
     def put(self, events: list[Event]) -> None:
-        """Add events. When the queue is full, ordinary messages are dropped and counted; all other events are added."""
+        """Add events. When the queue is full, gaps replace ordinary messages; all other events are added."""
         if self.interceptor is not None:
             events = self.interceptor.take(events)
         if self.newest is not None:
@@ -90,8 +95,9 @@ class SimEventQueue:
                 octets = sum(map(len, event.content))
                 full = self._data >= self._limits.mailbox_messages or self._octets + octets > self._limits.mailbox_bytes
                 if full and type(event) not in _KEPT and not (self.sheds_oldest and self._drop_oldest()):
-                    self.dropped += 1
+                    self._drop(event, self.drops.newest, len(self._events))
                     continue
+                self.drops.on_accepted(event.peer)
                 self._data += 1
                 self._octets += octets
             self._events.append(event)
@@ -104,7 +110,9 @@ class SimEventQueue:
 
     def sort_again(self, newest: Slots) -> None:
         """Apply the wishes in ``newest`` to the unread messages."""
-        unread = [event for item in self._events for event in (newest.empty(item) if type(item) is Slot else [item])]
+        unread: list[Event] = []
+        for item in self._events:
+            unread += newest.empty(item) if isinstance(item, Slot) else item if isinstance(item, OpenGap) else [item]
         self._events = deque(newest.sort_in(unread))
         messages = [event for event in self._events if isinstance(event, (Whisper, Shout))]
         self._data, self._octets = len(messages), sum(len(frame) for event in messages for frame in event.content)
@@ -115,11 +123,16 @@ class SimEventQueue:
             self.pressed = False
             self._on_pressure(False)
 
+    def _drop(self, event: Whisper | Shout, gaps: dict[PeerId, OpenGap], position: int) -> None:
+        self.dropped += 1
+        if (gap := self.drops.add(event, gaps)) is not None:
+            self._events.insert(position, gap)
+
     def _drop_oldest(self) -> bool:
         for position, event in enumerate(self._events):
             if type(event) is Whisper or type(event) is Shout:
                 del self._events[position]
-                self.dropped += 1
+                self._drop(event, self.drops.oldest, position)
                 self._data -= 1
                 self._octets -= sum(map(len, event.content))
                 return True
@@ -154,8 +167,10 @@ class SimEventQueue:
             raise Closed(self._defect)
         return event
 
-    def _take(self, event: Event | Slot) -> Event | None:
+    def _take(self, event: Event | Slot | OpenGap) -> Event | None:
         self.read += 1
+        if isinstance(event, OpenGap):
+            return next(event)
         if isinstance(event, Slot):
             assert self.newest is not None
             return self.newest.take(event, is_last=self._closed)

@@ -11,13 +11,26 @@ from typing import Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.wire.zre import HEADER_SIZE
 
-__all__ = ["FINAL", "TALLIED", "TALLY", "Tallied", "decode_tallied", "decode_tally", "encode_tallied", "encode_tally"]
+__all__ = [
+    "DROPS",
+    "FINAL",
+    "TALLIED",
+    "TALLY",
+    "Tallied",
+    "decode_tallied",
+    "decode_tally",
+    "encode_tallied",
+    "encode_tally",
+]
 
 TALLY: Final = 68
 TALLIED: Final = 69
 #: Special value of ``sent`` in the last report of a node that stops. The report covers all messages to that node, also
 #: those that are still on the way.
 FINAL: Final = (1 << 64) - 1
+#: Special value of ``link`` in a report that ``got`` further messages were dropped after their arrival. Nodes that do
+#: not know it take the report for one about another connection, and ignore it.
+DROPS: Final = (1 << 32) - 1
 
 _TALLY: Final = struct.Struct(">IQ")
 _TALLIED: Final = struct.Struct(">IQQQ")

@@ -20,6 +20,7 @@ from zyre.core.effects import (
     DirectReady,
     DirectShared,
     DirectWritten,
+    Dropped,
     FewDescriptors,
     HelloFrom,
     KeysChanged,
@@ -245,8 +246,8 @@ def _pack_report(report: Report) -> bytes:
         return _json(["PeerJudged", list(report)])
     if isinstance(report, PeerRefused):
         return _json(["PeerRefused", list(report)])
-    if isinstance(report, Pressure):
-        return _json(["Pressure", list(report)])
+    if isinstance(report, (Pressure, Dropped)):
+        return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
     if isinstance(report, DirectAccepted):  # without its secret
@@ -315,6 +316,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "Persisted": lambda value: Persisted(*value),
     "RouteFound": lambda value: RouteFound(*value),
     "NotPersisted": lambda value: NotPersisted(*value),
+    "Dropped": lambda value: Dropped(PeerId.parse(value[0]), value[1]),
     "Taken": lambda value: Taken(PeerId.parse(value[0]), *value[1:]),
     "DirectAccepted": lambda value: DirectAccepted(value[0], value[1], b""),
     "DirectWritten": lambda value: DirectWritten(*value),

@@ -16,14 +16,14 @@ from enum import Enum
 from typing import Final
 
 from zyre.core.discovery.announcer import Announcer
-from zyre.core.effects import Pressure
+from zyre.core.effects import Dropped, Pressure
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
-from zyre.core.states import Violation
+from zyre.core.states import READY, Violation
 from zyre.identity import PeerId
 from zyre.wire import delivery_reports
 
@@ -74,7 +74,7 @@ class DeliveryReports(Part):
         return {delivery_reports.TALLY: self._on_tally, delivery_reports.TALLIED: self._on_tallied}
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
-        return {Pressure: self._on_pressure}
+        return {Pressure: self._on_pressure, Dropped: self._on_dropped}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Question: self._on_due}
@@ -159,13 +159,20 @@ class DeliveryReports(Part):
         self._transfers.on_pressure(is_pressed=self._pressed)
         self._reliable.on_pressure(report, now)
 
+    def _on_dropped(self, report: Dropped, now: float) -> None:
+        record = self._directory.by_id.get(report.peer)
+        if record is not None and record.state is READY and "tally" in record.extensions:
+            self._answer(record, delivery_reports.Tallied(delivery_reports.DROPS, 0, 0, report.messages))
+
     def left(self, record: PeerRecord) -> None:
         self._withheld.pop(record.peer, None)
 
     def _on_tallied(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         answer = delivery_reports.decode_tallied(frames[1])
         account = record.account
-        if answer.link == record.link & 0xFFFFFFFF:
+        if answer.link == delivery_reports.DROPS:
+            self._counters.ledger.dropped += answer.got
+        elif answer.link == record.link & 0xFFFFFFFF:
             missing = account.lost + account.unknown
             if not account.settle(answer):
                 self._counters.violations[Violation.TALLY_WRONG] += 1

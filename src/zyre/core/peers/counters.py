@@ -90,7 +90,7 @@ class Ledger:
     """The outcomes of all messages that a node has sent. The counts of each connected peer are in its ``Account``, and
     ``fates`` adds them to the result. When a peer disconnects, its counts are added here."""
 
-    __slots__ = ("delivered", "ends", "kept", "lost", "offered", "posted", "refused", "relayed", "unknown")
+    __slots__ = ("delivered", "dropped", "ends", "kept", "lost", "offered", "posted", "refused", "relayed", "unknown")
 
     def __init__(self) -> None:
         self.offered = 0
@@ -98,6 +98,8 @@ class Ledger:
         self.refused = 0
         self.lost = 0
         self.unknown = 0
+        self.dropped = 0
+        """Number of messages that have arrived, but were dropped by the receiver's full event queue."""
         self.relayed = 0
         self.posted = 0
         """Number of reliable, durable and large messages that this node has accepted so far. It stores such messages
@@ -164,12 +166,14 @@ class Ledger:
                 else:
                     unknown += still
         ends = self.ends
+        delivered += ends[Fate.DELIVERED]
+        dropped = min(self.dropped, delivered)  # a drop may be reported before the arrival
         return Fates(
             offered,
-            delivered + ends[Fate.DELIVERED],
+            delivered - dropped,
             ends[Fate.EXPIRED],
             self.refused,
-            lost + ends[Fate.LOST],
+            lost + ends[Fate.LOST] + dropped,
             unknown + ends[Fate.UNKNOWN],
             in_flight,
         )

@@ -30,6 +30,7 @@ from zyre.core.effects import Pressure, Report
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
+from zyre.engine.receiving.drop_notices import DropNotices
 from zyre.engine.receiving.event_queue import EventQueue
 
 __all__ = ["Backpressure", "kept_behind", "one_of_each"]
@@ -102,7 +103,7 @@ class Backpressure:
         self.event_queue = EventQueue(config.limits, self._on_room, on_wait, self._on_relief)
         self._waits = config.when_full == "block"
         self.event_queue.shedding = not self._waits
-        self.event_queue.drops.warns = self._waits  # otherwise the program has chosen to drop messages
+        self.drop_notices = DropNotices(self.event_queue.drops, tell, warns=self._waits)
         self.event_queue.sheds_oldest = config.when_full == "drop_oldest"
         self.engine = shared_engine()
         self._timeout = config.limits.mailbox_patience

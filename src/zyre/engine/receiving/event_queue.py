@@ -20,8 +20,8 @@ from typing import Any, Final, TypeAlias
 from zyre.config import Limits
 from zyre.core.host import Closed, Empty, Interceptor, Waker
 from zyre.core.messaging.bundles import ReceivedBundle, expand
+from zyre.core.messaging.drops import Drops
 from zyre.core.newest.slots import Slot, Slots
-from zyre.engine.receiving.drops import Drops
 from zyre.engine.receiving.durable_event import DurableEvent
 from zyre.engine.receiving.event_sizes import FRAME, KEPT, MESSAGE, measure, weight_of
 from zyre.engine.receiving.flight_recorder import FlightRecorder
@@ -136,7 +136,7 @@ class EventQueue:
         on_relief: Callable[[], None] = lambda: None,
     ) -> None:
         self.dropped = 0
-        self.drops = Drops()
+        self.drops = Drops(threading.RLock())  # reentrant, because a signal handler may read events
         self.shedding = False
         self.sheds_oldest = False
         """Whether to drop the oldest messages instead of new ones, when messages must be dropped."""
@@ -729,7 +729,7 @@ class EventQueue:
         """
         self.mutex = threading.Lock()  # before the fork, another thread may have held the lock
         self._signal = self.held = self.newest = None
-        self.drops = Drops()
+        self.drops = Drops(threading.RLock())
         self.has_descriptor = False
         self._batches.clear()
         self._current = _NOTHING

@@ -219,7 +219,7 @@ class MessageAccounts(Checker):
                 self.fail(world, f"{node.name} sent {node.host.sending.given} messages, but its statistics are {fates}")
             kept = node.machine.counters.ledger.ends
             delivered[node.transport.identity] += fates.delivered - kept[Fate.DELIVERED]
-            lost += fates.lost - kept[Fate.LOST]
+            lost += max(0, fates.lost - kept[Fate.LOST] - node.machine.counters.ledger.dropped)
         for identity, count in delivered.items():
             if count > self._told[identity]:
                 sender = PeerId.parse(identity[1:]).short

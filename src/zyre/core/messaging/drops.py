@@ -1,25 +1,20 @@
-"""Tells the program of the messages that its full event queue has dropped: by Gap events, and by a warning."""
+"""Accounts for the messages that a full event queue has dropped: the program gets Gap events, senders get a report."""
 
 from __future__ import annotations
 
-import logging
-import threading
-import time
-from collections.abc import Iterator
-from functools import partial
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
 from typing import Final
 
-from zyre.engine.background_thread import shared_engine
+from zyre.core.effects import Dropped
 from zyre.events import Event, Gap, Shout, Whisper
 from zyre.identity import PeerId
 
-__all__ = ["Drops", "OpenGap"]
+__all__ = ["REPORT_DELAY", "Drops", "OpenGap"]
 
-#: Seconds between the first two warnings. The pause doubles up to a day, because some programs never read.
-_FIRST_PAUSE: Final = 60.0
-_LONGEST_PAUSE: Final = 86_400.0
-
-_log = logging.getLogger("zyre")
+#: Seconds for which drops are collected for one report. A program that never reads must not answer each message.
+REPORT_DELAY: Final = 1.0
 
 
 class OpenGap(Iterator[Event]):
@@ -47,25 +42,26 @@ class OpenGap(Iterator[Event]):
 class Drops:
     """The drops of one event queue."""
 
-    def __init__(self) -> None:
-        self.lock = threading.RLock()  # reentrant, because a signal handler may read events
+    def __init__(self, lock: AbstractContextManager[object]) -> None:
+        self.lock = lock
         self.newest: dict[PeerId, OpenGap] = {}
         """The unread gaps that follow the last accepted message of a peer."""
         self.oldest: dict[PeerId, OpenGap] = {}
         """The unread gaps before the first waiting message of a peer."""
-        self.warns = False
-        self._quiet_until, self._pause = float("-inf"), _FIRST_PAUSE
+        self.on_untold: Callable[[str], object] = lambda sender: None
+        """Called with the name of the sender at the first drop after ``take_reports``."""
+        self._untold: Counter[PeerId] = Counter()
 
     def add(self, event: Whisper | Shout, gaps: dict[PeerId, OpenGap]) -> OpenGap | None:
         """Count a dropped message in one of the ``gaps``. Returns the gap if it is new, and must be queued."""
         with self.lock:
+            if not self._untold:
+                self.on_untold(event.name)
+            self._untold[event.peer] += 1
             if (gap := gaps.get(event.peer)) is not None:
                 gap.missed += 1
                 return None
             gap = gaps[event.peer] = OpenGap(self, event)
-        if self.warns and (now := time.monotonic()) >= self._quiet_until:
-            self._quiet_until, self._pause = now + self._pause, min(2 * self._pause, _LONGEST_PAUSE)
-            shared_engine().call_soon(partial(_warn, event.name))  # without the node's lock: a log handler may send
         return gap
 
     def on_accepted(self, peer: PeerId) -> None:
@@ -73,10 +69,8 @@ class Drops:
         with self.lock:
             self.newest.pop(peer, None)
 
-
-def _warn(sender: str) -> None:
-    _log.warning(
-        "messages of %r are dropped, because this program does not read its events fast enough. Read them sooner, "
-        "join the group with newest=True if only the latest one counts, or send them with mode='reliable'",
-        sender,
-    )
+    def take_reports(self) -> list[Dropped]:
+        """Return the drops since the last call."""
+        with self.lock:
+            untold, self._untold = self._untold, Counter()
+        return [Dropped(peer, messages) for peer, messages in untold.items()]
