@@ -96,3 +96,12 @@ def test_a_node_that_cannot_meet_peers_does_not_wait(monkeypatch):
         state = node.state("G")
         monkeypatch.setattr("zyre.services.meeting.first_copy.CHECK", "a wait would fail")
         assert "a" not in state
+
+
+def test_a_read_that_has_waited_in_vain_warns(lan, caplog):
+    (keeper := lan.node("keeper")).state("G")["a"] = 23
+    reader = lan.node("reader")
+    lan.run_for(10)
+    lan.stall(keeper, 6)
+    assert "a" not in reader.state("G")
+    assert ["may seem empty" in message for message in caplog.messages] == [True]

@@ -49,6 +49,53 @@ def test_a_write_into_a_broken_link_is_reported(lan, caplog):
     assert "the state of 'G'" in caplog.text
 
 
+@pytest.mark.parametrize("end", ["partition", "kill"])
+def test_a_member_that_breaks_off_has_taken_nothing(lan, kind, end, caplog):  # noqa: F811
+    keeper, writer = lan.node("keeper"), lan.node("writer")
+    _, shared = kind.open(keeper), kind.open(writer)
+    lan.run_for(10)
+    lan.partition(keeper, writer) if end == "partition" else lan.kill(keeper)
+    kind.write(shared)
+    lan.run_for(60)
+    writer.stop()
+    assert "has taken the last writes of 'writer'" in caplog.text
+
+
+def test_two_short_programs_do_not_rely_on_each_other(lan, caplog):
+    kept = (keeper := lan.node("keeper")).state("G")
+    lan.run_for(10)
+    lan.stall(keeper, 0.15)
+
+    def write(name):
+        with lan.node(name) as writer:
+            writer.state("G")[name] = 1
+
+    for name in "ab":
+        lan.spawn(write, name)
+    lan.run_for(10)
+    assert (dict(kept), caplog.messages) == ({"a": 1, "b": 1}, [])
+
+
+def test_a_short_program_ends_at_once_beside_a_member_that_has_run_for_long(lan):
+    kept = lan.node("keeper").state("G")
+    lan.run_for(10)
+    with lan.node("writer") as writer:
+        writer.state("G")["a"] = 1
+    assert lan.now < 10.1
+    assert dict(kept) == {"a": 1}
+
+
+def test_closing_one_object_does_not_end_the_wait_for_another(lan, caplog):
+    writer = lan.node("writer")
+    closed = writer.state("CLOSED")
+    closed["a"] = 1
+    lan.spawn(closed.close)
+    lan.run_for(0.1)
+    writer.state("OPEN")["a"] = 1
+    writer.stop()
+    assert "'OPEN'" in caplog.text
+
+
 def test_a_program_ends_at_once_if_a_member_runs_or_has_left_with_the_writes(lan, kind, caplog):  # noqa: F811
     first, second = lan.node("first"), lan.node("second")
     shared = kind.open(first), kind.open(second)

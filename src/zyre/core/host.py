@@ -335,6 +335,8 @@ class Host(ABC):
     """The ``unadjusted_time`` of the start."""
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
+    stop_with_services: Callable[[float, float], object]
+    """Stops the node like ``Node.stop``. It has the arguments of ``stop``."""
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 

@@ -448,6 +448,11 @@ class NodeMachine:
         record = self.directory.by_frame.get(sender)
         return record is not None and "tally" in record.extensions
 
+    @property
+    def incarnation(self) -> int:
+        """The number of this run of the node, which is its start time in nanoseconds."""
+        return self._profile.incarnation
+
     def statistics(self, *, unread: int, mailbox_dropped: int, beacons_sent: int, beacons_failed: int) -> Statistics:
         """The node's counters, together with those of the I/O layer, which are the arguments."""
         return self.counters.to_statistics(

@@ -185,6 +185,10 @@ class DocumentMachine(GroupMachine[Exchange]):
         super().peer_exited(peer, now)
         self.users.discard(peer)
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        for exchange in self.groups.values():
+            exchange.doubt(peer)
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         for exchange in self.groups.values():
             exchange.passing_on.on_late(peer, now)

@@ -71,6 +71,9 @@ class _Relay(ServiceMachine):
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.peer_exited, peer, now))
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        self._plan(partial(self._machine.peer_broke_off, peer))
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.peer_is_late, peer, now))
 

@@ -25,9 +25,7 @@ def stop_node(uuid: str) -> None:
     found = [host for host in _nodes() if uuid and host.machine.identity.startswith(str(uuid).upper())]
     if len(found) != 1:
         raise InvalidPeer(uuid, f"is the uuid of {len(found) or 'no'} running nodes of this process")
-    seconds, drain = stop_times(None)
-    found[0].before_exit(seconds)
-    found[0].stop(seconds, drain)
+    found[0].stop_with_services(*stop_times(None))
 
 
 def warn_of_namesake(new: NodeHost) -> None:

@@ -92,6 +92,11 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
             if isinstance(replica, Replica):
                 replica.passing_on.on_late(peer, now)
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        for replica in self.groups.values():
+            if isinstance(replica, Replica):
+                replica.doubt(peer)
+
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Pass a message to the log of its group."""
         message = bytes(frames[0])

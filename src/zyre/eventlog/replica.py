@@ -230,6 +230,11 @@ class Replica:
         self._probe_at = min(self._probe_at, now + _ACK_DELAY)
         self._pump(member, now)
 
+    def doubt(self, peer: PeerId) -> None:
+        """Do not rely on the records that were sent to a member."""
+        if peer in self._members:
+            self._members[peer].next.pop(self.own, None)
+
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that is gone, or has left the group."""
         self._present.discard(peer)

@@ -93,5 +93,8 @@ class LastMessages:
                 _log.exception("the last messages of a service were not sent")
         self.reason = None  # its traceback would keep the program's objects in memory
         before = self._host.now()
-        self.hand_over(max(0.0, began + timeout * _SHARE - before) if is_strict else math.inf)
+        try:
+            self.hand_over(max(0.0, began + timeout * _SHARE - before) if is_strict else math.inf)
+        except Exception:
+            _log.exception("the last writes may not have reached another member")
         return max(0.0, began + timeout - (self._host.now() if is_strict else before))

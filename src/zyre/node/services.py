@@ -48,6 +48,7 @@ class Services:
         self._services_guard = threading.RLock()  # reentrant, because a new service may create another one
         self._last_messages = LastMessages(self._host)
         self._host.before_exit = self._last_messages.send
+        self._host.stop_with_services = self._last_messages.stop_node
         self._prepare_on_demand(cast("BaseNode", self))
 
     @staticmethod

@@ -135,6 +135,11 @@ class DigestExchange(ABC, Generic[P]):
         self.end_partnership(peer, now)
         self._declined.discard(peer)
 
+    def doubt(self, peer: PeerId) -> None:
+        """Do not rely on the writes that were sent to a peer."""
+        if peer in self.partners:
+            self.partners[peer].is_served = False
+
     def end_partnership(self, peer: PeerId, now: float) -> None:
         """Exchange nothing more with a peer, because its program has closed the content. It may open it again."""
         if peer in self.members:

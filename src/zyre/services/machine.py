@@ -69,6 +69,9 @@ class ServiceMachine:
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """Called when a peer is gone."""
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        """Called before ``peer_exited`` if the peer has not said goodbye. It may lack the last messages."""
+
     def peer_fell_silent(self, peer: PeerId, now: float) -> None:
         """Called instead of ``peer_exited`` when a peer is gone because it says nothing any more. Its process may still
         run, and come back."""

@@ -337,6 +337,8 @@ class Runner(Generic[M]):
             self._backlogs.pop(event.peer, None)
             self._defective.discard(event.peer)
             if members.pop(event.peer, None) is not None:
+                if event.reason != "left":
+                    machine.peer_broke_off(event.peer)
                 is_silent = event.reason in ("expired", "unreachable")
                 (machine.peer_fell_silent if is_silent else machine.peer_exited)(event.peer, now)
         elif isinstance(event, (MessagesLost, PeerLate)):

@@ -69,12 +69,12 @@ def has_earlier_mark(file: Present, look: Look) -> bool:
 
 
 def were_put_back(known: Mapping[str, Present], seen: Mapping[str, Look]) -> bool:
-    """Whether a backup seems to be restored: of the files with their former size and time, most were written anew."""
+    """Whether a backup seems to be restored: of the files with their former size and time, most were rewritten."""
     alike = [(file, look) for path, file in known.items() if (look := seen.get(path)) and file[1:3] == look[:2]]
-    anew = sum(look.mark not in (0, file.mark) and not has_earlier_mark(file, look) for file, look in alike)
-    return 2 * anew > len(alike)
+    rewritten = sum(look.mark not in (0, file.mark) and not has_earlier_mark(file, look) for file, look in alike)
+    return 2 * rewritten > len(alike)
 
 
 def older_files(known: Mapping[str, Present], seen: Mapping[str, Look]) -> list[str]:
-    """Return the files whose modification time has gone back."""
+    """Return the files with a modification time that has gone back."""
     return [path for path, look in seen.items() if path in known and look.mtime_ns < known[path].mtime_ns]

@@ -124,7 +124,7 @@ class Index:
         return entries
 
     def change_writer(self) -> None:
-        """Choose a new writer, whose changes replace none of the earlier one unseen. ``rewrite`` stores it."""
+        """Choose a new writer, so that no change replaces an earlier one unseen. ``rewrite`` stores it."""
         self.writer = secrets.token_hex(8)
 
     def _report(self, why: str) -> None:

@@ -81,6 +81,10 @@ class StateMachine(GroupMachine[GroupSync]):
         super().peer_exited(peer, now)
         self.wrong_clocks.pop(peer, None)
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        for sync in self.groups.values():
+            sync.doubt(peer)
+
     def peer_is_late(self, peer: PeerId, now: float) -> None:
         for sync in self.groups.values():
             sync.passing_on.on_late(peer, now)

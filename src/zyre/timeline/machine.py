@@ -178,6 +178,9 @@ class TimelineMachine(ServiceMachine):
         self._passing_on.add(peer, now)
         self._compare(peer, True)
 
+    def peer_broke_off(self, peer: PeerId) -> None:
+        self._users.pop(peer, None)
+
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._was_taken |= peer in self._users
         self._users.pop(peer, None)

@@ -158,10 +158,8 @@ class Timeline:
     @property
     def position(self) -> float:
         """The current position."""
-        plan, now = (
-            self._timelines.plan(self.name),
-            self._timelines.clock.now(),
-        )  # in this order, because the first call may wait
+        plan = self._timelines.plan(self.name)  # before the time, because it may wait
+        now = self._timelines.clock.now()
         return plan.cue_at(now).position_at(now)
 
     @property

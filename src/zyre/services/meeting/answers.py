@@ -24,4 +24,4 @@ class Answers(NamedTuple):
     takers: Sequence[PeerId] = ()
     """Members to which all writes of this node were sent."""
     was_taken: bool = False
-    """Whether such a member has left since the last write."""
+    """Whether such a member has said goodbye since the last write."""

@@ -36,7 +36,7 @@ class FirstCopy:
         self._host, self._subject, self._opening, self._answers = host, subject, opening, answers
         self._opened_at = host.unadjusted_time()
         self._search = Search(host)
-        self._has_warned = False
+        self._has_warned = self._has_waited = False
 
     def before_read(self) -> bool:
         """Like ``wait``. In an event loop or a handler, warn if the content may be missing."""
@@ -61,6 +61,7 @@ class FirstCopy:
         try:
             handling.is_active = True  # a signal handler that interrupts the wait must not begin another one
             while not self._is_over():
+                self._has_waited = True
                 self._host.new_parker().park(CHECK)
         finally:
             handling.is_active = False
@@ -69,6 +70,7 @@ class FirstCopy:
     async def wait_async(self) -> None:
         """Like ``wait``, for a task of asyncio or trio."""
         while not self._is_over():
+            self._has_waited = True
             await new_async_parker().park(CHECK)
 
     def _has_content(self) -> bool:
@@ -84,17 +86,24 @@ class FirstCopy:
         return self.is_known
 
     def _expects_more(self, now: float) -> bool:
-        if now > self._opened_at + _LONGEST:
-            return False
         answers = self._answers()
         if answers.is_fetching:
-            return True
+            return self._is_in_time(_LONGEST, now)
         if answers.has_content:
             is_early = now < self._host.started_at + _MET
             return is_early or (bool(answers.silent) and now < self._opened_at + ANSWER_TIME)
-        if now > self._opened_at + HELD_UP:
-            return False
-        return self._search.awaits(answers.silent, now) or self._search.may_meet(_ALONE, now)
+        may_come = self._search.awaits(answers.silent, now) or self._search.may_meet(_ALONE, now)
+        return may_come and self._is_in_time(HELD_UP, now)
+
+    def _is_in_time(self, seconds: float, now: float) -> bool:
+        """Whether the object was opened at most ``seconds`` ago. If not, warn a program that has waited in vain."""
+        is_in_time = now <= self._opened_at + seconds
+        if self._has_waited and not is_in_time:
+            _log.warning(
+                "a member has not sent %s within %g s, so it may seem empty. 'zyre doctor' checks the network",
+                *(self._subject, seconds),
+            )
+        return is_in_time
 
 
 class SharedData(Closable):

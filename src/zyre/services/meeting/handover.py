@@ -49,16 +49,13 @@ class Handover:
         waits = [_Wait(self._host, writes) for writes in all_writes]
         while True:
             now = self._host.unadjusted_time()
-            try:
-                has_hope = [wait.has_hope(now) for wait in waits]
-            except NodeStopped:  # in another thread
-                return
+            has_hope = [wait.has_hope(now) for wait in waits]
             if now >= deadline or not any(has_hope):
                 break
             self._host.new_parker().park(CHECK)
         for wait in waits:
             # A short timeout leaves no time for a confirmation. Writes that were sent have most probably arrived.
-            if not (wait.is_taken or wait.writes.is_kept or (wait.is_sent and timeout < ANSWER_TIME)):
+            if wait.is_at_risk and not (wait.is_sent and timeout < ANSWER_TIME):
                 self._note_loss(wait.writes.subject)
 
     def _note_loss(self, subject: str) -> None:
@@ -73,7 +70,7 @@ class Handover:
             self._has_finished = True
             _log.warning(
                 "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
-                "same data run meanwhile, or keep the data in a file, with store=",
+                "same data run meanwhile. A state, a document or an event log can also be kept in a file, with store=",
                 *(self._host.machine.name, ", ".join(self._lost) + (" and more" if self._has_lost_more else "")),
             )
 
@@ -83,21 +80,34 @@ class _Wait:
 
     def __init__(self, host: Host, writes: Writes) -> None:
         self.writes = writes
-        self.is_sent = self.is_taken = False
+        self.is_sent = self._is_taken = self._is_closed = False
         self._greetings, self._copies = Search(host), Search(host)
+        self._is_new = host.unadjusted_time() < host.started_at + HELD_UP
+
+    @property
+    def is_at_risk(self) -> bool:
+        """Whether the writes end with this node."""
+        return not (self._is_taken or self._is_closed or self.writes.is_kept)
 
     def has_hope(self, now: float) -> bool:
-        """Whether the writes are not taken yet, but may be soon."""
-        if self.is_taken:
+        """Whether a member that needs the writes may take them soon."""
+        try:
+            return not self._is_closed and self._has_hope(self.writes.answers(), now)
+        except NodeStopped:  # another thread has closed the object or stopped the node, and has waited itself
+            self._is_closed = True
             return False
-        answers = self.writes.answers()
+
+    def _has_hope(self, answers: Answers, now: float) -> bool:
         self.is_sent = bool(answers.takers)
-        self.is_taken = answers.was_taken or bool(self._copies.confirmed(answers.takers, now))
-        if self.is_taken:
+        confirmed = self._copies.confirmed(answers.takers, now)
+        self._is_taken |= answers.was_taken or bool(confirmed)
+        # Two programs that start and end together must not rely on each other while they still meet members.
+        if self._is_taken and (not self._is_new or self._copies.has_veteran(confirmed)):
             return False
-        if self.is_sent or answers.is_serving or self._greetings.awaits(answers.silent, now):
+        if len(confirmed) < len(answers.takers) or answers.is_serving or self._greetings.awaits(answers.silent, now):
             return True
-        return self._greetings.may_meet(0.0 if self.writes.is_kept else HELD_UP, now)
+        discovery = 0.0 if self.writes.is_kept else ANSWER_TIME if self._is_taken else HELD_UP
+        return self._greetings.may_meet(discovery, now)
 
 
 def handover_of(node: BaseNode) -> Handover:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import Host
@@ -51,6 +52,15 @@ class Search:
         """Whether the node may meet further peers: it is connecting to one, or is not ``discovery`` seconds old."""
         is_young = now < self._host.started_at + discovery and not self._host.is_hidden
         return is_young or self._host.ask(_is_connecting)
+
+    def has_veteran(self, peers: Sequence[PeerId]) -> bool:
+        """Whether one of the peers had run for ``HELD_UP`` seconds when this node started, by their two clocks."""
+        return self._host.ask(partial(_has_veteran, peers))
+
+
+def _has_veteran(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
+    latest = machine.incarnation - HELD_UP * 1e9
+    return any(record.incarnation < latest for record in filter(None, map(machine.directory.by_id.get, peers)))
 
 
 def _is_connecting(machine: NodeMachine) -> bool:
