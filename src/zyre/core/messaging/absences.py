@@ -29,6 +29,8 @@ class Absence(NamedTuple):
 class CutOff:
     """A peer that fell silent at the time ``since``, and has ``kept`` shouts that wait for its return."""
 
+    __slots__ = ("kept", "modes", "since")  # a checkpoint restores only slots of objects that a new node lacks
+
     def __init__(self, peer: Peer, since: float) -> None:
         self.since, self.kept = since, 0
         self.modes = frozenset(peer.extensions & {"reliable", "durable"})
