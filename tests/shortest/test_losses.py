@@ -116,3 +116,23 @@ def test_a_lease_ends_by_the_clock_before_any_timer_runs(lan):
     lan.stall(leader, 5)
     lan.run_for(4)
     assert (leader.group("G").leader_now, lock.held, lock.token) == (None, False, None)
+
+
+def test_after_a_pause_a_simulated_program_runs_before_or_after_the_timers(lan):
+    node, other = lan.node("node"), lan.node("other")
+    lan.run_for(3)
+    beacons = []
+
+    def program():
+        for _ in range(30):
+            before = node.statistics().beacons_sent
+            lan.sleep(2)
+            beacons.append(node.statistics().beacons_sent - before)
+
+    lan.spawn(program, on=node)
+    for _ in range(30):
+        lan.run_for(0.001)
+        lan.stall(node, 2.5)
+        lan.run_for(2.5)
+    assert other.peers
+    assert 0 in beacons and any(beacons)

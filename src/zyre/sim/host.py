@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
+from random import Random
+from typing import Final, TypeVar
 
 from zyre.core.beacon import Source
 from zyre.core.driver import Driver, Tap
@@ -44,6 +45,10 @@ class NodeKilled(NodeStopped):
 
     def __str__(self) -> str:
         return f"node.{self.verb}() came after the node was killed; lan.restart(node) returns the Node that lives on"
+
+
+#: Probability that a program runs before its node's timers after a pause.
+_PROGRAM_FIRST: Final = 0.5
 
 
 class SimHost(Host):
@@ -204,10 +209,19 @@ class SimHost(Host):
         """Let a paused process continue. It then handles the messages and timers of the time in which it was paused."""
         self.stalled = False
         self.resumed_at = self.now()
-        self._scheduler.catch_up()
+        has_programs = self._scheduler.catch_up()
         if self.life is not Life.RUNNING:
             return
         self.ready = True
+        # In a real process, chance decides whether the program's threads or the node's thread run first.
+        if has_programs and Random(f"{self.machine.identity} {self.resumed_at}").random() < _PROGRAM_FIRST:
+            self._call_soon(self._handle_missed)
+        else:
+            self._handle_missed()
+
+    def _handle_missed(self) -> None:
+        if not self.ready:  # the program has stopped the node, or was paused again
+            return
         self.transport.wake()
         if self._alarm_missed:
             self._alarm_missed = False

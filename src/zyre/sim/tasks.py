@@ -135,11 +135,12 @@ class TaskScheduler:
         finally:
             self._current = outer
 
-    def catch_up(self) -> None:
-        """Run the tasks that were due while their process was paused."""
+    def catch_up(self) -> bool:
+        """Run the tasks that were due while their process was paused. Returns whether there are any."""
         late, self._late = self._late, []
         for task in late:
             self.run_task(task)
+        return bool(late)
 
     def new_parker(self) -> SimParker:
         """Create an object with which the running task can wait once. Outside of tasks, the code that runs the
