@@ -345,6 +345,7 @@ class _Session:
             self.delivery = head
         elif "got" in head:
             self.host, self.waiting = host, head["waiting"]
+            self.hello["again"] = 1
             while self.queue and self.queue[0][0] <= head["got"]:
                 topic, delivery = self.queue.pop(0)[1], self.delivery
                 if delivery and topic == (delivery.get("group"), delivery.get("key")):
@@ -545,6 +546,7 @@ class Device:
         session.post({"type": "sleep", "seconds": seconds, "seen": self._delivered}, (), _MARK)
         self._flush(True)
         session.remove(_MARK)
+        session.hello["again"] = seconds
         session.restart()
         if session.queue:
             self._report(_UNSENT)

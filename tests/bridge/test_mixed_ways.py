@@ -115,21 +115,51 @@ def world(seed, monkeypatch, caplog):
     assert [record for record in caplog.get_records("call") if record.exc_info] == []
 
 
-UNTOLD = pytest.mark.xfail(
-    reason="no Gap is reported if a sender's very first shouts are lost in an outage of a broker",
-    raises=AssertionError,
-    strict=True,
-)
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "seed", [*seeds(seed for seed in range(200) if seed != 177), pytest.param(177, marks=[pytest.mark.full, UNTOLD])]
-)
+@pytest.mark.parametrize("seed", seeds(range(200)))
 def test_each_message_arrives_once_and_in_order_or_its_loss_is_told(world):
     world.add_sites("abc", PLACES[:3])
     world.connect_at_random()
     world.play(world.chance.sample(world.cuts(), 2))
+
+
+@pytest.mark.parametrize("place", PLACES[:3])
+@pytest.mark.parametrize("has_earlier", [False, True])
+def test_the_loss_of_the_first_shouts_for_a_member_is_told(world, place, has_earlier):
+    alice, bob = world.add_sites("ab", [place])
+    world.connect("nats", "ab")
+    world.meet()
+    for _ in range(5 * has_earlier):
+        alice.shout("G", "before")
+    world.lan.run_for(10)
+    late = world.lan.node("late", cluster="b", groups=["G"])
+    world.lan.run_for(10)
+    world.cuts()[1](3)
+    for text in ("lost", "lost", "lost", "last"):
+        world.lan.run_for(10 if text == "last" else 0.3)
+        alice.shout("G", text)
+    world.lan.run_for(3)
+    for node in (bob, late):
+        events = [event for event in events_of(node) if getattr(event, "text", "") != "before"]
+        shouts = [event.text for event in events if isinstance(event, zyre.Shout)]
+        assert (shouts, sum(getattr(event, "missed", 0) for event in events)) == (["last"], 3)
+
+
+def test_shouts_from_before_a_member_are_no_loss(world):
+    alice, _ = world.add_sites("ab", ["apart"])
+    world.connect("trunk", "ab")
+    world.meet()
+    world.talk(range(5), 1)
+    late = world.lan.node("late", cluster="b", groups=["G"])
+    for _ in range(2):
+        world.lan.run_for(10)
+        alice.shout("G", "now")
+        world.lan.run_for(40)
+        events = events_of(late)
+        assert [getattr(event, "text", "gap") for event in events if isinstance(event, zyre.Gap | zyre.Shout)] == [
+            "now"
+        ]
+        late = world.lan.restart(late, same_identity=True)
 
 
 @pytest.mark.full

@@ -280,3 +280,17 @@ def test_a_host_ends_with_its_node(host, connect):
     device = connect(host)
     host._node.stop()
     assert device.file.read() == b""
+
+
+def test_a_device_that_had_a_host_hears_that_messages_may_be_lost(host, laptop, connect):
+    device = connect(host, again=1)
+    assert (device.next()["missed"], device.welcome["waiting"]) == (0, 1)
+    assert connect(host, again=1).welcome["waiting"] <= 1, "the session goes on, so there is no further gap"
+
+
+def test_a_reply_that_a_device_cannot_read_becomes_an_error(host, laptop, connect):
+    laptop.service("read")(lambda request: {"t": float("nan")})
+    device = connect(host)
+    laptop.wait_for("bulb", timeout=PATIENCE)
+    device.send("request", n=1, id=1, peer="laptop", service="read", timeout=PATIENCE)
+    assert "nan at ['t']" in device.next()["error"]

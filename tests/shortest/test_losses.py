@@ -135,4 +135,4 @@ def test_after_a_pause_a_simulated_program_runs_before_or_after_the_timers(lan):
         lan.stall(node, 2.5)
         lan.run_for(2.5)
     assert other.peers
-    assert 0 in beacons and any(beacons)
+    assert set(map(bool, beacons)) == {False, True}

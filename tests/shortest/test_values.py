@@ -1,9 +1,13 @@
 """NumPy's numbers and emoji mean the same for readers that have only JSON."""
 
 import json
+import re
+from datetime import date
 
 import pytest
 
+import zyre
+from tests.support.nodes import drain
 from zyre.arrays.plain import plain_frames
 from zyre.payload import encode_frames, encode_objects
 
@@ -36,3 +40,55 @@ def test_an_emoji_is_not_divided(text):
     (frame,) = encode_frames(({"text": text},))
     assert "\U0001f321" in frame.decode()
     assert json.loads(frame) == {"text": text}
+
+
+ODD = {
+    "nan at ['t']": {"t": float("nan")},
+    "inf at ['all'][1]": {"all": [1, numpy.float32("inf")]},
+    "the key 7 at ['rooms']": {"rooms": {7: "hall"}},
+    "type date at ['day']": {"day": date(2026, 1, 1)},
+}
+SENDS = {
+    "whisper": lambda node, value: node.whisper("bulb", value),
+    "whisper_nowait": lambda node, value: node.whisper_nowait("bulb", value),
+    "shout": lambda node, value: node.shout("G", value),
+    "shout_nowait": lambda node, value: node.shout_nowait("G", value),
+    "reliable shout": lambda node, value: node.shout("G", value, mode="reliable"),
+    "request": lambda node, value: node.request("bulb", "set", value),
+    "ask": lambda node, value: node.ask("G", "set", value),
+}
+
+
+@pytest.fixture
+def sender(lan):
+    sender = lan.node("sender")
+    lan.node("host", groups=["G"]).guests._add("bulb", None, {"watts": "7"}, ["G"], None)
+    lan.run_for(3)
+    assert sender.peers["bulb"].headers == {"watts": "7"}
+    return sender
+
+
+@pytest.mark.parametrize("send", SENDS)
+def test_the_error_names_a_value_that_a_device_cannot_read(sender, send):
+    for named, value in ODD.items():
+        with pytest.raises(zyre.InvalidPayload, match=re.escape(f"{named}, and 'bulb' reads only JSON")):
+            SENDS[send](sender, value)
+    assert sender.whisper("bulb", NUMBERS)
+
+
+def test_other_receivers_get_such_a_dict_and_the_sender_warns_once(lan, sender, caplog):
+    display = lan.node("display", groups=["G"])
+    lan.run_for(3)
+    for _ in range(2):
+        sender.shout("G", {7: "hall"})
+        assert sender.whisper("bulb", {"image": b"bytes"})
+    lan.run_for(1)
+    assert [event.unpack() for event in drain(display) if isinstance(event, zyre.Shout)] == 2 * [{7: "hall"}]
+    assert [("the key 7" in message, "['image']" in message) for message in caplog.messages] == [(1, 0), (0, 1)]
+
+
+def test_a_guest_in_python_reads_all_values(lan):
+    node, events = lan.node("node"), []
+    node.whisper(node.guests.add("Mia", on_event=events.append).uuid, {7: "hall"})
+    lan.run_for(1)
+    assert events[-1].unpack() == {7: "hall"}

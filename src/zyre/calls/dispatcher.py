@@ -42,7 +42,7 @@ from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
-from zyre.payload import Codec, codec_of, encode_frames, encode_objects
+from zyre.payload import Codec, codec_of, encode_frames, encode_objects, readable
 from zyre.support.plain_text import text_of
 from zyre.valid_names import check_service
 
@@ -449,7 +449,10 @@ class Calls:
 
     def answer(self, job: Job, result: Any) -> tuple[bytes, ...]:
         """The reply with the result of a service. Raises InvalidFrame, InvalidPayload."""
-        return encode_answer(job.id), *_encode_result(job.service, result)
+        values = result if isinstance(result, (tuple, list)) else (result,)
+        return encode_answer(job.id), *readable(
+            self.host, values, _encode_result(job.service, result), job.request.peer
+        )
 
     def failure(self, job: Job, error: BaseException) -> tuple[bytes, ...]:
         """The reply for a service that has raised ``error``. It contains the text of the exception; only this node logs

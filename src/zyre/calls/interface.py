@@ -14,7 +14,7 @@ from zyre.config import NodeConfig
 from zyre.core.host import Host, Life, identify, why_not
 from zyre.errors import InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import PeerId
-from zyre.payload import Codec, encode_content
+from zyre.payload import Codec, encode_content, readable
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.valid_names import check_group, check_service
@@ -214,12 +214,13 @@ class _Requesting(Offering, Generic[Replying]):
         self._require_running("request")
         seconds = self._request_timeout(timeout)
         if group is None:
-            content = encode_content(frames, codec)
-            return _Question(identify(self._host, peer, "request"), "", check_service(service), content, seconds)
+            content, target = encode_content(frames, codec), identify(self._host, peer, "request")
+            return _Question(target, "", check_service(service), readable(self._host, frames, content, target), seconds)
         if service is not ...:  # without a peer, ``peer`` has the service, and ``service`` the first frame
             peer, frames = (service, frames) if peer is ... else (peer, (service, *frames))
         group, name = check_group(group), check_service(peer)
-        return _Question(None, group, name, encode_content(frames, codec), seconds)
+        content = readable(self._host, frames, encode_content(frames, codec), None, group)
+        return _Question(None, group, name, content, seconds)
 
 
 class Caller(_Requesting["Reply"]):
@@ -254,7 +255,7 @@ class Caller(_Requesting["Reply"]):
         from zyre.calls.requests import Answers
 
         self._require_running("ask")
-        content = encode_content(frames, codec)
+        content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         return Answers(
             self._calls, check_group(group), check_service(service), content, quorum, self._request_timeout(timeout)
         )
@@ -315,6 +316,6 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
         from zyre.calls.async_requests import AsyncAnswers
 
         self._require_running("ask")
-        content = encode_content(frames, codec)
+        content = readable(self._host, frames, encode_content(frames, codec), None, check_group(group))
         seconds = self._request_timeout(timeout)
         return AsyncAnswers(self._calls, check_group(group), check_service(service), content, quorum, seconds)

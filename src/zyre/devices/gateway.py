@@ -21,6 +21,7 @@ from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.services.recent_peers import RecentPeers
 from zyre.support.plain_text import counted
 
 __all__ = ["Gateway"]
@@ -43,6 +44,9 @@ class Gateway:
         self._states = DeviceStates(node, self._on_change)
         self._sessions: dict[PeerId, Session] = {}
         self._connections: dict[PeerId, Connection] = {}
+        self._orphans: RecentPeers[bool] = RecentPeers()
+        """Guests of nodes that have died. A device in deep sleep does not remember that it had a host."""
+        self._searched: object = None
         self._groups: frozenset[str] = frozenset()
         self._in_transit = threading.Semaphore(_MOST_IN_TRANSIT)
         self._dropped = node.guests.dropped
@@ -52,7 +56,12 @@ class Gateway:
         rights = self._admission.rights(hello)
         session, former_host = self._sessions.get(rights.uuid), self._other_host(rights.uuid)
         if session is None or not session.guest.is_here:
+            had_host = (
+                self._orphans.pop(rights.uuid, False) or hello.had_host or bool(self._node.peers.get(rights.uuid))
+            )
             session = self._sessions[rights.uuid] = self._enter(hello, rights)
+            if had_host and former_host is None:
+                session.tell_of_lost_session()
         if (earlier := self._connections.get(rights.uuid)) is not None:
             earlier.end("another device has connected with this name or key")
         self._connections[rights.uuid] = connection
@@ -75,7 +84,8 @@ class Gateway:
 
     def _enter(self, hello: Hello, rights: Rights) -> Session:
         groups = hello.groups if rights.groups is None else hello.groups & rights.groups
-        guest = self._node.guests.add(hello.name, rights.uuid, hello.headers, groups, partial(self._hear, rights.uuid))
+        hear = partial(self._hear, rights.uuid)
+        guest = self._node.guests._add(hello.name, rights.uuid, hello.headers, groups, hear)
         return Session(guest, hello, rights, self._states, partial(self._problems.report, hello.name))
 
     def _follow_groups(self) -> None:
@@ -123,6 +133,7 @@ class Gateway:
         """Remove silent and revoked devices, and end requests that have timed out."""
         self._states.stand_by(self._admission.serves)
         self._report_overflow()
+        self._note_orphans()
         for session in tuple(self._sessions.values()):
             session.calls.expire(now)
             if session.mailbox.answers:
@@ -135,6 +146,16 @@ class Gateway:
             connection = self._connections.get(session.guest.uuid)
             if now >= session.ends_at or (connection is not None and self._admission.denies(connection.address)):
                 self._end(session)
+
+    def _note_orphans(self) -> None:
+        peers = self._node.peers
+        if peers is not self._searched:
+            self._searched, gateways = peers, {None, self._node.uuid, *(peer.uuid for peer in peers.nodes)}
+            for peer in peers:
+                if peer.via not in gateways:
+                    self._orphans[peer.uuid] = True
+                elif peer.via is not None:
+                    self._orphans.pop(peer.uuid, None)
 
     def _report_overflow(self) -> None:
         """Tell all devices about messages that ``node.guests`` has dropped, because it does not note the receivers."""

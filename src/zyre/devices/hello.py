@@ -44,6 +44,8 @@ class Hello(NamedTuple):
     """The keys that the device follows, each with the size limit of its value."""
     longest: int
     ticket: str
+    had_host: bool = False
+    """Whether a host has welcomed the device, and the device has not left since."""
 
 
 def read_hello(head: Record) -> Hello:
@@ -70,6 +72,7 @@ def read_hello(head: Record) -> Hello:
         slots,
         min(longest, _LONGEST),
         text_field(head, "ticket", ""),
+        bool(head.get("again")),
     )
 
 

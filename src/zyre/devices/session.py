@@ -57,6 +57,7 @@ class Session:
         self.is_asleep = False
         self._life = hello.life
         self._former_host: PeerId | None = None
+        self._lacks_handover = False
         self._may_begin = asyncio.Event()
         self._slots: dict[Slot, int] = {}
         self._written: dict[Slot, bytes] = {}
@@ -65,10 +66,17 @@ class Session:
 
     async def wait_for_handover(self, former_host: PeerId, now: float) -> None:
         """Wait until the former host has sent its session, has exited, or has taken too long."""
-        self._former_host, self.ends_at = former_host, now + _PATIENCE
+        self._former_host, self.ends_at, self._lacks_handover = former_host, now + _PATIENCE, True
         with suppress(TimeoutError):
             async with asyncio.timeout(_HANDOVER_TIME):
                 await self._may_begin.wait()
+
+    def tell_of_lost_session(self) -> None:
+        """Tell the device that its former session has ended without a handover. Nobody knows what was in it."""
+        self._lacks_handover = False
+        why = "messages may be lost, because the former host has ended, or has given up the device"
+        self._warn(why)
+        self.mailbox.put(Delivery({"type": "gap", "missed": 0, "why": why}), first=True)
 
     def handover(self) -> Handover:
         """Return the state that the next host needs."""
@@ -76,7 +84,7 @@ class Session:
 
     def inherit(self, handover: Handover) -> None:
         """Go on with the session of a former host. After the welcome, only its messages are of use."""
-        is_late = self._may_begin.is_set()
+        is_late, self._lacks_handover = self._may_begin.is_set(), False
         if not is_late:
             self._life, self.got, self.is_asleep = handover.life, handover.got, handover.is_asleep
         self.mailbox.inherit(handover.backlog, is_late)
@@ -221,6 +229,8 @@ class Session:
         if isinstance(event, Exit):
             self.calls.on_exit(event.peer)
             if event.peer == self._former_host:
+                if self._lacks_handover:
+                    self.tell_of_lost_session()
                 self._may_begin.set()
         elif isinstance(event, Gap):
             self.mailbox.miss("on the way to the host", event.missed)

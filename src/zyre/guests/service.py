@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
+from zyre.core.guests.limits import within_limit
 from zyre.core.host import require_started
 from zyre.errors import InvalidPeer, NodeStopped, UsageError
 from zyre.events import (
@@ -34,6 +35,7 @@ from zyre.roster import Peer, Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
+from zyre.wire.guests import JSON_HEADER
 
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
@@ -85,6 +87,19 @@ class Guests:
         Raises InvalidName, InvalidPeer, InvalidConfig; UsageError if the uuid belongs to a node or a limit is reached;
         NodeNotStarted, NodeStopped.
         """
+        return self._add(name, uuid, headers, groups, on_event, reads_only_json=False)
+
+    def _add(
+        self,
+        name: str,
+        uuid: object,
+        headers: Mapping[str, str] | None,
+        groups: Iterable[str],
+        on_event: Callable[[Event], object] | None,
+        *,
+        reads_only_json: bool = True,
+    ) -> Guest:
+        """Like ``add``, by default for a page or a device."""
         identity = PeerId.parse(secrets.token_bytes(16) if uuid is None else uuid)
         guest = Guest(
             self,
@@ -95,6 +110,7 @@ class Guests:
             time.time_ns(),
             on_event,
         )
+        guest._reads_only_json = reads_only_json
         require_started(self._host, "guests.add")
         with self._host.calling("guests.add") as driver:
             _put(driver, guest, guest.headers, guest.groups)
@@ -247,6 +263,8 @@ class Guests:
 
 def _put(driver: Driver, guest: Guest, headers: Mapping[str, str], groups: frozenset[str]) -> None:
     """Tell all peers about a new or changed guest. Raises UsageError if that is impossible."""
+    if guest._reads_only_json and within_limit(marked := {**headers, JSON_HEADER: ""}) == marked:
+        headers = marked
     refusal = driver.put_guest(guest.uuid, guest.name, headers, sorted(groups), guest.claim)
     if refusal:
         raise UsageError(f"the guest {guest.name!r} ({guest.uuid.short}) {refusal}")

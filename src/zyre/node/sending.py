@@ -15,7 +15,7 @@ from zyre.errors import InvalidConfig, InvalidFrame, PlainPeer, StoreError, Woul
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
-from zyre.payload import Codec, encode_frames, encode_objects
+from zyre.payload import Codec, encode_frames, encode_objects, readable
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
@@ -57,8 +57,10 @@ class Sends:
         if codec is not None:
             return encode_objects(codec, frames)
         for frame in frames:
-            if type(frame) is not str and type(frame) is not bytes and self._mode(mode, group) == "best_effort":
-                return encode_frames(frames, partial(self._sending.join, peer, group))
+            if type(frame) is not str and type(frame) is not bytes:
+                is_brief = self._mode(mode, group) == "best_effort"
+                content = encode_frames(frames, partial(self._sending.join, peer, group) if is_brief else b"".join)
+                return readable(self._host, frames, content, peer, group)
         return encode_frames(frames)
 
     def _finish_reading(self) -> None:

@@ -15,9 +15,9 @@ from zyre.wire.fields import Cursor
 from zyre.wire.services import MARK, RELAY
 
 __all__ = [
-    "BROKER", "CHANGE", "CODEC", "FIRST", "GUEST", "LAST", "LOST", "MESSAGE_MARK", "MOVED", "NO_NODE_HEADER",
-    "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted", "RelayedShout",
-    "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
+    "BROKER", "CHANGE", "CODEC", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK", "MOVED",
+    "NO_NODE_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted",
+    "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
 ]  # fmt: skip
 
 MESSAGE_MARK: Final = MARK + bytes((RELAY,))
@@ -33,6 +33,9 @@ ROUTE_HEADER: Final = "X-BRIDGES"
 NO_NODE_HEADER: Final = "X-GUEST"
 #: Value of this header for a message broker, and for the peers that are reached through one.
 BROKER: Final = "broker"
+
+#: Header that marks a page or a device, which cannot read the format for arrays. Programs do not see it.
+JSON_HEADER: Final = "X-ZYRE-JSON"
 
 #: Flags of the message GUESTS, with which a node describes the guests that it represents: the message has the first
 #: part of the list, its last part, or a single change.

@@ -18,6 +18,7 @@ __all__ = [
     "DIAGNOSIS",
     "EVENTLOG",
     "FILES",
+    "FIRSTS",
     "JOBS",
     "LOGS",
     "MARK",
@@ -50,6 +51,7 @@ DIAGNOSIS: Final = 13
 FILES: Final = 14
 CUSTOM: Final = 15  # services that programs define; see zyre.services
 SHARE: Final = 16
+FIRSTS: Final = 17
 
 
 def is_service_message(content: Sequence[bytes | memoryview]) -> bool:
@@ -60,5 +62,5 @@ def is_service_message(content: Sequence[bytes | memoryview]) -> bool:
 
 def stays_in_network(content: Sequence[bytes | memoryview]) -> bool:
     """Whether a message with these frames must not cross a bridge, because it belongs to a service for the nodes of one
-    network. Only file transfers also have messages for peers in other networks."""
-    return is_service_message(content) and content[0][-1] != FILES
+    network. Only file transfers and questions about lost messages also reach peers in other networks."""
+    return is_service_message(content) and content[0][-1] not in (FILES, FIRSTS)

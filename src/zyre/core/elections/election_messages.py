@@ -361,7 +361,7 @@ class RecentlyDeparted:
 
     def miss(self, group: str, peer: PeerId, now: float) -> None:
         """Remember a member that has disappeared without a goodbye."""
-        missing = self._until.setdefault(group, {})
+        missing = self._until[group] = self._still_counted(group, now)
         if len(missing) < _MOST_MISSING:
             missing[peer] = now + _LIBZYRE_TIMEOUT
 
@@ -369,7 +369,11 @@ class RecentlyDeparted:
         """Remember when a member joined. A member that had disappeared before is not missing any more."""
         if (missing := self._until.get(group)) is not None and peer is not None:
             missing.pop(peer, None)
-            self._joined.setdefault(group, {})[peer] = now
+            recent = self._joined.get(group, {}).items()  # earlier members count as those that were always there
+            self._joined[group] = {one: at for one, at in recent if at > now - _LIBZYRE_TIMEOUT} | {peer: now}
+
+    def _still_counted(self, group: str, now: float) -> dict[PeerId, float]:
+        return {gone: until for gone, until in self._until.get(group, {}).items() if now < until}
 
     def forget(self, group: str) -> None:
         self._until.pop(group, None)
@@ -377,10 +381,7 @@ class RecentlyDeparted:
 
     def count(self, group: str, peer: PeerId, now: float) -> int:
         """Number of crashed members that ``peer`` still counts as members of the group, if it is a libzyre node."""
-        missing = self._until.get(group)
-        if missing is None:
-            return 0
-        left = {gone: until for gone, until in missing.items() if now < until}
+        left = self._still_counted(group, now)
         if not left:
             self.forget(group)
             return 0

@@ -150,7 +150,7 @@ class Announcements(Component):
 
 
 def state_of(guest: GuestRecord) -> GuestState:
-    return GuestState(guest.peer.octets, guest.claim, guest.name, guest.headers, tuple(sorted(guest.groups)))
+    return GuestState(guest.peer.octets, guest.claim, guest.name, guest.all_headers, tuple(sorted(guest.groups)))
 
 
 def _pages(states: list[bytes]) -> list[list[bytes]]:

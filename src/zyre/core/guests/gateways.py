@@ -27,6 +27,7 @@ from zyre.wire.extensions import application_headers
 from zyre.wire.guests import (
     CHANGE,
     FIRST,
+    JSON_HEADER,
     LAST,
     LOST,
     MOVED,
@@ -185,7 +186,8 @@ class Gateways(Component):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return True
         groups = tuple(group for group in state.groups if self.admits(record, group))
-        state = state._replace(groups=groups, headers=application_headers(state.headers))
+        mark = {JSON_HEADER: ""} if JSON_HEADER in state.headers else {}
+        state = state._replace(groups=groups, headers=application_headers(state.headers) | mark)
         if known is not None and known.is_in(state, record.peer):
             is_weaker = state.claim < known.claim
             known.claim, known.lost_at = state.claim, NEVER

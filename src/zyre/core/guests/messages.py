@@ -12,13 +12,15 @@ from typing import Any, Final
 
 from zyre.core.dispatch import Dispatch, ForGuests
 from zyre.core.effects import DeliverEvents
-from zyre.core.guests.numbers import KnownNumbers, Numbers
+from zyre.core.guests import firsts
+from zyre.core.guests.numbers import KnownNumbers, Stream
 from zyre.core.guests.resending import RecentMessages, SentMessage, ShoutNumbers
 from zyre.core.guests.table import GuestRecord, GuestTable, shout_of, whisper_of
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
+from zyre.errors import DecodeError
 from zyre.events import Event, new_shout, new_whisper
 from zyre.identity import PeerId
 from zyre.wire import zre
@@ -51,7 +53,7 @@ class GuestMessages(Component):
         self._table = table
         self.by_group = table.by_group
         self._dispatch = dispatch
-        self._numbers = Numbers(profile.incarnation)
+        self._numbers = table.numbers
         self._edition_of = edition_of
         self._recent = RecentMessages()
         self._shout_numbers = ShoutNumbers(self._numbers.next)
@@ -142,7 +144,30 @@ class GuestMessages(Component):
         """Forget sent messages that are too old to be sent again. Called every second while guests are known."""
         self._recent.age()
         self._shout_numbers.age()
+        self._table.firsts.age()
         self._table.order.age(self._groups.own)
+        self._ask_for_firsts()
+
+    def _ask_for_firsts(self) -> None:
+        questions = self._table.order.questions
+        while questions:
+            sender, question = questions.pop(0)
+            if (guest := self._table.by_id.get(sender)) is not None:
+                self._whisper_to(guest, None, firsts.encode(question))
+
+    def _on_firsts(
+        self, sender: PeerRecord | GuestRecord, receiver: GuestRecord | None, content: Sequence[bytes]
+    ) -> None:
+        """Handle a question or an answer of another site, for this node or one of its guests."""
+        try:
+            message = firsts.decode(content)
+        except DecodeError:
+            return
+        if isinstance(message, firsts.Question) and isinstance(sender, GuestRecord):
+            asked = self._identity if receiver is None else receiver.peer
+            self._whisper_to(sender, receiver, firsts.encode(self._table.firsts.answer(asked, sender.peer, message)))
+        elif isinstance(message, firsts.Answer) and receiver is None and isinstance(sender, GuestRecord):
+            self._table.order.on_answer(sender.peer, message)
 
     def _is_new(self, sender: PeerId, group: str, number: int) -> bool:
         is_new = self._known_numbers.is_new(sender, group, number)
@@ -159,6 +184,10 @@ class GuestMessages(Component):
         if it is a member, because it does not receive its own shouts."""
         members = self._reach.members(group)
         return [gateway for gateway in self._table.gateways(group) if gateway not in members]
+
+    def has_members(self, group: str) -> bool:
+        """Whether other nodes are in a group for their own sake. Hosts of devices join the groups of these."""
+        return not self._reach.members(group).keys() <= self._table.gateways(group).keys()
 
     def gateway_of(self, guest: PeerId) -> PeerRecord | None:
         """The connected node that represents a guest; None if there is none."""
@@ -196,11 +225,14 @@ class GuestMessages(Component):
         self, guest: GuestRecord, sender: GuestRecord | None, content: tuple[bytes, ...], number: int = 0
     ) -> Outcome:
         origin, name = (self._identity, self._name) if sender is None else (sender.peer, sender.name)
-        begins_here = guest.is_far and (sender is None or not sender.is_far)
+        is_about_firsts = firsts.is_about_firsts(content)  # without a number, because its loss is no gap
+        begins_here = guest.is_far and (sender is None or not sender.is_far) and not is_about_firsts
         if begins_here:
             number = self._numbers.next((origin, guest.peer), content)
         if guest.peer.via == self._identity:
-            if guest.is_far or self._is_new(origin, "", number):
+            if is_about_firsts and sender is not None and not guest.is_far:
+                self._on_firsts(sender, guest, content)
+            elif guest.is_far or self._is_new(origin, "", number):
                 self._give_now(guest.peer, new_whisper(origin, name, content), number)
             return Outcome.SENT
         message = RelayedWhisper(SENDER if sender is None else origin.octets, guest.peer.octets, number)
@@ -260,10 +292,14 @@ class GuestMessages(Component):
         """Handle a whisper from or to a guest. Returns False if the receiver is neither this node nor one of its
         guests."""
         if receiver == self._identity and isinstance(sender, GuestRecord):
-            if self._is_new(sender.peer, "", number):
-                self._table.order.arrive((sender.peer, ""), number, content)
+            if firsts.is_about_firsts(content):
+                self._on_firsts(sender, None, content)
+            elif self._is_new(sender.peer, "", number):
+                self._arrive((sender.peer, ""), number, content)
         elif (guest := self._own(receiver)) is None:
             return False
+        elif not guest.is_far and firsts.is_about_firsts(content):
+            self._on_firsts(sender, guest, content)
         elif self._is_new(sender.peer, "", number) or guest.is_far:  # a bridge may have another way by now
             self.give(receiver, whisper_of(sender, content), number)
         return True
@@ -274,11 +310,15 @@ class GuestMessages(Component):
         _, group, number, edition = shout
         is_new = is_for_guests = self._is_new(sender.peer, group, number)
         if is_new and isinstance(sender, GuestRecord) and group in self._groups.own:
-            self._table.order.arrive((sender.peer, group), number, content)
+            self._arrive((sender.peer, group), number, content)
             is_for_guests = False
         if self._identity in self._table.gateways(group):
             self._give(ForGuests(None, shout_of(sender, group, content), number, edition, not is_for_guests))
         return is_new
+
+    def _arrive(self, stream: Stream, number: int, content: Sequence[bytes]) -> None:
+        self._table.order.arrive(stream, number, content)
+        self._ask_for_firsts()
 
     def give(self, guest: PeerId | None, event: Event, number: int = 0) -> None:
         """Deliver an event to one guest or, if ``guest`` is None, to all guests of this node in the event's group."""

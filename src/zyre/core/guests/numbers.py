@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Hashable, Sequence
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from zyre.identity import PeerId
 
-__all__ = ["MOST_STREAMS", "KnownNumbers", "Numbers", "Stream", "missed_between", "place_of", "process_of"]
+__all__ = ["MOST_STREAMS", "KnownNumbers", "Mark", "Numbers", "Stream", "missed_between", "place_of", "process_of"]
 
 #: Maximum number of streams that are remembered: ten for each guest that a node may have.
 MOST_STREAMS: Final = 10_000
@@ -48,6 +48,19 @@ def missed_between(earlier: int, later: int) -> int:
     return in_all if in_stream and in_all % _PLACES == in_stream else in_stream
 
 
+class Mark(NamedTuple):
+    """The ``last`` number of a process at some moment, and the places of its streams to one group or peer."""
+
+    last: int
+    places: dict[Hashable, int]
+
+    def missed_before(self, stream: Hashable, number: int) -> int:
+        """Count the messages of a stream between this moment and a number. 0 if the number is not a later one."""
+        if process_of(number) != process_of(self.last) or number >> _PLACE_BITS <= self.last >> _PLACE_BITS:
+            return 0
+        return missed_between(self.last | self.places.get(stream, 0), number)
+
+
 class Numbers:
     """Gives numbers to messages. ``process`` must differ after each restart."""
 
@@ -66,6 +79,11 @@ class Numbers:
             return self._last
         place = self._places[stream] = self._places.get(stream, 0) % _PLACES + 1
         return self._last | place
+
+    def mark(self, target: str) -> Mark:
+        """Return the present places of the streams to a group or peer. A stream is a target, or a sender with one."""
+        ends = ((stream, stream[1] if isinstance(stream, tuple) else stream) for stream in self._places)
+        return Mark(self._last, {stream: self._places[stream] for stream, end in ends if end == target})
 
     def take_back(self, stream: Hashable, number: int) -> None:
         """Free the place of the latest message, because it was not sent."""

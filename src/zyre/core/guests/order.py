@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Sequence
 from heapq import heappop, heappush
 from typing import Final, NamedTuple
 
+from zyre.core.guests.firsts import Answer, Question
 from zyre.core.guests.numbers import MOST_STREAMS, Stream, missed_between, place_of, process_of
 from zyre.identity import PeerId
 
@@ -15,6 +16,8 @@ __all__ = ["Order"]
 _PATIENCE: Final = 5
 #: Maximum number of waiting messages of one stream. It is below the number of places, which must be unambiguous.
 _MOST_HELD: Final = 4000
+#: Seconds after a first message at which its sender is asked again for earlier ones. Earlier versions never answer.
+_ASK_AGAIN: Final = (10, 30)
 
 
 class _Held(NamedTuple):
@@ -26,7 +29,7 @@ class _Held(NamedTuple):
 class _Progress:
     """The numbers of the first and the last delivered message of a stream, and its waiting messages."""
 
-    __slots__ = ("first", "has_detour", "held", "last")
+    __slots__ = ("asked_at", "first", "has_detour", "held", "last", "untraced")
 
     def __init__(self, number: int) -> None:
         self.first = self.last = number
@@ -34,6 +37,10 @@ class _Progress:
         """Whether a missing message can still arrive by another way: a duplicate or a new route has shown one."""
         self.held: list[_Held] = []
         """A heap."""
+        self.asked_at: int | None = None
+        """The second of the question about the messages before the first one. None if no answer is awaited."""
+        self.untraced = 0
+        """Number of such messages that the sender has counted, minus those that have arrived too late."""
 
 
 class Order:
@@ -46,6 +53,8 @@ class Order:
         self._report = report
         self._streams: dict[Stream, _Progress] = {}
         self._second = 0
+        self.questions: list[tuple[PeerId, Question]] = []
+        """For the senders of streams that have not begun with their first message; see ``firsts``."""
 
     def arrive(self, stream: Stream, number: int, content: Sequence[bytes]) -> None:
         """Deliver a message that is no duplicate: now, after the earlier ones, or never if it is too late."""
@@ -57,13 +66,30 @@ class Order:
             if number and len(self._streams) >= MOST_STREAMS:
                 self._end(next(iter(self._streams)))
             if number:
-                self._streams[stream] = _Progress(number)
+                self._streams[stream] = progress = _Progress(number)
+                if place_of(number) > 1:
+                    progress.asked_at = self._second
+                    self._ask(stream, progress)
             self._deliver(stream, content)
         elif number > progress.last:
             heappush(progress.held, _Held(number, self._second, tuple(map(bytes, content))))
             self._release(stream, progress)
         elif number < progress.first:  # the loss of later ones was reported when they were skipped
-            self._report(stream[0], 1)
+            progress.untraced -= 1
+            if progress.untraced < 0:
+                self._report(stream[0], 1)
+
+    def _ask(self, stream: Stream, progress: _Progress) -> None:
+        self.questions.append((stream[0], Question(progress.first, self._second, stream[1])))
+
+    def on_answer(self, sender: PeerId, answer: Answer) -> None:
+        """Report the messages that were lost before the first one of a stream."""
+        progress = self._streams.get((sender, answer.group))
+        if progress is not None and progress.asked_at is not None and progress.first == answer.number:
+            progress.asked_at = None
+            progress.untraced = max(0, progress.untraced + answer.missed)
+            if progress.untraced:
+                self._report(sender, progress.untraced)
 
     def on_duplicate(self, stream: Stream) -> None:
         """Note that there is a second way. Whispers can change to it, too."""
@@ -100,3 +126,5 @@ class Order:
                 del self._streams[stream]
             else:
                 self._release(stream, progress)
+                if progress.asked_at is not None and self._second - progress.asked_at in _ASK_AGAIN:
+                    self._ask(stream, progress)

@@ -8,7 +8,8 @@ from typing import Final
 
 from zyre import large_content
 from zyre.core.dispatch import Dispatch
-from zyre.core.guests.numbers import Stream
+from zyre.core.guests.firsts import Firsts
+from zyre.core.guests.numbers import Numbers, Stream
 from zyre.core.guests.order import Order
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -17,7 +18,7 @@ from zyre.events import Enter, Exit, ExitReason, Gap, Join, Leave, Shout, Update
 from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
-from zyre.wire.guests import BROKER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far
+from zyre.wire.guests import BROKER, JSON_HEADER, NO_NODE_HEADER, ROUTE_HEADER, GuestState, is_far
 from zyre.wire.services import is_service_message
 
 __all__ = ["GuestRecord", "GuestTable", "shout_of", "whisper_of"]
@@ -30,7 +31,7 @@ class GuestRecord:
     """A guest, and the node that represents it, its gateway. ``peer`` contains the identities of both, so it is
     replaced when the guest changes to another gateway."""
 
-    __slots__ = ("address", "claim", "groups", "headers", "is_far", "lost_at", "name", "peer")
+    __slots__ = ("address", "claim", "groups", "headers", "is_far", "lost_at", "name", "peer", "reads_only_json")
 
     def __init__(self, peer: GuestId) -> None:
         self.peer = peer
@@ -40,7 +41,7 @@ class GuestRecord:
         self.name = ""
         self.headers: Mapping[str, str] = FrozenDict({})
         self.groups: frozenset[str] = frozenset()
-        self.is_far = False
+        self.is_far = self.reads_only_json = False
         self.lost_at = NEVER
         """Time at which the node that represents the guest was lost; NEVER while that node is connected."""
 
@@ -50,12 +51,17 @@ class GuestRecord:
         end = self.headers.get(ROUTE_HEADER, "").split()[-2:]
         return self.headers.get(NO_NODE_HEADER) == BROKER and len(set(end)) < 2
 
+    @property
+    def all_headers(self) -> Mapping[str, str]:
+        """The headers as other nodes get them."""
+        return {**self.headers, JSON_HEADER: ""} if self.reads_only_json else self.headers
+
     def is_in(self, state: GuestState, gateway: PeerId) -> bool:
         """Whether this guest already has the name, the headers and the groups in ``state``, and this gateway."""
         return (
             self.peer.via == gateway
             and self.name == state.name
-            and self.headers == state.headers
+            and self.all_headers == state.headers
             and self.groups == frozenset(state.groups)
         )
 
@@ -77,6 +83,8 @@ class GuestTable(Component):
         """Cache for ``bridges``."""
         self._dispatch = dispatch
         self.order = Order(self._deliver, self._report_loss)
+        self.numbers = Numbers(shared.profile.incarnation)
+        self.firsts = Firsts(shared.profile.identity, self.numbers)
 
     def _deliver(self, stream: Stream, content: Sequence[bytes]) -> None:
         """Deliver a message of a guest to this node: to the service that it is for, or to the program."""
@@ -122,9 +130,12 @@ class GuestTable(Component):
         if record.peer.via != gateway:
             record.peer = GuestId(guest, gateway)
         record.address, record.claim, record.lost_at = address, state.claim, NEVER
-        record.name, record.headers = state.name, FrozenDict(dict(state.headers))
+        headers = dict(state.headers)
+        record.reads_only_json = headers.pop(JSON_HEADER, None) is not None
+        record.name, record.headers = state.name, FrozenDict(headers)
         record.groups = frozenset(state.groups)
         record.is_far = is_far(state.headers)
+        self.firsts.on_groups(guest, record.groups if record.is_far else None)
         self._by_gateway.setdefault(gateway, {})[guest] = record
         for group in record.groups:
             self.by_group.setdefault(group, {}).setdefault(gateway, {})[guest] = record
@@ -158,6 +169,7 @@ class GuestTable(Component):
 
     def remove(self, guest: PeerId, reason: ExitReason) -> None:
         self.order.on_route(guest, has_left=True)
+        self.firsts.on_groups(guest, None)
         record = self.by_id.pop(guest)
         self._remove_from_indexes(record)
         self._bridges.clear()

@@ -162,12 +162,12 @@ class Visitor:
         self._node, self._wanted_name = node, hello.name
         self._tabs: list[Tab] = []
         try:
-            self._guest: Guest = node.guests.add(name, self.uuid, hello.headers, groups, partial(on_event, self))
+            self._guest: Guest = node.guests._add(name, self.uuid, hello.headers, groups, partial(on_event, self))
         except UsageError:
             if not hello.is_returning:
                 raise
             # Pages of earlier versions also repeat refused headers. ``new_tab`` sets the valid ones.
-            self._guest = node.guests.add(name, self.uuid, {}, groups, partial(on_event, self))
+            self._guest = node.guests._add(name, self.uuid, {}, groups, partial(on_event, self))
         self._runner = runner_of(node)
         with self._runner.use() as machine:
             color = machine.people.free_color(self.uuid, hello.color)

@@ -1,0 +1,84 @@
+"""Keeps one rule: a dict means the same on a page and on a device, or its sender learns which value does not."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache, partial
+from math import isfinite
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from zyre.arrays.layout import MARK
+from zyre.arrays.plain import plain_number
+from zyre.arrays.sources import elements_of
+from zyre.core.host import Host
+from zyre.errors import InvalidPayload
+from zyre.identity import PeerId
+
+if TYPE_CHECKING:
+    from zyre.core.node import NodeMachine
+
+__all__ = ["require_readable"]
+
+#: Number of groups and peers for which a warning is remembered, so that it is logged only once.
+_MOST_WARNINGS: Final = 256
+
+_log = logging.getLogger("zyre")
+
+
+class _Oddity(NamedTuple):
+    """A value that JSON cannot express. ``is_data`` is true for bytes and arrays."""
+
+    text: str
+    is_data: bool = False
+
+
+def require_readable(
+    host: Host, frames: Sequence[object], content: Sequence[bytes], peer: PeerId | None, group: str
+) -> None:
+    """Check the dicts in a message to ``group`` or, without one, to ``peer``. Raises InvalidPayload if no receiver can
+    read one. Other receivers must get it, and a page may decode bytes and arrays itself: then this only warns."""
+    if all(frame[: len(MARK)] != MARK for frame in content):
+        return
+    reader, has_others = host.ask(partial(_receivers, peer, group))
+    for index, frame in enumerate(frames):
+        if reader and isinstance(frame, Mapping) and (found := list(_oddities(frame, ""))):
+            why = f"{found[0].text}, and {reader!r} reads only JSON. Send None, a text or a list instead"
+            if not has_others and not any(oddity.is_data for oddity in found):
+                raise InvalidPayload("json", index, why)
+            if not (warned := _warned(host.machine.identity, group or peer)):
+                warned.append(why)
+                _log.warning("a receiver cannot read a message: %s", why)
+
+
+@lru_cache(_MOST_WARNINGS)
+def _warned(sender: PeerId, target: str) -> list[str]:
+    """Return the list with the warning that a node has logged for a group or peer."""
+    return []
+
+
+def _receivers(peer: PeerId | None, group: str, machine: NodeMachine) -> tuple[str, bool]:
+    """Return the name of a receiver that reads only JSON, or "", and whether there are receivers of another kind."""
+    table = machine.guests.table
+    guests = list(table.in_group(group)) if group else [table.by_id[peer]] if peer in table.by_id else []
+    readers = [guest.name for guest in guests if guest.reads_only_json]
+    has_nodes = bool(group) and machine.guests.messages.has_members(group)
+    return readers[0] if readers else "", has_nodes or len(readers) < len(guests)
+
+
+def _oddities(value: object, path: str) -> Iterator[_Oddity]:
+    if isinstance(value, Mapping):
+        for key, item in value.items():
+            if not isinstance(key, str) or key == "$":
+                yield _Oddity(f"the dict has the key {key!r}{path and ' at '}{path}")
+            yield from _oddities(item, f"{path}[{key!r}]")
+    elif isinstance(value, (list, tuple)):
+        for index, item in enumerate(value):
+            yield from _oddities(item, f"{path}[{index}]")
+    elif value is not None and not isinstance(value, (str, int)):
+        try:
+            if not isfinite(value if isinstance(value, float) else plain_number(value)):
+                yield _Oddity(f"the dict has {value} at {path}")
+        except TypeError:
+            is_data = isinstance(value, (bytes, bytearray)) or elements_of(value) is not None
+            yield _Oddity(f"the dict has a value of the type {type(value).__name__} at {path}", is_data)
