@@ -9,7 +9,7 @@ _LONG_TESTS = {
     "costs": "costs",
     "engine": "engine lifecycle conformance interop",
     "networks": "lan",
-    "guarantees": "guarantees",
+    "guarantees": "guarantees shortest",
     "bridges": "bridge devices",
     "web": "web",
     "pages-media": "pages/camera pages/engines pages/films pages/music pages/photos",

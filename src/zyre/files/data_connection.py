@@ -21,7 +21,6 @@ import selectors
 import socket
 import threading
 import time
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from functools import partial
@@ -46,6 +45,7 @@ from zyre.engine.direct.streams import (
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.wire import SERVICE, Message, decode, encode
+from zyre.services.recent_peers import RecentPeers
 from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames
@@ -318,7 +318,7 @@ class DataConnections:
         self._guard = threading.Lock()
         self._unused: list[tuple[PeerId, _Channel]] = []
         self._used: dict[_Channel, PeerId] = {}
-        self._next_try: defaultdict[PeerId, float] = defaultdict(float)
+        self._next_try: RecentPeers[float] = RecentPeers()
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
         own_node.follow_relays(self)
@@ -378,7 +378,7 @@ class DataConnections:
                     return channel
             if (
                 not self._is_closed
-                and time.monotonic() >= self._next_try[peer]
+                and time.monotonic() >= self._next_try.get(peer, 0.0)
                 and self._own_node.has_direct_link(peer)
             ):
                 self._next_try[peer] = math.inf
@@ -394,7 +394,7 @@ class DataConnections:
         except (OSError, ZyreError):  # a firewall, a node with an earlier release, or the peer is gone
             pass
         with self._guard:
-            if self._next_try[peer] == math.inf:  # otherwise another connection has begun a pause
+            if self._next_try.get(peer) == math.inf:  # otherwise another connection has begun a pause
                 self._next_try[peer] = next_try
         if opened is not None:
             self._give_back(peer, opened, is_usable=True)

@@ -21,6 +21,7 @@ from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
 from zyre.services.absence import add_refusal
 from zyre.services.circles import circles_of
+from zyre.services.recent_peers import RecentPeers
 from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK
@@ -48,7 +49,7 @@ class OwnNode:
     def __init__(self, node: BaseNode, on_stop: Callable[[], object]) -> None:
         self._node = node
         self._on_stop = on_stop
-        self._ready: dict[PeerId, threading.Event] = {}
+        self._ready: RecentPeers[threading.Event] = RecentPeers()
         """An event for each peer that was asked to load its file transfers. It is set when the peer has loaded them."""
         self._data_connections: weakref.WeakValueDictionary[int, DataConnections] = weakref.WeakValueDictionary()
         counters = node._host.machine.counters
@@ -188,8 +189,8 @@ class OwnNode:
     def hear_service(self, peer: PeerId, frames: Sequence[bytes]) -> None:
         """Process a peer's request to load the code for file transfers, or the confirmation that the peer has loaded
         it; see ``is_ready``. This is called while the node's lock is held."""
-        if bytes(frames[0]) == _READY and peer in self._ready:
-            self._ready[peer].set()
+        if bytes(frames[0]) == _READY and (ready := self._ready.get(peer)):
+            ready.set()
         elif bytes(frames[0]) == _LOAD:
             self._node._host.spawn(lambda: self._tell(peer, _READY))
 

@@ -250,6 +250,8 @@ class Worker:
         assigns the forgotten jobs again."""
         self._members.pop(peer, None)
         self._offers.pop(peer, None)
+        self._takes_final.discard(peer)
+        self._awaited.discard(peer)
         if peer == self._home:
             self._asks_home = False
         self._queue = deque(task for task in self._queue if task.peer != peer)

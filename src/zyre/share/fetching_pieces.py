@@ -12,6 +12,7 @@ from zyre.files.checksums import read_parts
 from zyre.files.data_connection import DataConnections
 from zyre.files.window import Window
 from zyre.files.wire import CHANGED, ENDED, Message
+from zyre.services.recent_peers import RecentPeers
 from zyre.share.wire import PIECE, SERVICE, Question, piece_digest
 
 if TYPE_CHECKING:
@@ -33,8 +34,8 @@ class Pieces:
     def __init__(self, members: Members, files: OwnNode) -> None:
         self._members, self._files = members, files
         self._connections = DataConnections(files, members.group)
-        self._windows: dict[PeerId, Window] = {}
-        self._earlier: set[PeerId] = set()
+        self._windows: RecentPeers[Window] = RecentPeers()
+        self._earlier: RecentPeers[None] = RecentPeers()
         """Peers with an earlier release. They send pieces only as ordinary messages."""
 
     def fetch(self, peer: PeerId, version: Version, number: int) -> tuple[bytes, bytes] | None:
@@ -58,7 +59,7 @@ class Pieces:
         frames = window.limit(partial(self._members.request, peer, question))
         if len(frames) != 2 or len(frames[1]) != length or piece_digest(frames[1]) != frames[0]:
             return None
-        self._earlier.add(peer)
+        self._earlier[peer] = None
         return frames[0], frames[1]
 
     def _read(self, peer: PeerId, window: Window, digest: str, offset: int, length: int) -> tuple[bytes, ...]:

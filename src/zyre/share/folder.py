@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
 from zyre.files.wire import CHANGED, Message
+from zyre.services.recent_peers import RecentPeers
 from zyre.share.changed_files import SETTLE
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
@@ -114,7 +115,7 @@ class SharedFolder(Closing):
         self._fetcher = Fetcher(
             self._members, self._files.own_node, self.path / CONTROL, self._work.set, self._keeper.old
         )
-        self._seen: dict[PeerId, tuple[str, int, str]] = {}
+        self._seen: RecentPeers[tuple[str, int, str]] = RecentPeers()
         """For each peer, the place up to which its changes are known: ``epoch`` and ``since`` of its last reply; see
         ``zyre.share.wire``. Then the digest of this node's index at that request."""
         self._notices = Notices(node.uuid, self._members, self._keeper, self._ask, self._work.set)
