@@ -82,7 +82,7 @@ lowest: | python-version
 	$(MAKE) test VENV=build/lowest
 
 # Tests run in private networks, so their foreign peers are installed before.
-test-peers: $(VENV)/.test
+test-peers: $(VENV)/.dev
 	@-$(MAKE) -s node_modules/.installed
 	@-$(BIN)/python -m tests.peers.zyrejs_setup & \
 		$(BIN)/python -m tests.web.npm_setup & \
