@@ -41,4 +41,7 @@ def test_an_end_tries_again(network, step):
     fail_on(a, step, times=1)
     network["B"].node()
     a.wait("failures")
+    meet(a, c)
+    # If the HELLO of C came first, C has entered before the link to it failed, and has rightly exited once.
+    a.ask("for event in [event for event in events if isinstance(event, zyre.Exit)]: events.remove(event)")
     talk(a, c)
