@@ -30,6 +30,7 @@ def test_the_first_field_of_link_messages_is_the_link():
         "DeliverEvents",
         "SendNewest",
         "Discard",
+        "Dropped",
         "FewDescriptors",
         "HelloFrom",
         "Keep",

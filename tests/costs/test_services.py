@@ -52,5 +52,6 @@ def test_the_traffic_of_an_agreed_order_has_not_risen(size):
 def test_each_service_has_figures_for_two_sizes():
     names = {name.lower() for name in services.__all__ if isinstance(getattr(services, name), int)}
     # The row "guests" measures the relay. A diagnosis is between two nodes, on sockets of its own.
-    wanted = {f"{name} {size}" for name in names - {"relay", "diagnosis"} for size in (3, 30)}
+    # "firsts" is one question and one answer for each stream from another site, whatever the size of the group.
+    wanted = {f"{name} {size}" for name in names - {"relay", "diagnosis", "firsts"} for size in (3, 30)}
     assert wanted - figures.read().keys() == set()

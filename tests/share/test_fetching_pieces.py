@@ -27,4 +27,4 @@ def test_a_node_with_an_earlier_release_sends_its_large_files_as_messages(hall):
     hall.folders[0]._files.folders.clear()
     (a / "film").write_bytes(os.urandom(3 * MIB + 1))
     hall.until(lambda: content(a) == content(b))
-    assert hall.folders[1]._fetcher._remote._earlier == {hall.folders[0]._members._node.uuid}
+    assert hall.folders[1]._fetcher._remote._earlier.keys() == {hall.folders[0]._members._node.uuid}

@@ -11,7 +11,7 @@ import zyre
 from tests.shortest.holdings import holdings
 from tests.support.nodes import drain, expect
 from tests.support.patience import PATIENCE
-from zyre.services.recent_peers import RecentPeers
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.testing import Lan
 
 VISITORS = 20_000

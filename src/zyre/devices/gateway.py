@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.devices.admission import Admission, Rights
 from zyre.devices.connection import Connection
 from zyre.devices.handover import decode_handover, encode_handover, is_handover
@@ -21,7 +22,6 @@ from zyre.errors import DecodeError, NodeStopped, UsageError, ZyreError
 from zyre.events import Collision, Event, Exit, Gap, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
-from zyre.services.recent_peers import RecentPeers
 from zyre.support.plain_text import counted
 
 __all__ = ["Gateway"]

@@ -27,6 +27,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Final
 
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, SecuredAccepting, SecuredOffering
 from zyre.engine.direct.records import ForgedRecord, RecordReader, RecordWriter
@@ -45,7 +46,6 @@ from zyre.engine.direct.streams import (
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.wire import SERVICE, Message, decode, encode
-from zyre.services.recent_peers import RecentPeers
 from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames

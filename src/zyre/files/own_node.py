@@ -13,6 +13,7 @@ from zyre.calls import requests
 from zyre.config import peer_ports
 from zyre.core.host import Life
 from zyre.core.messaging.send_queue import MessagesLost
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.direct.handshakes import Parties
 from zyre.engine.direct.streams import listen_tcp
 from zyre.engine.node_host import NodeHost
@@ -21,7 +22,6 @@ from zyre.files.thread_priority import ThreadPriority
 from zyre.files.wire import SERVICE, Message, encode
 from zyre.services.absence import add_refusal
 from zyre.services.circles import circles_of
-from zyre.services.recent_peers import RecentPeers
 from zyre.services.sending import EXTENSION
 from zyre.wire.guests import NO_NODE_HEADER, ROUTE_HEADER
 from zyre.wire.services import FILES, MARK

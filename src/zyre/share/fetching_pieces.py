@@ -7,12 +7,12 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.errors import DecodeError, NoSuchService, RequestTimeout
 from zyre.files.checksums import read_parts
 from zyre.files.data_connection import DataConnections
 from zyre.files.window import Window
 from zyre.files.wire import CHANGED, ENDED, Message
-from zyre.services.recent_peers import RecentPeers
 from zyre.share.wire import PIECE, SERVICE, Question, piece_digest
 
 if TYPE_CHECKING:

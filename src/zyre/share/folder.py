@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
 from zyre.files.wire import CHANGED, Message
-from zyre.services.recent_peers import RecentPeers
 from zyre.share.changed_files import SETTLE
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher

@@ -19,6 +19,8 @@ __all__ = ["Handover", "Writes", "handover_of"]
 
 #: Number of lost objects that the warning names.
 _MOST_NAMED: Final = 5
+#: Seconds after its start in which a node may not have met all running members.
+_NEW: Final = 1.0
 
 _log = logging.getLogger("zyre")
 
@@ -82,7 +84,7 @@ class _Wait:
         self.writes = writes
         self.is_sent = self._is_taken = self._is_closed = False
         self._greetings, self._copies = Search(host), Search(host)
-        self._is_new = host.unadjusted_time() < host.started_at + HELD_UP
+        self._is_new = host.unadjusted_time() < host.started_at + _NEW
 
     @property
     def is_at_risk(self) -> bool:
