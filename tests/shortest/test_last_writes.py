@@ -143,3 +143,26 @@ def test_each_end_of_a_program_hands_over(end, port):
         assert (result.returncode, result.stderr) == (0, b"")
         until(lambda: state.get("a") == 23 and str(document["text"]) == "23")
         assert log.read().get(PATIENCE).text == "23"
+
+
+POOL = """
+import multiprocessing, sys, zyre
+def begin():
+    global node
+    node = zyre.Node(port=int(sys.argv[1]), interface="lo")
+    node.start()
+def add(number):
+    node.state("G").counter("done").add(1)
+with multiprocessing.get_context("fork").Pool(2, begin) as pool:
+    pool.map(add, range(20), 1)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.not_on_windows("has no fork")
+def test_the_workers_of_a_pool_hand_over(port):
+    with zyre.Node("keeper", port=port, interface="lo") as keeper:
+        done = keeper.state("G").counter("done")
+        result = subprocess.run([sys.executable, "-c", POOL, str(port)], capture_output=True, timeout=PATIENCE)
+        assert (result.returncode, result.stderr) == (0, b"")
+        until(lambda: done.value == 20)

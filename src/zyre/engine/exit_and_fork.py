@@ -6,8 +6,10 @@ from __future__ import annotations
 
 import atexit
 import os
+import signal
 import threading
 import weakref
+from contextlib import suppress
 from typing import Protocol
 
 # This import registers an exit function of pyzmq, which frees messages that are being sent. Exit functions run in
@@ -55,6 +57,22 @@ def register(host: _Stoppable) -> None:
 
         _prepared_children.add(os.getpid())
         Finalize(None, _end_child, exitpriority=0)
+    if _is_pool_worker() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
+        with suppress(ValueError):  # only the main thread may set a handler
+            signal.signal(signal.SIGTERM, _end_pool_worker)
+
+
+def _is_pool_worker() -> bool:
+    """Whether this is a worker of ``multiprocessing.Pool``. The end of its ``with`` block sends SIGTERM to all."""
+    return "PoolWorker-" in getattr(ask_if_loaded("multiprocessing", "current_process"), "name", "")
+
+
+def _end_pool_worker(number: int, frame: object) -> None:
+    signal.signal(number, signal.SIG_DFL)
+    try:
+        _end()
+    finally:
+        signal.raise_signal(number)
 
 
 def _is_forked_child() -> bool:
