@@ -57,8 +57,12 @@ def test_ctrl_c_ends_the_program_with_its_children(place, tmp_path):
 
 
 @pytest.mark.full
-def test_the_commands_of_the_program_do_not_start_it_again(place, tmp_path):
+@pytest.mark.parametrize("is_python", [False, True])
+def test_the_commands_of_the_program_do_not_start_it_again(place, tmp_path, is_python):
     shout = f"'{sys.executable}' -m zyre shout DOORS echo --timeout {PATIENCE} {' '.join(place)}"
+    if is_python:
+        node = f"zyre.Node(port={place[1]}, interface='lo')"
+        shout = f"'{sys.executable}' -c \"import zyre; n = {node}; n.start(); n.wait_for('bell'); n.stop()\""
     echo = script(tmp_path / "echo", f"cat >> {tmp_path}/lines\n{shout}\n")
     with (
         zyre.Node("bell", port=int(place[1]), interface="lo", groups=["DOORS"]) as node,

@@ -29,6 +29,7 @@ from zyre.node.services import Services
 from zyre.roster import Peer, Roster
 from zyre.services.group_limit import GroupLimit
 from zyre.statistics import Statistics
+from zyre.support.environment import with_trigger_mark
 from zyre.support.plain_text import safe
 from zyre.support.replaceable import replaceable
 from zyre.valid_names import check_collection, check_group
@@ -114,7 +115,7 @@ class BaseNode(Offering, Registering, Sends, Services):
                 cluster=cluster,
                 scope=scope,
                 relay=relay,
-                headers=headers,
+                headers=with_trigger_mark(headers),
                 groups=groups,
                 extensions=extensions,
                 config=config,

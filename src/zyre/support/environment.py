@@ -15,9 +15,10 @@ __all__ = [
     "from_environment",
     "misspelt_variables",
     "warn_of_misspelt_variables",
+    "with_trigger_mark",
 ]
 
-#: A command that the program of a trigger starts has this header, with the value of ``ZYRE_TRIGGER``.
+#: A node that the program of a trigger starts has this header, with the value of ``ZYRE_TRIGGER``.
 TRIGGER_HEADER: Final = "X-TRIGGER"
 #: Follows that value if the command may keep running as a service.
 MAY_STAY: Final = "+"
@@ -49,6 +50,14 @@ _LONGEST: Final = 128_000
 
 _log = logging.getLogger("zyre")
 _reported: set[str] = set()
+
+
+def with_trigger_mark(headers: Mapping[str, str] | None) -> Mapping[str, str] | None:
+    """Return the headers of a new node. If a trigger has started this program, they mark the node as its own."""
+    trigger = from_environment("ZYRE_TRIGGER")
+    if not trigger or not isinstance(headers, Mapping | None):  # the node reports a wrong type
+        return headers
+    return {TRIGGER_HEADER: trigger + MAY_STAY, **(headers or {})}
 
 
 def from_environment(name: str) -> str:

@@ -18,7 +18,7 @@ from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.config import DISCOVERY_PORT
 from zyre.support.disk.textfiles import user_path
-from zyre.support.environment import MAY_STAY, TRIGGER_HEADER, from_environment
+from zyre.support.environment import TRIGGER_HEADER, from_environment
 from zyre.support.sizes import read_size
 from zyre.support.system.command_lines import quote
 
@@ -142,9 +142,7 @@ class NodeSettings:
         secret: str | None = None,
     ) -> zyre.Node:
         """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
-        trigger = from_environment("ZYRE_TRIGGER")
-        if trigger and command not in _SHORT_COMMANDS:
-            trigger += MAY_STAY
+        trigger = command in _SHORT_COMMANDS and from_environment("ZYRE_TRIGGER")  # other nodes mark themselves
         node = zyre.Node(
             self.name or f"{command}@{socket.gethostname()}",
             uuid=uuid,
