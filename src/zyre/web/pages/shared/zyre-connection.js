@@ -25,9 +25,15 @@ export const read = (data) => {
   return message;
 };
 
+/** JSON would turn NaN and the infinities into null. */
+const onlyFinite = (key, value) => {
+  if (typeof value !== "number" || Number.isFinite(value)) return value;
+  throw new RangeError(`JSON has no ${value}, as in ${JSON.stringify(key)}: send null or a text`);
+};
+
 export const write = (record, values) => {
   const content = values.map((value) =>
-    typeof value === "string" || isBinary(value) ? value : JSON.stringify(value ?? null));
+    typeof value === "string" || isBinary(value) ? value : JSON.stringify(value ?? null, onlyFinite));
   if (!content.some(isBinary)) return JSON.stringify({ ...record, content });
   const parts = content.map((value) =>
     isBinary(value) ? new Uint8Array(value.buffer ?? value, value.byteOffset, value.byteLength) : encode(value));
