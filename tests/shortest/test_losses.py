@@ -42,13 +42,40 @@ def test_gaps_stand_where_a_full_queue_has_dropped_messages(sheds_oldest, seed):
 @pytest.mark.parametrize("sheds_oldest", [False, True])
 def test_a_flood_takes_one_gap_and_one_warning(sheds_oldest, caplog):
     queue = full_queue(sheds_oldest=sheds_oldest)
-    DropNotices(queue.drops, print, warns=True)
+    DropNotices(queue, print, warns=True)
     with zyre.Node(port=0, interface="lo"):  # its thread logs
         for _ in range(1000):
             queue.put([zyre.Whisper(PEERS[0], "camera", (b"",))])
         until(lambda: caplog.records)
     assert [event.missed for event in iter(queue.poll, None) if isinstance(event, zyre.Gap)] == [980]
     assert ["'camera'" in message for message in caplog.messages] == [True]
+
+
+def test_gaps_from_the_network_take_one_warning(caplog):
+    DropNotices(queue := full_queue(), print, warns=False)
+    with zyre.Node(port=0, interface="lo"):
+        for _ in range(10):
+            queue.put([zyre.Gap(PEERS[0], "camera", 1)])
+        until(lambda: caplog.records)
+    assert ["'camera' were lost" in message for message in caplog.messages] == [True]
+
+
+def test_a_paused_reader_gets_a_gap_for_what_the_sender_has_given_up(lan):
+    sender = lan.node("sender", config=zyre.NodeConfig(limits=zyre.Limits(link_messages=10)))
+    reader = lan.node("reader", groups=["G"])
+    lan.run_for(3)
+    lan.stall(reader, 4)
+    taken = sum(sender.shout("G", bytes(50_000)) for _ in range(1000))
+    lan.run_for(10)
+    events = drain(reader)
+    assert sum(isinstance(event, zyre.Shout) for event in events) == taken < 1000
+    assert told_of(events)[1] == 1000 - taken
+
+
+def test_a_request_is_cancelled_by_the_clock():
+    times = iter([0.0, 2.0])
+    request = zyre.Request(PEERS[0], "caller", "work", None, (), 1.0, lambda: next(times))
+    assert (request.cancelled, request.cancelled) == (False, True)
 
 
 def small_queue(when_full):

@@ -467,7 +467,7 @@ class Calls:
         """Record the end of a request, so that the next one can run. Worker threads look for the next request
         themselves, but an event loop must be told."""
         with self._mutex:
-            self.counts["cancelled" if job.request.cancelled else outcome] += 1
+            self.counts[outcome if job.is_wanted() else "cancelled"] += 1
             self._serving.done(job)
         if job.service.in_loop and self.runner is not None:
             self.runner.launch(self)

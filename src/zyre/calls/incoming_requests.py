@@ -52,8 +52,8 @@ class Job:
         self.cancel: Callable[[], object] | None = None
 
     def is_wanted(self) -> bool:
-        """Whether the peer still waits for the reply."""
-        return not self.request.cancelled
+        """Whether the peer still waits for the reply, as far as it has said."""
+        return not self.request._was_cancelled
 
 
 class Serving:

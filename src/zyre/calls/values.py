@@ -26,7 +26,7 @@ class Request(Payload):
     """The argument of a service. ``json()`` and ``decode(...)`` convert its content, like the methods of message
     events."""
 
-    __slots__ = ("_deadline", "_now", "cancelled", "content", "group", "name", "peer", "service")
+    __slots__ = ("_deadline", "_now", "_was_cancelled", "content", "group", "name", "peer", "service")
 
     def __init__(
         self,
@@ -44,10 +44,18 @@ class Request(Payload):
         self.group = group
         """The group to which the request was sent; None if it was sent only to this node."""
         self.content = content
-        self.cancelled = False
-        """Whether the caller does not wait for the reply any more, because it has cancelled the request or left."""
+        self._was_cancelled = False
         self._deadline = deadline
         self._now = now
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the caller does not wait any more, because it has cancelled the request, has timed out, or left."""
+        return self._was_cancelled or not self.time_left
+
+    @cancelled.setter
+    def cancelled(self, value: bool) -> None:
+        self._was_cancelled = value
 
     @property
     def time_left(self) -> float:

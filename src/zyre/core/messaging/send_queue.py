@@ -458,11 +458,10 @@ class Delivery:
         self.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, record.account.question()))
 
     def shed(self, record: PeerRecord, messages: int) -> Outcome:
-        """Drop messages for a slow peer. In a large cluster it gets a Gap event, as it would for relayed shouts."""
+        """Drop messages for a slow peer. It gets a Gap event."""
         self._counters.dropped["peer_slow"] += messages
         self._counters.ledger.refuse(messages)
-        if record.overlay is not None:
-            self.losses.skip(record, messages)
+        self.losses.skip(record, messages)
         return Outcome.SHED
 
     def _end_shedding(self, record: PeerRecord) -> None:

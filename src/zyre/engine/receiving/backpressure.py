@@ -103,7 +103,7 @@ class Backpressure:
         self.event_queue = EventQueue(config.limits, self._on_room, on_wait, self._on_relief)
         self._waits = config.when_full == "block"
         self.event_queue.shedding = not self._waits
-        self.drop_notices = DropNotices(self.event_queue.drops, tell, warns=self._waits)
+        self.drop_notices = DropNotices(self.event_queue, tell, warns=self._waits)
         self.event_queue.sheds_oldest = config.when_full == "drop_oldest"
         self.engine = shared_engine()
         self._timeout = config.limits.mailbox_patience

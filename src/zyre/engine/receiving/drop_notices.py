@@ -1,4 +1,4 @@
-"""Tells the log and the senders of the messages that a full event queue has dropped."""
+"""Tells the log of lost messages, and tells the senders of those that a full event queue has dropped."""
 
 from __future__ import annotations
 
@@ -7,43 +7,56 @@ from collections.abc import Callable
 from typing import Final
 
 from zyre.core.effects import Report
-from zyre.core.messaging.drops import REPORT_DELAY, Drops
+from zyre.core.messaging.drops import REPORT_DELAY
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm, shared_engine
+from zyre.engine.receiving.event_queue import EventQueue
 
 __all__ = ["DropNotices"]
 
 #: Seconds between the first two warnings. The pause doubles up to a day, because some programs never read.
 _FIRST_PAUSE: Final = 60.0
 _LONGEST_PAUSE: Final = 86_400.0
+_DROPPED: Final = (
+    "messages of %r are dropped, because this program does not read its events fast enough. Read them sooner, "
+    "join the group with newest=True if only the latest one counts, or send them with mode='reliable'"
+)
+_LOST: Final = (
+    "messages of %r were lost, because a connection broke or this process was held up. Within one network, "
+    "mode='reliable' sends them again"
+)
 
 _log = logging.getLogger("zyre")
 
 
-class DropNotices:
-    """Passes the reports of ``drops`` to ``tell``. ``warns`` is false if the program has chosen to drop messages."""
+class _Warning:
+    """A warning about a sender, which is logged ever more rarely."""
 
-    def __init__(self, drops: Drops, tell: Callable[[Report], None], *, warns: bool) -> None:
-        self.alarm = EngineAlarm(self._report)
-        self._drops, self._tell, self._warns = drops, tell, warns
+    def __init__(self, text: str) -> None:
+        self._text = text
         self._quiet_until, self._pause = float("-inf"), _FIRST_PAUSE
-        drops.on_untold = self._on_untold
+
+    def log(self, sender: str) -> None:
+        if (now := clock.now()) >= self._quiet_until:
+            self._quiet_until, self._pause = now + self._pause, min(2 * self._pause, _LONGEST_PAUSE)
+            shared_engine().call_soon(lambda: _log.warning(self._text, sender))  # a log handler may send
+
+
+class DropNotices:
+    """Passes the drops of a queue to ``tell``. ``warns`` is false if the program has chosen to drop messages."""
+
+    def __init__(self, queue: EventQueue, tell: Callable[[Report], None], *, warns: bool) -> None:
+        self.alarm = EngineAlarm(self._report)
+        self._drops, self._tell = queue.drops, tell
+        self._warning, lost = _Warning(_DROPPED) if warns else None, _Warning(_LOST)
+        queue.drops.on_untold = self._on_untold
+        queue.on_gap = lambda gap: lost.log(gap.name)
 
     def _on_untold(self, sender: str) -> None:
-        now = clock.now()
-        self.alarm.set(now + REPORT_DELAY)
-        if self._warns and now >= self._quiet_until:
-            self._quiet_until, self._pause = now + self._pause, min(2 * self._pause, _LONGEST_PAUSE)
-            shared_engine().call_soon(lambda: _warn(sender))  # without the node's lock: a log handler may send
+        self.alarm.set(clock.now() + REPORT_DELAY)
+        if self._warning is not None:
+            self._warning.log(sender)
 
     def _report(self) -> None:
         for report in self._drops.take_reports():
             self._tell(report)
-
-
-def _warn(sender: str) -> None:
-    _log.warning(
-        "messages of %r are dropped, because this program does not read its events fast enough. Read them sooner, "
-        "join the group with newest=True if only the latest one counts, or send them with mode='reliable'",
-        sender,
-    )

@@ -30,7 +30,7 @@ from zyre.engine.receiving.outdated_events import remove_outdated
 from zyre.engine.receiving.shared_iterator import HAS_GIL, shared_iterator
 from zyre.engine.threads import ThreadParker
 from zyre.errors import ForkedNodeError
-from zyre.events import DurableShout, DurableWhisper, Event, Shout, Whisper
+from zyre.events import DurableShout, DurableWhisper, Event, Gap, Shout, Whisper
 from zyre.large_content import LARGE
 from zyre.support.deadline import deadline_of
 from zyre.support.wakeup import Signal
@@ -165,6 +165,8 @@ class EventQueue:
         """
         self.newest: Slots | None = None
         """None until the program first wants only the newest of some messages."""
+        self.on_gap: Callable[[Gap], object] = lambda gap: None
+        """Called with each Gap event for messages that were lost on their way."""
         self.catch_up: Callable[[], None] = lambda: None
         """Adds the messages that have arrived at the sockets."""
         self._limits = limits
@@ -213,6 +215,8 @@ class EventQueue:
             elif isinstance(event, LARGE):
                 messages += 1
                 nbytes += weight_of(event) - MESSAGE
+            elif type(event) is Gap:
+                self.on_gap(event)
         each = shared_iterator(items)
         nbytes += messages * MESSAGE
         self._put((each, messages, nbytes, each))
@@ -223,7 +227,13 @@ class EventQueue:
             else:
                 recorder.add(items, messages, nbytes)
 
+    def _tell_gaps(self, items: list[Any]) -> None:
+        for item in items:
+            if type(item) is Gap:
+                self.on_gap(item)
+
     def _put_newest(self, newest: Slots, items: list[Any]) -> None:
+        self._tell_gaps(items)
         with self.mutex:
             rest = newest.sort_in(items)
         for batch in _batches_with_slots(rest):
@@ -280,6 +290,7 @@ class EventQueue:
                 recorder.add([event], 1, MESSAGE + len(event.content[0]))
 
     def _put_bundles(self, items: list[Any]) -> None:
+        self._tell_gaps(items)
         if self.shedding:
             self._put_in_parts(expand(items))
             if self.flight_recorder is not None:
