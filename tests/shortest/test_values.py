@@ -10,6 +10,7 @@ import zyre
 from tests.support.nodes import drain
 from zyre.arrays.plain import plain_frames
 from zyre.payload import encode_frames, encode_objects
+from zyre.wire.guests import ALONE
 
 numpy = pytest.importorskip("numpy")
 
@@ -62,7 +63,9 @@ SENDS = {
 @pytest.fixture
 def sender(lan):
     sender = lan.node("sender")
-    lan.node("host", groups=["G"]).guests._add("bulb", None, {"watts": "7"}, ["G"], None)
+    guests = lan.node("host", groups=["G"]).guests
+    guests._json_mark = ALONE  # as in ``zyre devices``
+    guests._add("bulb", None, {"watts": "7"}, ["G"], None)
     lan.run_for(3)
     assert sender.peers["bulb"].headers == {"watts": "7"}
     return sender
@@ -92,3 +95,12 @@ def test_a_guest_in_python_reads_all_values(lan):
     node.whisper(node.guests.add("Mia", on_event=events.append).uuid, {7: "hall"})
     lan.run_for(1)
     assert events[-1].unpack() == {7: "hall"}
+
+
+def test_a_program_that_serves_pages_gets_such_a_dict(lan):
+    sender, server = lan.node("sender"), lan.node("server", groups=["G"])
+    server.guests._add("Mia", None, None, ["G"], None)
+    lan.run_for(3)
+    sender.shout("G", {7: "hall"})
+    lan.run_for(1)
+    assert drain(server)[-1].unpack() == {7: "hall"}

@@ -14,6 +14,7 @@ from zyre.arrays.sources import elements_of
 from zyre.core.host import Host
 from zyre.errors import InvalidPayload
 from zyre.identity import PeerId
+from zyre.wire.guests import ALONE
 
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
@@ -61,8 +62,9 @@ def _receivers(peer: PeerId | None, group: str, machine: NodeMachine) -> tuple[s
     """Return the name of a receiver that reads only JSON, or "", and whether there are receivers of another kind."""
     table = machine.guests.table
     guests = list(table.in_group(group)) if group else [table.by_id[peer]] if peer in table.by_id else []
-    readers = [guest.name for guest in guests if guest.reads_only_json]
-    has_nodes = bool(group) and machine.guests.messages.has_members(group)
+    readers = [guest.name for guest in guests if guest.json_mark is not None]
+    mere_hosts = {guest.peer.via for guest in guests if guest.json_mark == ALONE}
+    has_nodes = bool(group) and not machine.guests.messages.members(group) <= mere_hosts
     return readers[0] if readers else "", has_nodes or len(readers) < len(guests)
 
 

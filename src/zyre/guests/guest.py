@@ -48,7 +48,7 @@ class Guest:
         """Called in a background thread with each event."""
         self.is_here = True
         self._guests = guests
-        self._reads_only_json = False
+        self._json_mark: str | None = None
 
     def join(self, group: str) -> None:
         """Join a group. Raises InvalidName, and UsageError if the guest is in too many groups."""

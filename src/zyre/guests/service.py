@@ -57,6 +57,8 @@ class Guests:
     def __init__(self, node: BaseNode) -> None:
         self._host = node._host
         self.limits = node._limits
+        self._json_mark = ""
+        """The value of ``JSON_HEADER`` for pages and devices."""
         self._feed = EventFeed(self._host)
         self._here: dict[PeerId, Guest] = {}
         """Guests by identity. Changed only with the node's lock held, so that each event reaches the right guests."""
@@ -110,7 +112,7 @@ class Guests:
             time.time_ns(),
             on_event,
         )
-        guest._reads_only_json = reads_only_json
+        guest._json_mark = self._json_mark if reads_only_json else None
         require_started(self._host, "guests.add")
         with self._host.calling("guests.add") as driver:
             _put(driver, guest, guest.headers, guest.groups)
@@ -263,7 +265,7 @@ class Guests:
 
 def _put(driver: Driver, guest: Guest, headers: Mapping[str, str], groups: frozenset[str]) -> None:
     """Tell all peers about a new or changed guest. Raises UsageError if that is impossible."""
-    if guest._reads_only_json and within_limit(marked := {**headers, JSON_HEADER: ""}) == marked:
+    if guest._json_mark is not None and within_limit(marked := {**headers, JSON_HEADER: guest._json_mark}) == marked:
         headers = marked
     refusal = driver.put_guest(guest.uuid, guest.name, headers, sorted(groups), guest.claim)
     if refusal:

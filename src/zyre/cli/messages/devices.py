@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import click
 
+import zyre
 from zyre.cli.common.options import NodeSettings, node_options
 from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.devices import serve
 from zyre.events import Enter, Exit, Updated
+from zyre.wire.guests import ALONE
 
 __all__ = ["devices"]
 
@@ -39,7 +41,7 @@ def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | Non
     with (
         settings.node("devices") as node,
         refusals_reported(node),
-        serve(node, groups or None, tcp_port=tcp_port) as host,
+        serve(_without_own_groups(node), groups or None, tcp_port=tcp_port) as host,
     ):
         admitted = "Devices with a key" if host.is_secured else "All devices in this network"
         sentence = f"{admitted} can join {', '.join(groups) or 'the cluster'} (TCP port {host.tcp_port})."
@@ -54,3 +56,9 @@ def devices(settings: NodeSettings, groups: tuple[str, ...], tcp_port: int | Non
                 here ^= {event.peer}
                 change = "arrived" if is_here else "left" if isinstance(event, Exit) else "moved"
                 output.result(change, f"{event.name} has {change}", peer=event.peer, name=event.name)
+
+
+def _without_own_groups(node: zyre.Node) -> zyre.Node:
+    """Tell senders that this node is in groups only for its devices, so that it counts as no reader."""
+    node.guests._json_mark = ALONE
+    return node

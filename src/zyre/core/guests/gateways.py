@@ -186,7 +186,7 @@ class Gateways(Component):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return True
         groups = tuple(group for group in state.groups if self.admits(record, group))
-        mark = {JSON_HEADER: ""} if JSON_HEADER in state.headers else {}
+        mark = {JSON_HEADER: state.headers[JSON_HEADER]} if JSON_HEADER in state.headers else {}
         state = state._replace(groups=groups, headers=application_headers(state.headers) | mark)
         if known is not None and known.is_in(state, record.peer):
             is_weaker = state.claim < known.claim

@@ -185,9 +185,9 @@ class GuestMessages(Component):
         members = self._reach.members(group)
         return [gateway for gateway in self._table.gateways(group) if gateway not in members]
 
-    def has_members(self, group: str) -> bool:
-        """Whether other nodes are in a group for their own sake. Hosts of devices join the groups of these."""
-        return not self._reach.members(group).keys() <= self._table.gateways(group).keys()
+    def members(self, group: str) -> set[PeerId]:
+        """The other nodes in a group."""
+        return set(self._reach.members(group))
 
     def gateway_of(self, guest: PeerId) -> PeerRecord | None:
         """The connected node that represents a guest; None if there is none."""

@@ -31,7 +31,7 @@ class GuestRecord:
     """A guest, and the node that represents it, its gateway. ``peer`` contains the identities of both, so it is
     replaced when the guest changes to another gateway."""
 
-    __slots__ = ("address", "claim", "groups", "headers", "is_far", "lost_at", "name", "peer", "reads_only_json")
+    __slots__ = ("address", "claim", "groups", "headers", "is_far", "json_mark", "lost_at", "name", "peer")
 
     def __init__(self, peer: GuestId) -> None:
         self.peer = peer
@@ -41,7 +41,9 @@ class GuestRecord:
         self.name = ""
         self.headers: Mapping[str, str] = FrozenDict({})
         self.groups: frozenset[str] = frozenset()
-        self.is_far = self.reads_only_json = False
+        self.is_far = False
+        self.json_mark: str | None = None
+        """The value of ``JSON_HEADER``; None if the guest reads all values."""
         self.lost_at = NEVER
         """Time at which the node that represents the guest was lost; NEVER while that node is connected."""
 
@@ -54,7 +56,7 @@ class GuestRecord:
     @property
     def all_headers(self) -> Mapping[str, str]:
         """The headers as other nodes get them."""
-        return {**self.headers, JSON_HEADER: ""} if self.reads_only_json else self.headers
+        return self.headers if self.json_mark is None else {**self.headers, JSON_HEADER: self.json_mark}
 
     def is_in(self, state: GuestState, gateway: PeerId) -> bool:
         """Whether this guest already has the name, the headers and the groups in ``state``, and this gateway."""
@@ -131,7 +133,7 @@ class GuestTable(Component):
             record.peer = GuestId(guest, gateway)
         record.address, record.claim, record.lost_at = address, state.claim, NEVER
         headers = dict(state.headers)
-        record.reads_only_json = headers.pop(JSON_HEADER, None) is not None
+        record.json_mark = headers.pop(JSON_HEADER, None)
         record.name, record.headers = state.name, FrozenDict(headers)
         record.groups = frozenset(state.groups)
         record.is_far = is_far(state.headers)

@@ -50,7 +50,7 @@ __all__ = ["ADDED", "RENAMED", "RENAMED_MEMBERS", "freeze", "thaw"]
 ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.guests.order._Progress.asked_at": lambda stored: None,
     "zyre.core.guests.order._Progress.untraced": lambda stored: 0,
-    "zyre.core.guests.table.GuestRecord.reads_only_json": lambda stored: False,
+    "zyre.core.guests.table.GuestRecord.json_mark": lambda stored: None,
     "zyre.core.guests.table.GuestRecord.is_far": lambda stored: is_far(stored.headers),
     "zyre.core.membership.direct_links.DirectLink.shares": lambda stored: False,
     "zyre.core.membership.direct_links.DirectLink.longest": lambda stored: 0,
