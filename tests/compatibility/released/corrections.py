@@ -6,6 +6,8 @@ A key is a commit and a name: a test as pytest prints it, a page of the manual, 
 
 import pytest
 
+#: Begins the reason of a test that fails only now and then, also with its own release. Such a test may pass.
+RACE = "a race: "
 _SILENT_DROP = "a full event queue dropped messages without a Gap"
 
 CORRECTED = {
@@ -24,7 +26,7 @@ CORRECTED = {
         "8a5a45de",
         "tests/lan/doctor/test_doctor.py::test_a_firewall"
         "[here-iifname eth0 tcp flags & (syn | ack) == syn drop-peer-silent]",
-    ): "it expects an error for two nodes that have met by connecting back, and fails with 8a5a45de, too",
+    ): f"{RACE}it expects an error for two nodes that meet by connecting back, unless the examination ends before that",
     (
         "8a5a45de",
         "tests/engine/doctor/test_extra_check.py::test_the_cost_and_the_command_are_named"

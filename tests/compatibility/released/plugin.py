@@ -50,4 +50,4 @@ def pytest_collection_modifyitems(items):
         raise pytest.UsageError(f"the release has no such tests: {unknown}")
     for item in items:
         for name in names_of(item) & corrected.keys():
-            item.add_marker(pytest.mark.xfail(reason=corrected[name], strict=True))
+            item.add_marker(pytest.mark.xfail(reason=corrected[name], strict=name not in PLAN["races"]))

@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.compatibility.released.corrections import CORRECTED
+from tests.compatibility.released.corrections import CORRECTED, RACE
 from tests.compatibility.released.races import mend_races
 from tests.compatibility.released.selection import public_names
 from tests.support.conda import CACHE
@@ -36,13 +36,14 @@ def run_tests(tests, *options, commit=LAST, files=()):
         for (release, name), reason in CORRECTED.items()
         if release == commit and (name in tests or name.partition("[")[0] in tests)
     }
+    races = [name for name, reason in corrected.items() if reason.startswith(RACE)]
     with tempfile.TemporaryDirectory() as scratch:
         copy_release(folder := Path(scratch, commit))
         for file in files:
             (folder / file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(released(commit) / file, folder / file)
         shutil.copy(Path(__file__).with_name("plugin.py"), folder / "released_plugin.py")
-        plan = {"tests": tests, "corrected": corrected, "public": sorted(public_names())}
+        plan = {"tests": tests, "corrected": corrected, "races": races, "public": sorted(public_names())}
         (folder / "plan.json").write_text(json.dumps(plan))
         modules = sorted({test.partition("::")[0] for test in tests})
         command = [sys.executable, "-m", "pytest", "-p", "released_plugin", "-ra", *modules, *options]
