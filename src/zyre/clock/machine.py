@@ -212,6 +212,7 @@ class ClockMachine(ServiceMachine):
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self.members.pop(peer, None)
         self.names.pop(peer, None)
+        self._asked = {time: asked for time, asked in self._asked.items() if asked != peer}
         self._forget(peer)
         self.barriers.peer_exited(peer)
         if peer == self.source:

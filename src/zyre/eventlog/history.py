@@ -231,6 +231,8 @@ class History:
         if len(self._empty) > _MOST_EMPTY:
             forgotten = next(iter(self._empty))
             del self._empty[forgotten], self.streams[forgotten]
+            self._changed.discard(forgotten)
+            self._digest -= self._hashes.pop(forgotten, 0)
 
     def spans(self) -> list[Span]:
         """Return the numbers of the first and the last stored record of each stream."""
