@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 from zyre.errors import InvalidConfig, InvalidFrame, InvalidPayload, PayloadError
 
 if TYPE_CHECKING:
-    from zyre.core.host import Host
     from zyre.identity import PeerId
 
 __all__ = [
@@ -33,7 +32,6 @@ __all__ = [
     "encode_content",
     "encode_frames",
     "encode_objects",
-    "readable",
 ]
 
 
@@ -163,18 +161,6 @@ def encode_content(values: tuple[Any, ...], codec: str | Codec | None, join: Joi
     InvalidFrame, InvalidPayload, InvalidConfig.
     """
     return encode_frames(values, join) if codec is None else encode_objects(codec, values)
-
-
-def readable(
-    host: Host, values: Sequence[object], content: tuple[bytes, ...], peer: PeerId | None, group: str = ""
-) -> tuple[bytes, ...]:
-    """Return the ``content`` of a message to ``group`` or, without one, to ``peer``. Raises InvalidPayload if that is
-    meant for pages or devices, and one of the ``values`` is a dict that they cannot read."""
-    if host.machine.guests.is_used and any(isinstance(value, Mapping) for value in values):
-        from zyre.arrays.json_readers import require_readable
-
-        require_readable(host, values, content, peer, group)
-    return content
 
 
 class FromPeer:

@@ -1,5 +1,6 @@
 """The manual's recipes work with the real gunicorn and a real Jupyter kernel."""
 
+import asyncio
 import re
 import subprocess
 import sys
@@ -51,11 +52,15 @@ def test_each_worker_of_gunicorn_is_a_node_of_its_own(port, tmp_path, options):
 def run_cell(tmp_path, monkeypatch):
     """Runs a cell in a kernel, and returns all that it shows."""
     pytest.importorskip("ipykernel", reason=f"ipykernel {DEV}")
-    from jupyter_client.manager import start_new_kernel
+    from jupyter_client.manager import KernelManager
 
     for variable in ("IPYTHONDIR", "JUPYTER_RUNTIME_DIR", "JUPYTER_DATA_DIR"):
         monkeypatch.setenv(variable, str(tmp_path))
-    manager, client = start_new_kernel(startup_timeout=PATIENCE)
+    manager = KernelManager()
+    manager.start_kernel()
+    client = manager.client(context=manager.context)
+    client.start_channels()
+    client.wait_for_ready(PATIENCE)
 
     def run(code):
         shown = []
@@ -66,6 +71,8 @@ def run_cell(tmp_path, monkeypatch):
     yield run
     client.stop_channels()
     manager.shutdown_kernel(now=True)
+    asyncio.get_event_loop().close()  # the client has opened it
+    asyncio.set_event_loop(None)
 
 
 def cell(port, more=""):

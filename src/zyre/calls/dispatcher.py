@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls.incoming_requests import Job, Service, Serving
 from zyre.calls.pending import Asking, Inquiry
+from zyre.calls.readable import readable
 from zyre.calls.silent_peers import SilentPeers
 from zyre.calls.tracing import begin_request, serving
 from zyre.calls.values import Request
@@ -42,7 +43,7 @@ from zyre.events import Enter, Event, Exit, Leave, Shout, Whisper
 from zyre.fates import Fate
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
-from zyre.payload import Codec, codec_of, encode_frames, encode_objects, readable
+from zyre.payload import Codec, codec_of, encode_frames, encode_objects
 from zyre.support.plain_text import text_of
 from zyre.valid_names import check_service
 

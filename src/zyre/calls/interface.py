@@ -10,11 +10,12 @@ from functools import wraps
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar, overload
 
+from zyre.calls.readable import readable
 from zyre.config import NodeConfig
 from zyre.core.host import Host, Life, identify, why_not
 from zyre.errors import InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import PeerId
-from zyre.payload import Codec, encode_content, readable
+from zyre.payload import Codec, encode_content
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
 from zyre.valid_names import check_group, check_service

@@ -72,7 +72,7 @@ def _end_pool_worker(number: int, frame: object) -> None:
     try:
         _end()
     finally:
-        signal.raise_signal(number)
+        os.kill(os.getpid(), number)
 
 
 def _is_forked_child() -> bool:

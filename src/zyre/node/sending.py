@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from zyre.calls.readable import readable
 from zyre.config import NodeConfig, require_mode, require_ttl
 from zyre.core.host import Host, Sender, identify
 from zyre.core.messaging.outcome import Outcome
@@ -15,7 +16,7 @@ from zyre.errors import InvalidConfig, InvalidFrame, PlainPeer, StoreError, Woul
 from zyre.fates import Fate
 from zyre.identity import NOBODY, PeerId
 from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
-from zyre.payload import Codec, encode_frames, encode_objects, readable
+from zyre.payload import Codec, encode_frames, encode_objects
 from zyre.valid_names import check_group
 
 if TYPE_CHECKING:
