@@ -210,7 +210,8 @@ class TestSlowPeer:
             frozen.wait_for("WHISPER", content=[numbered(20_000)])
             heard = [int(event["content"][0][:8]) for event in frozen.events if event["type"] == "WHISPER"]
             assert heard == [*range(sent), 20_000]
-            frozen.never("GAP", within=0)
+            refused = alice.statistics().dropped["peer_slow"]
+            until(lambda: sum(event["missed"] for event in frozen.events if event["type"] == "GAP") == refused)
             assert [event["type"] for event in frozen.events].count("ENTER") == 2
             print(
                 f"{sent} messages of 100 kB taken; refused after {waited:.3f} s (patience 0.3 s); "

@@ -12,6 +12,9 @@ _SILENT_DROP = "a full event queue dropped messages without a Gap"
 
 CORRECTED = {
     ("8a5a45de", "tests/newest/test_real_nodes.py::test_a_full_queue_keeps_the_newest_frame"): _SILENT_DROP,
+    ("8a5a45de", "tests/engine/test_node_host.py::TestSlowPeer::test_stopped_and_continued"): (
+        "a paused reader lost 201 messages without a Gap"
+    ),
     ("8a5a45de", "tests/core/overlay/test_losses.py::test_a_reliable_shout_that_a_paused_node_has_missed_is_a_gap"): (
         "a reliable shout skipped a member that was cut off, although the manual promised to keep it"
     ),
