@@ -54,8 +54,9 @@ def test_a_flood_takes_one_gap_and_one_warning(sheds_oldest, caplog):
 def test_gaps_from_the_network_take_one_warning(caplog):
     DropNotices(queue := full_queue(), print, warns=False)
     with zyre.Node(port=0, interface="lo"):
+        queue.put([zyre.Gap(PEERS[1], "only shared data", 1)])
         for _ in range(10):
-            queue.put([zyre.Gap(PEERS[0], "camera", 1)])
+            queue.put([zyre.Whisper(PEERS[0], "camera", (b"",)), zyre.Gap(PEERS[0], "camera", 1)])
         until(lambda: caplog.records)
     assert ["'camera' were lost" in message for message in caplog.messages] == [True]
 

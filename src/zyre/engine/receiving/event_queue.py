@@ -13,7 +13,7 @@ import operator
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from typing import Any, Final, TypeAlias
 
@@ -30,7 +30,8 @@ from zyre.engine.receiving.outdated_events import remove_outdated
 from zyre.engine.receiving.shared_iterator import HAS_GIL, shared_iterator
 from zyre.engine.threads import ThreadParker
 from zyre.errors import ForkedNodeError
-from zyre.events import DurableShout, DurableWhisper, Event, Gap, Shout, Whisper
+from zyre.events import DurableShout, DurableWhisper, Event, Exit, Gap, Shout, Whisper
+from zyre.identity import PeerId
 from zyre.large_content import LARGE
 from zyre.support.deadline import deadline_of
 from zyre.support.wakeup import Signal
@@ -166,7 +167,9 @@ class EventQueue:
         self.newest: Slots | None = None
         """None until the program first wants only the newest of some messages."""
         self.on_gap: Callable[[Gap], object] = lambda gap: None
-        """Called with each Gap event for messages that were lost on their way."""
+        """Called with each Gap event for messages that were lost on their way, if their sender has sent whispers or
+        shouts before. A gap also counts messages of services, which repair their losses."""
+        self._senders: set[PeerId] = set()
         self.catch_up: Callable[[], None] = lambda: None
         """Adds the messages that have arrived at the sockets."""
         self._limits = limits
@@ -207,6 +210,7 @@ class EventQueue:
         for event in items:  # the code of ``measure``, repeated here because a call would slow down each message
             if type(event) is Whisper or type(event) is Shout or isinstance(event, KEPT):
                 messages += 1
+                self._senders.add(event.peer)
                 for frame in event.content:
                     nbytes += len(frame) + FRAME
             elif type(event) is ReceivedBundle:
@@ -215,8 +219,9 @@ class EventQueue:
             elif isinstance(event, LARGE):
                 messages += 1
                 nbytes += weight_of(event) - MESSAGE
-            elif type(event) is Gap:
-                self.on_gap(event)
+                self._senders.add(event.peer)
+            else:
+                self._note((event,))
         each = shared_iterator(items)
         nbytes += messages * MESSAGE
         self._put((each, messages, nbytes, each))
@@ -227,13 +232,18 @@ class EventQueue:
             else:
                 recorder.add(items, messages, nbytes)
 
-    def _tell_gaps(self, items: list[Any]) -> None:
+    def _note(self, items: Iterable[Any]) -> None:
+        """Keep the list of senders up to date, and tell of their gaps."""
         for item in items:
-            if type(item) is Gap:
+            if isinstance(item, (ReceivedBundle, Whisper, Shout)):
+                self._senders.add(item.peer)
+            elif type(item) is Exit:
+                self._senders.discard(item.peer)
+            elif type(item) is Gap and item.peer in self._senders:
                 self.on_gap(item)
 
     def _put_newest(self, newest: Slots, items: list[Any]) -> None:
-        self._tell_gaps(items)
+        self._note(items)
         with self.mutex:
             rest = newest.sort_in(items)
         for batch in _batches_with_slots(rest):
@@ -281,6 +291,7 @@ class EventQueue:
             self.put([event])
             return
         self.handed = event
+        self._senders.add(event.peer)
         self._batches_read += 1
         recorder = self.flight_recorder
         if recorder is not None:  # as in ``put``
@@ -290,7 +301,7 @@ class EventQueue:
                 recorder.add([event], 1, MESSAGE + len(event.content[0]))
 
     def _put_bundles(self, items: list[Any]) -> None:
-        self._tell_gaps(items)
+        self._note(items)
         if self.shedding:
             self._put_in_parts(expand(items))
             if self.flight_recorder is not None:
