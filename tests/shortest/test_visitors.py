@@ -116,7 +116,8 @@ def test_memory_and_stores_are_level_after_ten_thousand_of_twenty_thousand_visit
             if number % (VISITORS // 20) == 0:
                 memory.append(holdings(home))
                 stores.append(sum(path.stat().st_size for path in tmp_path.rglob("*")))
-        assert all(one is not None for one in opened)
+        for one in opened:
+            one.close()
     most = [reduce(or_, half) for half in (memory[:10], memory[10:])]
     assert {name: size for name, size in most[1].items() if size > 1.25 * most[0][name] + 4096} == {}
     assert max(stores[10:]) <= max(stores[:10]) + 20_000, stores
