@@ -148,6 +148,14 @@ class TestBounds:
         assert box.dropped == 5 - sum(type(event) is Whisper for event in events)
         assert len(box) == 0
 
+    @pytest.mark.parametrize("limit", [{"mailbox_messages": 3}, {"mailbox_bytes": 40_000}])
+    def test_shedding_the_oldest_keeps_the_end_of_a_batch_that_is_larger_than_the_queue(self, limit):
+        box = event_queue(**limit)
+        box.shedding = box.sheds_oldest = True
+        box.put([enter(), *(whisper(number, 10_000) for number in range(10))])
+        assert take_all(box) == [enter(), Gap(PEER, "peer", 7), *(whisper(number, 10_000) for number in (7, 8, 9))]
+        assert (box.dropped, len(box)) == (7, 0)
+
     def test_reliable_messages_are_kept_and_cause_pressure_at_half(self):
         relieved = []
         box = EventQueue(Limits(mailbox_messages=8), lambda: None, lambda: None, lambda: relieved.append(True))

@@ -324,6 +324,9 @@ class EventQueue:
         _, messages, nbytes, _ = batch
         if self.sheds_oldest and messages and not self._fits(messages, nbytes):
             self._drop_oldest(messages, nbytes)
+            if messages > 1 and not self._fits(messages, nbytes):
+                batch = self._without_oldest(list(batch[0]))
+                _, messages, nbytes, _ = batch
         if messages and (self.drops.newest or (self.shedding and not self._fits(messages, nbytes))):
             self._put_trimmed(list(batch[0]))
         else:
@@ -450,6 +453,18 @@ class EventQueue:
                 batch = self._batches.popleft()
                 passed += self._without_data(batch) if batch[1] else (batch,)
             self._batches.extendleft(reversed(passed))
+
+    def _without_oldest(self, events: list[Event]) -> _Batch:
+        """Return the newest of too many events that have arrived together. The others are queued, or dropped."""
+        messages, nbytes = measure(events)
+        surplus = 0
+        while messages > 1 and not self._fits(messages, nbytes):
+            if isinstance(event := events[surplus], (Whisper, Shout)):
+                messages, nbytes = messages - 1, nbytes - weight_of(event)
+            surplus += 1
+        self._append(_batch_of(events[:surplus], *measure(events[:surplus])))
+        self._drop_oldest(messages, nbytes)
+        return _batch_of(events[surplus:], messages, nbytes)
 
     def _take_back(self) -> None:
         """Put the rest of the current batch back into the queue. Readers then find the current batch finished, and
