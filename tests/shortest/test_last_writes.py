@@ -166,3 +166,25 @@ def test_the_workers_of_a_pool_hand_over(port):
         result = subprocess.run([sys.executable, "-c", POOL, str(port)], capture_output=True, timeout=PATIENCE)
         assert (result.returncode, result.stderr) == (0, b"")
         until(lambda: done.value == 20)
+
+
+@pytest.mark.parametrize("heals", [True, False])
+@pytest.mark.parametrize("is_stopping", [True, False])
+def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, heals, caplog):  # noqa: F811
+    keeper, writer = lan.node("keeper"), lan.node("writer")
+    kept, shared = kind.open(keeper), kind.open(writer)
+    lan.run_for(10)
+    lan.one_way(writer, keeper)
+    kind.write(shared)
+    if is_stopping:
+        lan.spawn(writer.stop, on=None)
+    lan.run_for(0.1)
+    lan.reset(keeper, writer)
+    record = writer._host.machine.directory.by_id[keeper.uuid]
+    writer._host.machine._membership.reopen(record, record.endpoint)  # as after a change of its address
+    if heals:
+        lan.heal()
+    if not is_stopping:
+        writer.stop()
+    lan.run_for(20)
+    assert (kind.read(kept) == 23, "has taken the last writes of 'writer'" in caplog.text) == (heals, not heals)

@@ -333,6 +333,8 @@ class Host(ABC):
     _store_path: object = None
     started_at: float
     """The ``unadjusted_time`` of the start."""
+    doubted_at: dict[PeerId, float]
+    """For present peers, the ``unadjusted_time`` at which services last heard that messages may be lost."""
     before_exit: Callable[[float], object]
     """Called if the program ends without stopping the node, with the seconds that it may take."""
     stop_with_services: Callable[[float, float], object]

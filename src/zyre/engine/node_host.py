@@ -140,6 +140,7 @@ class NodeHost(Host):
         self._backpressure = Backpressure(
             config, self.attend, self._read_on, self._read, self._tell, self.machine.limits_bytes
         )
+        self.doubted_at = {}
         self.event_queue = self._backpressure.event_queue
         self._full_links = FullLinks(self._lock, self._relieve, self._engine, lambda: self.event_reader.give_back())
         self._prober = Prober(self._tell, self._engine)

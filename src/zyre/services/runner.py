@@ -144,7 +144,12 @@ class Runner(Generic[M]):
                 if is_service_message(frames) and frames[0] == self._mark:
                     self._arrived.append((self._host.unadjusted_time(), (event.peer, tuple(frames[1:]))))
             elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost, PeerLate)):
-                self._arrived.append((self._host.unadjusted_time(), event))
+                now = self._host.unadjusted_time()
+                self._arrived.append((now, event))
+                if isinstance(event, Exit):
+                    self._host.doubted_at.pop(event.peer, None)
+                elif isinstance(event, MessagesLost) and event.peer in self._node.directory.by_id:
+                    self._host.doubted_at[event.peer] = now
         if len(self._arrived) != before:
             self._announce()
 

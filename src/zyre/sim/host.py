@@ -55,8 +55,8 @@ class SimHost(Host):
     """Connects one node to the simulated network. ``on_events`` gets all events before the node's program does."""
 
     __slots__ = (
-        "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "driver", "endpoint",
-        "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
+        "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
+        "endpoint", "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
         "sending", "stalled", "started_at", "stop_with_services", "store", "transport",
     )  # fmt: skip
 
@@ -93,6 +93,7 @@ class SimHost(Host):
         self._error: type[NodeStopped] = NodeStopped
         """The exception that the node's methods raise after the node has ended: NodeStopped, or NodeKilled after a
         kill."""
+        self.doubted_at = {}
         self.event_queue = self.event_reader = SimEventQueue(
             config.limits, scheduler.agenda.now, scheduler.new_parker, self._on_pressure, self._on_taken
         )

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.host import Host
 from zyre.errors import NodeStopped
+from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.search import CHECK, HELD_UP, Search
@@ -81,7 +83,7 @@ class _Wait:
     """The wait for a member that takes the writes to one object."""
 
     def __init__(self, host: Host, writes: Writes) -> None:
-        self.writes = writes
+        self._host, self.writes = host, writes
         self.is_sent = self._is_taken = self._is_closed = False
         self._greetings, self._copies = Search(host), Search(host)
         self._is_new = host.unadjusted_time() < host.started_at + _NEW
@@ -101,7 +103,8 @@ class _Wait:
 
     def _has_hope(self, answers: Answers, now: float) -> bool:
         self.is_sent = bool(answers.takers)
-        confirmed = self._copies.confirmed(answers.takers, now)
+        # The second check is for the report that has just brought a confirmation, but also a loss.
+        confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
         self._is_taken |= answers.was_taken or bool(confirmed)
         # Two programs that start and end together must not rely on each other while they still meet members.
         if self._is_taken and (not self._is_new or self._copies.has_veteran(confirmed)):
@@ -110,6 +113,13 @@ class _Wait:
             return True
         discovery = 0.0 if self.writes.is_kept else ANSWER_TIME if self._is_taken else HELD_UP
         return self._greetings.may_meet(discovery, now)
+
+    def _trusted(self, peers: Sequence[PeerId], now: float) -> list[PeerId]:
+        """Leave out peers that have just lost messages. They must confirm again, after the services' repair."""
+        doubted = {peer for peer in peers if now < self._host.doubted_at.get(peer, -inf) + ANSWER_TIME}
+        for peer in doubted:
+            self._copies.forget(peer)
+        return [peer for peer in peers if peer not in doubted]
 
 
 def handover_of(node: BaseNode) -> Handover:

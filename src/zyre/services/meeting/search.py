@@ -43,6 +43,11 @@ class Search:
                         self._confirmed_at[peer] = now
         return [peer for peer in peers if peer in self._confirmed_at]
 
+    def forget(self, peer: PeerId) -> None:
+        """Ask a peer again at its next mention."""
+        self._asked.pop(peer, None)
+        self._confirmed_at.pop(peer, None)
+
     def awaits(self, silent: Sequence[PeerId], now: float) -> bool:
         """Whether a silent member has not had the time to answer, since its node has got the greeting."""
         running = self.confirmed(silent, now)
