@@ -90,6 +90,16 @@ def test_other_receivers_get_such_a_dict_and_the_sender_warns_once(lan, sender, 
     assert [("the key 7" in message, "['image']" in message) for message in caplog.messages] == [(1, 0), (0, 1)]
 
 
+def test_a_member_that_is_cut_off_gets_such_a_dict_later(lan, sender):
+    display = lan.node("display", groups=["G"])
+    lan.run_for(3)
+    lan.unplug(display, 45)
+    lan.run_until(lambda: "display" not in sender.peers)
+    sender.shout("G", {7: "hall"}, mode="reliable")
+    lan.run_for(50)
+    assert [event.unpack() for event in drain(display) if isinstance(event, zyre.Shout)] == [{7: "hall"}]
+
+
 def test_a_guest_in_python_reads_all_values(lan):
     node, events = lan.node("node"), []
     node.whisper(node.guests.add("Mia", on_event=events.append).uuid, {7: "hall"})

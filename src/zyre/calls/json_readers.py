@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache, partial
-from math import isfinite
+from math import inf, isfinite
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.arrays.layout import MARK
@@ -59,12 +59,14 @@ def _warned(sender: PeerId, target: str) -> list[str]:
 
 
 def _receivers(peer: PeerId | None, group: str, machine: NodeMachine) -> tuple[str, bool]:
-    """Return the name of a receiver that reads only JSON, or "", and whether there are receivers of another kind."""
+    """Return the name of a receiver that reads only JSON, or "", and whether there are receivers of another kind.
+    Members that are cut off count, because reliable and durable shouts wait for them."""
     table = machine.guests.table
     guests = list(table.in_group(group)) if group else [table.by_id[peer]] if peer in table.by_id else []
     readers = [guest.name for guest in guests if guest.json_mark is not None]
     mere_hosts = {guest.peer.via for guest in guests if guest.json_mark == ALONE}
-    has_nodes = bool(group) and not machine.guests.messages.members(group) <= mere_hosts
+    nodes = {*machine.guests.messages.members(group), *machine.gaps.absences.awaited(group, "reliable", -inf)}
+    has_nodes = bool(group) and not nodes <= mere_hosts
     return readers[0] if readers else "", has_nodes or len(readers) < len(guests)
 
 

@@ -59,9 +59,9 @@ class Sends:
             return encode_objects(codec, frames)
         for frame in frames:
             if type(frame) is not str and type(frame) is not bytes:
-                is_brief = self._mode(mode, group) == "best_effort"
-                content = encode_frames(frames, partial(self._sending.join, peer, group) if is_brief else b"".join)
-                return readable(self._host, frames, content, peer, group)
+                is_best_effort = self._mode(mode, group) == "best_effort"
+                join = partial(self._sending.join, peer, group) if is_best_effort else b"".join
+                return readable(self._host, frames, encode_frames(frames, join), peer, group)
         return encode_frames(frames)
 
     def _finish_reading(self) -> None:
