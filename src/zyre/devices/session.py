@@ -72,7 +72,7 @@ class Session:
                 await self._may_begin.wait()
 
     def tell_of_lost_session(self) -> None:
-        """Tell the device that its former session has ended without a handover. Nobody knows what was in it."""
+        """Tell the device that its former session has ended without a handover. Its messages are unknown."""
         self._lacks_handover = False
         why = "messages may be lost, because the former host has ended, or has given up the device"
         self._warn(why)

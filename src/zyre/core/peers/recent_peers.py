@@ -1,4 +1,4 @@
-"""Keeps one rule: what a service has learned about a peer is not kept for ever."""
+"""Keeps one rule: a service keeps what it has learned only about a limited number of peers."""
 
 from __future__ import annotations
 
