@@ -188,3 +188,28 @@ def test_a_new_connection_does_not_confirm_a_lost_write(lan, kind, is_stopping, 
         writer.stop()
     lan.run_for(20)
     assert (kind.read(kept) == 23, "has taken the last writes of 'writer'" in caplog.text) == (heals, not heals)
+
+
+@pytest.mark.parametrize("end", ["stop", "close", "go on"])
+def test_a_change_to_a_copy_of_a_value_is_told_once(lan, end, caplog):
+    state = (node := lan.node("writer")).state("G")
+    for _ in range(20 if end == "go on" else 1):
+        state.setdefault("items", []).append("milk")
+    assert state["items"] == []
+    {"stop": node.stop, "close": state.close, "go on": lambda: None}[end]()
+    (warning,) = caplog.messages
+    assert "state['items'] = value" in warning
+
+
+def test_a_changed_value_that_is_assigned_gets_no_warning(lan, caplog):
+    lan.node("keeper").state("G")
+    with lan.node("writer") as node:
+        state = node.state("G")
+        state.setdefault("places", [(1, 2)])
+        for _ in range(5):
+            items = state.setdefault("items", [])
+            items.append("milk")
+            assert items != state["items"]
+            state["items"] = items
+            state["items"] += ["tea"]
+    assert not caplog.messages

@@ -28,6 +28,7 @@ from zyre.state.group_sync import GroupSync
 from zyre.state.guest_notes import count_values
 from zyre.state.machine import StateMachine
 from zyre.state.replica import COUNTER, Replica, Slot, Update
+from zyre.state.returned_values import ReturnedValues
 from zyre.state.values import StateError
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
@@ -110,6 +111,7 @@ class Content:
         self.group = sync.group
         self._subject = f"the state of {self.group!r}"
         self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
+        self.returned = ReturnedValues(self._subject)
         self._handover = handover
         self._has_written = False
         self._limit = limit
@@ -215,6 +217,7 @@ class Content:
     def write(self, values: dict[Slot, bytes | None]) -> None:
         """Write several keys at once; the value None deletes a key. Within a batch, the writes are collected until its
         end."""
+        self.returned.on_write(values)
         batch = batch_of(self)
         if batch is not None:
             batch.values.update(values)
@@ -429,6 +432,7 @@ class Content:
 
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""
+        self.returned.finish()
         sync = self._open_sync  # another thread may close the state at the same time
         if sync is not None and not self._host.life.over:
             if not self._runner.is_alone(self.group):

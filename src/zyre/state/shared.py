@@ -32,10 +32,11 @@ class _Section(MutableMapping[str, Any]):
         self._section = section
 
     def __getitem__(self, key: str) -> Any:
-        value = self._content.get((self._section, key))
+        slot = self._section, key
+        value = self._content.get(slot)
         if value is None:
             raise KeyError(key)
-        return decode_value(value)
+        return self._content.returned.watch(slot, decode_value(value), value)
 
     def __setitem__(self, key: str, value: Any) -> None:
         self.update({key: value})
@@ -88,9 +89,9 @@ class _Section(MutableMapping[str, Any]):
             self._check_open(key)
             self._content.write_default(slot, value := encode_value(key, default))
             if (written := self._content.get(slot)) in (None, value):
-                return default
+                return self._content.returned.watch(slot, default, value)
             value = written
-        return decode_value(value)
+        return self._content.returned.watch(slot, decode_value(value), value)
 
     def clear(self) -> None:
         """Delete all keys."""
