@@ -105,3 +105,16 @@ def test_a_read_that_has_waited_in_vain_warns(lan, caplog):
     lan.stall(keeper, 6)
     assert "a" not in reader.state("G")
     assert ["may seem empty" in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize("then", ["stop", "wait", "run"])
+def test_a_program_that_ends_before_it_could_see_peers_is_warned(lan, then, caplog):
+    lan.node("keeper")
+    lan.run_for(10)
+    with lan.node("newcomer") as node:
+        assert not node.peers
+        if then == "wait":
+            node.wait_for("keeper")
+        elif then == "run":
+            lan.run_for(1)
+    assert ["node.wait_for(name)" in message for message in caplog.messages] == [True] * (then == "stop")

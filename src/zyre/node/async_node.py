@@ -272,12 +272,14 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """
         from zyre.groups import AsyncGroup
 
+        self._last_messages.has_seen_no_peers = False
         return AsyncGroup(self, name, include_self=include_self)
 
     async def wait_for(self, peer: object, timeout: float | None = None) -> Peer:
         """Wait until a peer is present, and return it. ``Node.wait_for`` explains the arguments."""
         from zyre.node.peer_watch import wait_in_task
 
+        self._last_messages.has_seen_no_peers = False
         return await wait_in_task(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------

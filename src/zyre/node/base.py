@@ -404,7 +404,7 @@ class BaseNode(Offering, Registering, Sends, Services):
     @property
     def peers(self) -> Roster:
         """All peers that are present now. ``node.peers(role="gpu")`` returns those with this header."""
-        return require_own_process(self._host, "peers").roster
+        return self._last_messages.seen(require_own_process(self._host, "peers").roster)
 
     @property
     def groups(self) -> frozenset[str]:
@@ -418,7 +418,7 @@ class BaseNode(Offering, Registering, Sends, Services):
 
     def peers_in(self, group: str) -> Roster:
         """Return the peers in a group. This node is not included."""
-        return require_own_process(self._host, "peers_in").roster.in_group(check_group(group))
+        return self._last_messages.seen(require_own_process(self._host, "peers_in").roster.in_group(check_group(group)))
 
     def leader(self, group: str) -> PeerId | None:
         """Return the leader of a group, which may be this node. None if the group has no leader."""

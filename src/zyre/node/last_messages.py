@@ -1,5 +1,5 @@
-"""Lets the services of a node send their last messages before the node says goodbye, and warns of messages to groups
-that had no receiver."""
+"""Lets the services of a node send their last messages before the node says goodbye, and warns a program that has
+not waited for its peers."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from typing import Final
 
 from zyre.core.host import Host, Life
 from zyre.errors import NodeStopped
+from zyre.roster import Roster
 
 __all__ = ["LastMessages"]
 
@@ -19,6 +20,8 @@ __all__ = ["LastMessages"]
 _LONGEST: Final = 0.5
 #: Part of a program's own timeout after which it no longer waits for a member. The rest is for the goodbye.
 _SHARE: Final = 0.8
+#: Seconds after its start in which a node may not have met its peers.
+_NEW: Final = 0.8
 
 _log = logging.getLogger("zyre")
 
@@ -36,6 +39,8 @@ class LastMessages:
         self.reason: BaseException | None = None
         """The exception because of which the program stops the node. An ``AsyncNode`` sets it, because it calls
         ``send`` in another thread."""
+        self.has_seen_no_peers = False
+        """Whether the program's last look at the peers has found none, and it has not waited for any since."""
         self._unheard: str | None = ""
         """The last group that had no members when the program sent it a message. None after a message had receivers."""
 
@@ -54,15 +59,31 @@ class LastMessages:
         elif self._unheard is not None:
             self._unheard = group
 
+    def seen(self, peers: Roster) -> Roster:
+        """Return the peers to the caller of a method of the node. Only the program's own calls are remembered."""
+        if peers:
+            self.has_seen_no_peers = False
+        elif not sys._getframe(2).f_globals.get("__name__", "").startswith("zyre."):
+            self.has_seen_no_peers = True
+        return peers
+
     def _warn(self) -> None:
-        """Warn if no message to a group had a receiver, probably because the program sent them right after the
-        start."""
+        """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
         if self._unheard:
             _log.warning(
                 "%r sent messages to the group %r, but no other node was in it. A new node finds others within about a "
                 "second: node.group(%r).wait_for(1, timeout=10) waits for one",
                 *(self._host.machine.name, self._unheard, self._unheard),
             )
+        elif self.has_seen_no_peers and self._is_new():
+            _log.warning(
+                "%r has seen no peers, and stops before it could meet them. A new node finds others within about a "
+                "second: node.wait_for(name) waits for one, and node.group(name).wait_for(1) for a member",
+                self._host.machine.name,
+            )
+
+    def _is_new(self) -> bool:
+        return not self._host.is_hidden and self._host.unadjusted_time() < self._host.started_at + _NEW
 
     def stop_node(self, timeout: float, drain: float) -> None:
         """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds. The default

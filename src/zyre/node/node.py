@@ -285,6 +285,7 @@ class Node(BaseNode, Bulk, Caller):
         """
         from zyre.groups import Group  # imported only here, because most programs do not use it
 
+        self._last_messages.has_seen_no_peers = False
         return Group(self, name, include_self=include_self)
 
     def wait_for(self, peer: object, timeout: float | None = None) -> Peer:
@@ -295,6 +296,7 @@ class Node(BaseNode, Bulk, Caller):
         """
         from zyre.node.peer_watch import wait_in_thread
 
+        self._last_messages.has_seen_no_peers = False
         return wait_in_thread(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------
