@@ -74,8 +74,11 @@ def test_the_bulb_goes_on_at_a_second_host(running, library, end):
     until(lambda: [peer.via for peer in laptop.peers.named("bulb")] == [second])
     assert laptop.request("bulb", "toggle", timeout=PATIENCE).json() is False
     bulb.expect("light off")
+    with pytest.raises(zyre.InvalidPayload, match="'bulb' reads only JSON"):
+        laptop.shout("HOME", {"level": float("nan")})
     if end == "SIGKILL":  # a host that stops waits only briefly, which a busy machine may miss
         assert not [event for event in drain(laptop) if isinstance(event, zyre.Exit) and event.name == "bulb"]
+        until(lambda: any("messages may be lost" in line for line in bulb.lines))
 
 
 @pytest.mark.full
