@@ -40,9 +40,14 @@ def chosen(words, parts):
     return list(dict.fromkeys(name for word in words for name in found[word])) or list(parts)
 
 
+def say(text):
+    """Print a line in one piece, because two threads may print."""
+    print(f"{text}\n", end="", flush=True)
+
+
 def passes(command, log, is_shown):
     """Run a command. Its output goes through a file, because a leftover child would keep a pipe open."""
-    print(f"$ {shlex.join(command)}", flush=True)
+    say(f"$ {shlex.join(command)}")
     with log.open("ab") as written, log.open("rb") as shown:
         shown.seek(written.tell())
         with subprocess.Popen(command, cwd=ROOT, stdout=written, stderr=subprocess.STDOUT) as process:
@@ -106,9 +111,9 @@ def main(words, parts=PARTS, logs=ROOT / "build/full", is_paired=False):
     logs.mkdir(parents=True, exist_ok=True)
 
     def run_part(name):
-        print(f"\n== {name}; {len(results)} of {len(names)} parts are done", flush=True)
+        say(f"\n== {name}; {len(results)} of {len(names)} parts are done")
         results.append(result := run(name, parts[name], logs / f"{name}.log", is_shown=not is_paired))
-        print(f"== {name} has {'passed' if result.has_passed else 'FAILED'}", flush=True)
+        say(f"== {name} has {'passed' if result.has_passed else 'FAILED'}")
 
     try:
         if is_paired:
