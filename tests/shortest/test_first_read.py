@@ -118,3 +118,16 @@ def test_a_program_that_ends_before_it_could_see_peers_is_warned(lan, then, capl
         elif then == "run":
             lan.run_for(1)
     assert ["node.wait_for(name)" in message for message in caplog.messages] == [True] * (then == "stop")
+
+
+@pytest.mark.parametrize("send", ["whisper", "request"])
+def test_a_new_node_takes_the_time_to_meet_a_peer_that_it_names(lan, send):
+    lan.node("keeper").service("echo")(lambda request: request.text)
+    lan.run_for(10)
+    newcomer = lan.node("newcomer")
+    assert getattr(newcomer, send)("keeper", "echo", "text")
+    assert lan.now < 10.1
+    for _ in range(2):
+        with pytest.raises(zyre.InvalidPeer, match="here: keeper"):
+            getattr(newcomer, send)("keper", "echo", "text")
+    assert lan.now < 11

@@ -215,7 +215,7 @@ class _Requesting(Offering, Generic[Replying]):
         self._require_running("request")
         seconds = self._request_timeout(timeout)
         if group is None:
-            content, target = encode_content(frames, codec), identify(self._host, peer, "request")
+            content, target = encode_content(frames, codec), identify(self._host, peer, "request", waits=True)
             return _Question(target, "", check_service(service), readable(self._host, frames, content, target), seconds)
         if service is not ...:  # without a peer, ``peer`` has the service, and ``service`` the first frame
             peer, frames = (service, frames) if peer is ... else (peer, (service, *frames))

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from zyre.errors import ForkedNodeError, InternalError, InvalidPeer, NodeNotStarted, NodeStopped, ZyreError
 from zyre.identity import PeerId
 from zyre.support.deadline import require_seconds
+from zyre.support.haste import is_in_haste
 
 if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the protocol itself
     from zyre.core.driver import Driver, Sink
@@ -30,6 +31,7 @@ if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the 
     from zyre.wire.bundle import Content
 
 __all__ = [
+    "DISCOVERY",
     "Closed",
     "Empty",
     "EventReader",
@@ -57,6 +59,10 @@ Waker = Callable[[], object]
 
 #: Default timeout of ``stop`` in seconds.
 _STOP_TIMEOUT = 2.0
+#: Seconds after its start at which a node is alone if it has met no peer. It has sent four beacons by then.
+DISCOVERY = 0.8
+#: Seconds between two checks while a new node waits for a peer.
+_CHECK = 0.005
 
 
 class Life(Enum):
@@ -301,9 +307,11 @@ class Sender(Protocol):
 # -- the interface of a host -------------------------------------------------------------------------------------------
 
 
-def identify(host: Host, peer: object, method: str = "whisper") -> PeerId:
+def identify(host: Host, peer: object, method: str = "whisper", *, waits: bool = False) -> PeerId:
     """The identity of a peer, which may be given as a UUID in any form or as the name of a connected peer. Raises
-    InvalidPeer, and for a name NodeNotStarted and NodeStopped, because only a running node knows names."""
+    InvalidPeer, and for a name NodeNotStarted and NodeStopped, because only a running node knows names.
+
+    With ``waits``, a new node takes the time to meet a peer with that name, except in an event loop or a handler."""
     try:
         return PeerId.parse(peer)
     except InvalidPeer:
@@ -313,6 +321,8 @@ def identify(host: Host, peer: object, method: str = "whisper") -> PeerId:
         raise why_not(host.life, method)
     if peer == host.machine.name and not host.roster.named(peer):
         raise InvalidPeer(peer, "is the name of this node, and a node has no messages for itself")
+    while waits and host.is_new and not host.roster.named(peer) and not is_in_haste():
+        host.new_parker().park(_CHECK)
     return host.roster.identify(peer)
 
 
@@ -351,6 +361,11 @@ class Host(ABC):
     def is_hidden(self) -> bool:
         """Whether the node has no way to find peers, and no fixed address at which they could find it."""
         return False
+
+    @property
+    def is_new(self) -> bool:
+        """Whether the node has just started, and may not have met its peers yet."""
+        return self.life is Life.RUNNING and self.unadjusted_time() < self.started_at + DISCOVERY and not self.is_hidden
 
     @abstractmethod
     def start(self) -> None:

@@ -173,6 +173,7 @@ class Group(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
+        self._node._last_messages.has_seen_no_peers = False
         if timeout is None:
             try:
                 return self.wait_for(members, SILENCE)
@@ -245,6 +246,7 @@ class AsyncGroup(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
+        self._node._last_messages.has_seen_no_peers = False
         if timeout is None:
             try:
                 return await self.wait_for(members, SILENCE)

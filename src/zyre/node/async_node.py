@@ -272,7 +272,6 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """
         from zyre.groups import AsyncGroup
 
-        self._last_messages.has_seen_no_peers = False
         return AsyncGroup(self, name, include_self=include_self)
 
     async def wait_for(self, peer: object, timeout: float | None = None) -> Peer:

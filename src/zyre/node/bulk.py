@@ -97,7 +97,7 @@ class Bulk(Sends):
         sending. There are no receipts; ``node.fates(peer)`` counts what became of reliable and durable messages. Raises
         the exceptions of ``whisper``.
         """
-        target = identify(self._host, peer)
+        target = identify(self._host, peer, waits=True)
         if (chosen := self._mode(mode)) != "best_effort":
             each = chain.from_iterable(batches(messages))
             return sum(bool(self._assured(self._sending.post, target, "", content, chosen, None)) for content in each)

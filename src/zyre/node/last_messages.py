@@ -20,8 +20,6 @@ __all__ = ["LastMessages"]
 _LONGEST: Final = 0.5
 #: Part of a program's own timeout after which it no longer waits for a member. The rest is for the goodbye.
 _SHARE: Final = 0.8
-#: Seconds after its start in which a node may not have met its peers.
-_NEW: Final = 0.8
 
 _log = logging.getLogger("zyre")
 
@@ -75,15 +73,12 @@ class LastMessages:
                 "second: node.group(%r).wait_for(1, timeout=10) waits for one",
                 *(self._host.machine.name, self._unheard, self._unheard),
             )
-        elif self.has_seen_no_peers and self._is_new():
+        elif self.has_seen_no_peers and self._host.is_new:
             _log.warning(
                 "%r has seen no peers, and stops before it could meet them. A new node finds others within about a "
                 "second: node.wait_for(name) waits for one, and node.group(name).wait_for(1) for a member",
                 self._host.machine.name,
             )
-
-    def _is_new(self) -> bool:
-        return not self._host.is_hidden and self._host.unadjusted_time() < self._host.started_at + _NEW
 
     def stop_node(self, timeout: float, drain: float) -> None:
         """Send the last messages, stop the node, and complete its files, all within ``timeout`` seconds. The default

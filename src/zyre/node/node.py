@@ -201,7 +201,7 @@ class Node(BaseNode, Bulk, Caller):
                 return TAKEN
         target = peer.uuid if type(peer) is Peer else peer
         if type(target) is not PeerId:
-            target = self._host.driver.recognise(peer) or identify(self._host, peer)
+            target = self._host.driver.recognise(peer) or identify(self._host, peer, waits=True)
         if codec is None and len(frames) == 1 and type(frames[0]) is bytes:  # fast path for the most common message
             content: tuple[bytes, ...] = frames
         else:
@@ -285,7 +285,6 @@ class Node(BaseNode, Bulk, Caller):
         """
         from zyre.groups import Group  # imported only here, because most programs do not use it
 
-        self._last_messages.has_seen_no_peers = False
         return Group(self, name, include_self=include_self)
 
     def wait_for(self, peer: object, timeout: float | None = None) -> Peer:

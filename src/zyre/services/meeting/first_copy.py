@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from typing import Final, Self
 
-from zyre.core.host import Host
+from zyre.core.host import DISCOVERY, Host
 from zyre.errors import NodeStopped
 from zyre.node.waiting import new_async_parker
 from zyre.services.closing import Closable
@@ -17,9 +17,7 @@ from zyre.support.haste import handling, is_in_haste
 
 __all__ = ["FirstCopy", "SharedData"]
 
-#: Seconds after its start at which a node is alone if it has met no member. It has sent four beacons by then.
-_ALONE: Final = 0.8
-#: The same time for a node that has got content. Its source may have just started, too, and lack older content.
+#: Like ``DISCOVERY``, for a node that has got content. Its source may have just started, too, and lack older content.
 _MET: Final = 0.2
 #: Seconds after the opening until which content may be on its way. The largest state takes that long on slow Wi-Fi.
 _LONGEST: Final = 30.0
@@ -92,7 +90,7 @@ class FirstCopy:
         if answers.has_content:
             is_early = now < self._host.started_at + _MET
             return is_early or (bool(answers.silent) and now < self._opened_at + ANSWER_TIME)
-        may_come = self._search.awaits(answers.silent, now) or self._search.may_meet(_ALONE, now)
+        may_come = self._search.awaits(answers.silent, now) or self._search.may_meet(DISCOVERY, now)
         return may_come and self._is_in_time(HELD_UP, now)
 
     def _is_in_time(self, seconds: float, now: float) -> bool:
