@@ -30,9 +30,10 @@ def windows(wine, made):  # noqa: F811
         yield computer
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def computer(wine):
-    """A Windows computer in the network of this process."""
+    """A Windows computer in the network of this process. Each test has its own, because the server of Wine 8 keeps some
+    sockets of killed programs, and then polls them with a whole core."""
     with WindowsComputer() as computer:
         yield computer
 
