@@ -13,10 +13,11 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import cache
-from typing import Final
+from typing import Final, TypeAlias
 
 import zmq
 
+from zyre.engine.receiving.shared_iterator import HAS_GIL
 from zyre.large_content import LARGE_FROM, LargeFrames
 from zyre.wire import bundle, chunk, zre
 
@@ -40,6 +41,26 @@ _MARKS: Final = 16
 #: bytes, such as 4 MiB instead of 2 MiB. Its sender is then woken less often, and libzmq need not wait for the sender
 #: after two messages of 1 MiB. Other messages still never wait long behind large ones.
 _SWIFT_SECONDS: Final = 0.02
+
+#: Returns None when libzmq has released its frame, like a weak reference.
+_Mark: TypeAlias = Callable[[], object]
+
+
+class _TrackedMark:
+    """A mark for a Python without the GIL. There, only the thread that has created a view frees it (PEP 703, "biased
+    reference counting"), and that thread may be waiting for room. pyzmq sets the event of a tracker in any case."""
+
+    def __init__(self, frame: zmq.Frame, on_released: Callable[[_Mark], object]) -> None:
+        self._is_held, self._on_released = True, on_released
+        for event in frame.tracker.events:
+            event.set = self._release
+
+    def _release(self) -> None:
+        self._is_held = False
+        self._on_released(self)
+
+    def __call__(self) -> object:
+        return self if self._is_held else None
 
 
 class LargeSends:
@@ -65,14 +86,14 @@ class LargeSends:
         self._share = share
         self._most = share - share // 2
         self._on_less = on_less
-        self._marks: deque[tuple[weakref.ref[memoryview], int]] = deque()
+        self._marks: deque[tuple[_Mark, int]] = deque()
         """The frames that show what libzmq has sent (marks), as long as libzmq holds them. With each mark comes the
         number of bytes after the previous mark.
         """
         self._marked = 0
         self._unmarked = 0
         self._mark_every = max(_MARK_EVERY, share // _MARKS)
-        self._awaited: weakref.ref[memoryview] | None = None
+        self._awaited: _Mark | None = None
         """The mark that ``has_eased`` waits for: when libzmq releases this frame, half of the limit is free."""
         self._full_since = 0.0
 
@@ -119,7 +140,7 @@ class LargeSends:
             self._marked -= marks.popleft()[1]
         return not marks or self._marked + self._unmarked + nbytes <= self._most
 
-    def _mark_for_half(self) -> weakref.ref[memoryview]:
+    def _mark_for_half(self) -> _Mark:
         """Return the first mark after which at most half of the limit is queued: when libzmq releases this mark, half
         of the limit is free. If there is no such mark, return the last one.
         """
@@ -138,10 +159,12 @@ class LargeSends:
         if self._unmarked < self._mark_every:
             return last
         view = memoryview(last)
-        self._marks.append((weakref.ref(view, self._on_given_back), self._unmarked))
+        frame = zmq.Frame(view, track=not HAS_GIL, copy=False)
+        mark = weakref.ref(view, self._on_given_back) if HAS_GIL else _TrackedMark(frame, self._on_given_back)
+        self._marks.append((mark, self._unmarked))
         self._marked += self._unmarked
         self._unmarked = 0
-        return zmq.Frame(view, copy=False)
+        return frame
 
     def _on_given_back(self, mark: object) -> None:
         """Called when libzmq has released a mark, in a thread of pyzmq."""
