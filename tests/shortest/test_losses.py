@@ -93,10 +93,11 @@ def told_of(events):
 @pytest.mark.parametrize("size", [10, 1_000_000])
 def test_the_sender_counts_as_lost_what_a_full_queue_drops(port, when_full, size):
     place, config = {"port": port, "interface": "lo"}, small_queue(when_full)
-    with zyre.Node("reader", config=config, **place) as reader, zyre.Node(**place) as sender:
+    patient = zyre.NodeConfig(timing=zyre.Timing(send_patience=PATIENCE))
+    with zyre.Node("reader", config=config, **place) as reader, zyre.Node(config=patient, **place) as sender:
         sender.wait_for("reader", timeout=PATIENCE)
         for _ in range(30):
-            sender.whisper("reader", bytes(size))
+            assert sender.whisper("reader", bytes(size))
         until(lambda: not (fates := sender.statistics().fates).in_flight and fates.delivered <= 8)
         until(lambda: sender.statistics().fates.lost == sum(reader.statistics().dropped.values()))
         fates = sender.statistics().fates

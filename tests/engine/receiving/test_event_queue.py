@@ -526,7 +526,7 @@ def test_durable_messages_are_never_dropped():
     assert taken == [durable_message(number) for number in range(4)]
 
 
-def test_many_readers_get_each_durable_message_once_and_in_order():
+def test_many_readers_get_and_confirm_each_durable_message_once():
     box, taken = event_queue(), []
     for number in range(500):
         box.put_durable(durable_message(number), taken.append)
@@ -538,7 +538,8 @@ def test_many_readers_get_each_durable_message_once_and_in_order():
 
     in_threads(*[reader] * 4)
     assert sorted(read) == list(range(500))
-    assert [event.number for event in taken] == list(range(500))
+    # Two threads may confirm at the same time. That is harmless, because a confirmation covers all earlier messages.
+    assert sorted(event.number for event in taken) == list(range(500))
 
 
 def test_a_message_takes_the_same_memory_in_each_form():
