@@ -169,6 +169,7 @@ def test_a_suspended_plain_peer_costs_no_more_memory_than_the_limit(port):
 def test_a_sender_is_woken_at_half_of_the_limit_which_a_slow_peer_halves(virtual, monkeypatch, seconds, room):
     time, held, on_less = virtual(large_messages), [], Mock()
     monkeypatch.setattr(large_messages, "zmq", SimpleNamespace(Frame=lambda view, copy: view))
+    monkeypatch.setattr(large_messages, "HAS_GIL", True)  # these frames have no tracker
     sends = LargeSends(MIB, on_less)
     sends._most = MIB
 

@@ -63,6 +63,16 @@ class _TrackedMark:
         return self if self._is_held else None
 
 
+def _tracked(data: bytes, on_released: Callable[[_Mark], object]) -> tuple[zmq.Frame, _Mark]:
+    frame = zmq.Frame(data, track=True, copy=False)
+    return frame, _TrackedMark(frame, on_released)
+
+
+def _weakly_marked(data: bytes, on_released: Callable[[_Mark], object]) -> tuple[zmq.Frame, _Mark]:
+    view = memoryview(data)
+    return zmq.Frame(view, copy=False), weakref.ref(view, on_released)
+
+
 class LargeSends:
     """Counts the bytes of large messages that libzmq holds for one connection.
 
@@ -158,9 +168,7 @@ class LargeSends:
         self._unmarked += nbytes
         if self._unmarked < self._mark_every:
             return last
-        view = memoryview(last)
-        frame = zmq.Frame(view, track=not HAS_GIL, copy=False)
-        mark = weakref.ref(view, self._on_given_back) if HAS_GIL else _TrackedMark(frame, self._on_given_back)
+        frame, mark = (_weakly_marked if HAS_GIL else _tracked)(last, self._on_given_back)
         self._marks.append((mark, self._unmarked))
         self._marked += self._unmarked
         self._unmarked = 0
