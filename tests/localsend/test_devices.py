@@ -196,8 +196,9 @@ def test_one_file_that_cannot_be_read_does_not_keep_others_from_arriving(make, t
     assert "cannot read trip/3" in transfer.progress.why
     assert "trip/2 has changed or cannot be read: the disk is damaged" in transfer.progress.why
     assert transfer.progress.why.endswith("; and 2 more files")
-    until(lambda: not list((tmp_path / "in").rglob("*.part")), "the unfinished file is removed")
-    assert content(tmp_path / "in") == {"trip/1": b"1", "trip/4": b"4"}
+    # The receiver may begin an unfinished file only now, so wait for the whole result.
+    until(lambda: sorted(os.listdir(tmp_path / "in/trip")) == ["1", "4"], "the unfinished files are removed")
+    assert [(tmp_path / "in/trip" / name).read_text() for name in "14"] == ["1", "4"]
 
 
 @needs_file_limit

@@ -37,8 +37,16 @@ def send(number):
 
 hear()
 node.whisper("we", b"ready")
-hear()
+while hear() == b"hello":
+    pass
 """
+
+
+def is_connected(we, peer):
+    """A slow peer can make a node replace its link. Then only the next message opens a direct connection again."""
+    if (found := connection_of(we, peer)) is None:
+        we.whisper(peer.uuid, b"hello")
+    return found is not None and found.life is WATCHED
 
 
 @contextmanager
@@ -57,7 +65,7 @@ def beside(program, **options):
                 peer = we.peers[uuid]
                 we.whisper(peer.uuid, b"hello")
                 expect(we, zyre.Whisper)
-                until(lambda: (found := connection_of(we, peer)) and found.life is WATCHED, "the direct connection")
+                until(lambda: is_connected(we, peer), "the direct connection")
                 connection = connection_of(we, peer)
                 assert isinstance(connection, EncryptedConnection)
                 yield we, other, connection
