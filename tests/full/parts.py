@@ -17,7 +17,7 @@ _LONG_TESTS = {
     "compatibility": "compatibility",
 }
 #: Its 96 real nodes need all processors to close their connections in time.
-_LARGE_CLUSTER = "tests/lan/test_large_cluster.py"
+_ALONE = "tests/lan/test_large_cluster.py"
 _ON_ARM = "tests/systems/arm/test_machines.py"
 _WITH_WINE = "tests/systems/wine"
 _ON_EVERY_SYSTEM = "tests/test_node.py", "tests/engine/direct", "tests/files/test_data_connection.py"
@@ -43,7 +43,7 @@ def _paths(*parts):
 
 
 def _long_tests(paths, without=()):
-    ignored = (f"--ignore={path}" for path in (_LARGE_CLUSTER, _ON_ARM, _WITH_WINE, *without))
+    ignored = (f"--ignore={path}" for path in (_ALONE, _ON_ARM, _WITH_WINE, *without))
     return _pytest("-m", "full or hypothesis", "--hypothesis-profile=thorough", *paths, *ignored)
 
 
@@ -52,7 +52,7 @@ PARTS = {
     "bridges": [_run("tests.bridge.mqtt.home_assistant_setup"), _long_tests(_paths("bridges"))],
     "pages-others": [_long_tests(["tests/pages"], without=_paths("pages-media"))],
     "others": [_long_tests(["tests"], without=["tests/pages", *_paths(*_LONG_TESTS)])],
-    "large-cluster": [_run("pytest", _LARGE_CLUSTER)],
+    "large-cluster": [_run("pytest", _ALONE)],
     "released-tests": [_run("tests.compatibility.released_tests")],
     "program": [["make", "--no-print-directory", "program-check"]],
     "pythons": [_run("tests.systems.pythons")],
@@ -78,13 +78,3 @@ PARTS = {
     "arm-install": [_run("tests.systems.arm.install")],
     "arm-tests": [_run("tests.systems.arm.install"), _emulated(_ON_ARM)],
 }
-
-#: Parts that never run beside another one.
-ALONE = {"large-cluster"}
-#: The other parts. Those that share a system in ``.cache`` stand far from the middle, so that they do not meet.
-BUSIEST_FIRST = [
-    *(name for name in PARTS if name.startswith("windows")),
-    *("pages-media", "pages-others", "arm-install", "arm-tests", "core", "others", "costs", "guarantees", "commands"),
-    *("compatibility", "engine", "released-tests", "bridges", "web", "imitations", "user", "pythons", "program"),
-    "networks",
-]

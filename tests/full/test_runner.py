@@ -6,7 +6,7 @@ from pathlib import PurePosixPath
 import pytest
 
 from tests.full.__main__ import ROOT, chosen, main
-from tests.full.parts import ALONE, BUSIEST_FIRST, PARTS
+from tests.full.parts import PARTS
 
 
 def program(output, status=0):
@@ -23,17 +23,6 @@ def test_a_failure_is_in_the_summary_and_the_exit_code_and_stops_nothing(tmp_pat
     assert test == "  tests/test_a.py::test_b[c d]"
     assert advice.endswith("make full PARTS=first")
     assert not main(["second"], parts, tmp_path)
-
-
-def test_a_paired_run_has_each_part_once_and_hides_no_failure(tmp_path, capfd):
-    assert sorted([*ALONE, *BUSIEST_FIRST]) == sorted(PARTS)
-    parts = {
-        name: [program("1 passed", status=int(name == "networks"))] for name in ("large-cluster", "core", "networks")
-    }
-    assert main([], parts, tmp_path, is_paired=True)
-    *_, total, advice = capfd.readouterr().out.splitlines()
-    assert total.startswith("2 of 3 parts have passed")
-    assert advice.endswith("PARTS=networks")
 
 
 def test_a_word_chooses_parts_and_a_wrong_one_lists_them():
