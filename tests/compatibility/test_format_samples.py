@@ -24,7 +24,8 @@ def test_a_sample_has_all_its_records(path, name, expected, tmp_path, monkeypatc
     (stored,) = (stored for stored in FORMATS if str(stored) == name)
     pytest.importorskip(stored.needs)
     with tarfile.open(path) as archive:
-        archive.extractall(tmp_path, [file for file in archive if file.name.split("/")[0] == name], filter="tar")
+        archive.extraction_filter = getattr(tarfile, "tar_filter", None)  # Debian 12's Python has no filters
+        archive.extractall(tmp_path, [file for file in archive if file.name.split("/")[0] == name])
     for file, modified in expected["files"].items():
         os.utime(tmp_path / name / file, ns=(modified, modified))
     set_clock(monkeypatch, expected["time"] + 60)
