@@ -115,6 +115,8 @@ class NodeHost(Host):
     is_dropped = False
     """Whether the program has no reference to the node any more, so that it is about to stop."""
     _has_sent_last = False
+    _stopper = 0
+    """Number of the thread that stops the node, or 0."""
     _dropped_until = 0.0
     """Time until which a node that the program has dropped may send its last messages."""
 
@@ -186,8 +188,6 @@ class NodeHost(Host):
         self._watched: tuple[int, ...] = ()
         self._closing, self._dropping = EngineAlarm(self._close), EngineAlarm(self._stop_when_sent)
         """Two timers: one closes the sockets later, if a thread is still reading them; one stops a dropped node."""
-        self._stopper = 0
-        """Number of the thread that stops the node, or 0."""
         self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
