@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from collections.abc import Callable
+from typing import Final
 
 from zyre.support.deadline import deadline_of, piece_of
 from zyre.support.signals import first_piece, interruptible, next_piece
 
-__all__ = ["ThreadParker", "spawn"]
+__all__ = ["HAS_GIL", "ThreadParker", "spawn"]
+
+HAS_GIL: Final[bool] = getattr(sys, "_is_gil_enabled", lambda: True)()
 
 
 class ThreadParker:

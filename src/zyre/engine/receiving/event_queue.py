@@ -27,8 +27,8 @@ from zyre.engine.receiving.event_sizes import FRAME, KEPT, MESSAGE, measure, wei
 from zyre.engine.receiving.flight_recorder import FlightRecorder
 from zyre.engine.receiving.held_events import HeldEvents
 from zyre.engine.receiving.outdated_events import remove_outdated
-from zyre.engine.receiving.shared_iterator import HAS_GIL, shared_iterator
-from zyre.engine.threads import ThreadParker
+from zyre.engine.receiving.shared_iterator import shared_iterator
+from zyre.engine.threads import HAS_GIL, ThreadParker
 from zyre.errors import ForkedNodeError
 from zyre.events import DurableShout, DurableWhisper, Event, Exit, Gap, Shout, Whisper
 from zyre.identity import PeerId

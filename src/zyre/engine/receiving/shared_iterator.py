@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
+from zyre.engine.threads import HAS_GIL
 from zyre.events import Event
 
-__all__ = ["HAS_GIL", "shared_iterator"]
-
-HAS_GIL: Final[bool] = getattr(sys, "_is_gil_enabled", lambda: True)()
+__all__ = ["shared_iterator"]
 
 
 class _Popping(Iterator[Event]):

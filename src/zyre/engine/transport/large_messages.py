@@ -17,7 +17,7 @@ from typing import Final, TypeAlias
 
 import zmq
 
-from zyre.engine.receiving.shared_iterator import HAS_GIL
+from zyre.engine.threads import HAS_GIL
 from zyre.large_content import LARGE_FROM, LargeFrames
 from zyre.wire import bundle, chunk, zre
 
