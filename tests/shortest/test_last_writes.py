@@ -201,6 +201,15 @@ def test_a_change_to_a_copy_of_a_value_is_told_once(lan, end, caplog):
     assert "state['items'] = value" in warning
 
 
+@pytest.mark.parametrize("view", ["values", "items"])
+def test_a_change_to_a_value_in_a_loop_is_told(lan, view, caplog):
+    lan.node("keeper").state("G")["items"] = []
+    with lan.node("writer").state("G") as state:
+        for found in getattr(state, view)():
+            (found if view == "values" else found[1]).append("milk")
+    assert ["state['items'] = value" in message for message in caplog.messages] == [True]
+
+
 def test_a_changed_value_that_is_assigned_gets_no_warning(lan, caplog):
     lan.node("keeper").state("G")
     with lan.node("writer") as node:

@@ -68,11 +68,17 @@ class _Section(MutableMapping[str, Any]):
 
     def values(self) -> ValuesView[Any]:
         """Return a copy of the present values. Later changes do not affect it."""
-        return self.copy().values()
+        return self._watched_copy().values()
 
     def items(self) -> ItemsView[str, Any]:
         """Return a copy of the present keys and values. Later changes do not affect it."""
-        return self.copy().items()
+        return self._watched_copy().items()
+
+    def _watched_copy(self) -> dict[str, Any]:
+        """Like ``copy``, for a program that may take the values for those of the state."""
+        section, watch = self._section, self._content.returned.watch
+        encoded = self._content.section(section)
+        return {key: watch((section, key), decode_value(value), value) for key, value in encoded.items()}
 
     def update(self, other: Mapping[str, Any] | Iterable[tuple[str, Any]] = (), /, **more: Any) -> None:  # type: ignore[override]
         """Write several keys at once: other nodes get them together. If this raises StateError, no key has changed."""
