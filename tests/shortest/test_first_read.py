@@ -6,7 +6,7 @@ import pytest
 
 import zyre
 from tests.shortest.kinds import kind  # noqa: F401, a fixture
-from tests.support.nodes import until
+from tests.support.nodes import drain, until
 
 
 def test_the_first_read_has_the_content_of_a_member(lan, kind, caplog):  # noqa: F811
@@ -107,7 +107,7 @@ def test_a_read_that_has_waited_in_vain_warns(lan, caplog):
     assert ["may seem empty" in message for message in caplog.messages] == [True]
 
 
-@pytest.mark.parametrize("then", ["stop", "wait", "run"])
+@pytest.mark.parametrize("then", ["stop", "read", "wait", "run"])
 def test_a_program_that_ends_before_it_could_see_peers_is_warned(lan, then, caplog):
     lan.node("keeper")
     lan.run_for(10)
@@ -117,7 +117,19 @@ def test_a_program_that_ends_before_it_could_see_peers_is_warned(lan, then, capl
             node.wait_for("keeper")
         elif then == "run":
             lan.run_for(1)
-    assert ["node.wait_for(name)" in message for message in caplog.messages] == [True] * (then == "stop")
+        elif then == "read":
+            lan.run_until(lambda: node.peers)
+    assert ["node.wait_for(name)" in message for message in caplog.messages] == [True] * (then in ("stop", "read"))
+
+
+@pytest.mark.parametrize("polls", [False, True])
+def test_a_program_that_finds_no_members_is_warned_unless_it_looks_again(lan, polls, caplog):
+    lan.node("keeper").join("G")
+    lan.run_for(10)
+    with lan.node("newcomer") as node:
+        while not node.group("G").members and polls:
+            lan.run_for(0.01)
+    assert len(caplog.messages) == (not polls)
 
 
 @pytest.mark.parametrize("send", ["whisper", "request"])
@@ -131,3 +143,27 @@ def test_a_new_node_takes_the_time_to_meet_a_peer_that_it_names(lan, send):
         with pytest.raises(zyre.InvalidPeer, match="here: keeper"):
             getattr(newcomer, send)("keper", "echo", "text")
     assert lan.now < 11
+
+
+@pytest.mark.parametrize("sender", ["whisper_many", "guest"])
+def test_other_senders_meet_a_peer_that_they_name(lan, sender):
+    keeper = lan.node("keeper")
+    lan.run_for(10)
+    node = lan.node("newcomer")
+    if sender == "guest":
+        node.guests.add("phone").whisper("keeper", "text")
+    else:
+        node.whisper_many("keeper", ["text"])
+    lan.run_for(1)
+    assert [event.text for event in drain(keeper) if isinstance(event, zyre.Whisper)] == ["text"]
+
+
+@pytest.mark.parametrize("target", ["keeper", "G"])
+def test_a_new_node_meets_the_receivers_of_its_files(port, tmp_path, target, monkeypatch):
+    monkeypatch.setattr("zyre.core.host.DISCOVERY", 3)  # for slow machines
+    (tmp_path / "note.txt").write_text("text")
+    with zyre.Node("keeper", port=port, interface="lo", groups=["G"]) as keeper:
+        keeper.files.receive(tmp_path / "inbox", accept=lambda offer: True)
+        with zyre.Node(port=port, interface="lo") as node:
+            node.files.send(target, tmp_path / "note.txt").wait(30)
+    assert [path.read_text() for path in (tmp_path / "inbox").rglob("note.txt")] == ["text"]

@@ -31,6 +31,7 @@ if TYPE_CHECKING:  # ``import zyre`` loads this module, but should not load the 
     from zyre.wire.bundle import Content
 
 __all__ = [
+    "CHECK",
     "DISCOVERY",
     "Closed",
     "Empty",
@@ -47,6 +48,7 @@ __all__ = [
     "ThreadKilled",
     "Waker",
     "identify",
+    "meet",
     "require_started",
     "stop_times",
     "why_ended",
@@ -61,8 +63,8 @@ Waker = Callable[[], object]
 _STOP_TIMEOUT = 2.0
 #: Seconds after its start at which a node is alone if it has met no peer. It has sent four beacons by then.
 DISCOVERY = 0.8
-#: Seconds between two checks while a new node waits for a peer.
-_CHECK = 0.005
+#: Seconds between two checks while a program waits for peers or members.
+CHECK = 0.005
 
 
 class Life(Enum):
@@ -311,7 +313,7 @@ def identify(host: Host, peer: object, method: str = "whisper", *, waits: bool =
     """The identity of a peer, which may be given as a UUID in any form or as the name of a connected peer. Raises
     InvalidPeer, and for a name NodeNotStarted and NodeStopped, because only a running node knows names.
 
-    With ``waits``, a new node takes the time to meet a peer with that name, except in an event loop or a handler."""
+    With ``waits``, a new node takes the time to meet a peer with that name; see ``meet``."""
     try:
         return PeerId.parse(peer)
     except InvalidPeer:
@@ -321,9 +323,15 @@ def identify(host: Host, peer: object, method: str = "whisper", *, waits: bool =
         raise why_not(host.life, method)
     if peer == host.machine.name and not host.roster.named(peer):
         raise InvalidPeer(peer, "is the name of this node, and a node has no messages for itself")
-    while waits and host.is_new and not host.roster.named(peer) and not is_in_haste():
-        host.new_parker().park(_CHECK)
+    if waits:
+        meet(host, lambda: host.roster.named(peer))
     return host.roster.identify(peer)
+
+
+def meet(host: Host, found: Callable[[], object]) -> None:
+    """Let a new node wait until ``found`` returns a true value, except in an event loop or a handler."""
+    while host.is_new and not found() and not is_in_haste():
+        host.new_parker().park(CHECK)
 
 
 class Host(ABC):

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
 from zyre.config import peer_ports
-from zyre.core.host import Life
+from zyre.core.host import Life, meet
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.direct.handshakes import Parties
@@ -98,6 +98,11 @@ class OwnNode:
     def has_messages(self) -> bool:
         """Whether the program exchanges messages while files are transferred."""
         return self.thread_priority.has_messages
+
+    def meet(self, target: object) -> None:
+        """Let a new node find the peer with this name, or all members of this group, if it knows neither yet."""
+        if isinstance(target, str) and not self.peers.in_group(target):
+            meet(self._node._host, lambda: target in self.peers)
 
     def find(self, target: object) -> Peer:
         """Return a connected peer. Raises InvalidPeer. If this node has refused other nodes, or was refused, the error

@@ -133,6 +133,7 @@ class Files:
         ``target`` is neither a connected peer nor a group with nodes, UsageError if it is a guest, which cannot receive
         files, and InvalidConfig for a path that cannot be read.
         """
+        self.own_node.meet(target)
         peers = self.own_node.peers
         peer = peers.get(target)
         members = list(filter(self.own_node.has_node, peers.in_group(target))) if isinstance(target, str) else []

@@ -88,7 +88,7 @@ class BaseGroup:
         if self.include_self and self.name in node.groups:
             headers = dict(node.headers)
             peers[node.uuid] = Peer(node.uuid, node.name, node.endpoint, headers, node.groups, "self")
-        return Roster(peers)
+        return node._last_messages.seen(Roster(peers))
 
     @property
     def leader_now(self) -> PeerId | None:
@@ -173,7 +173,7 @@ class Group(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
-        self._node._last_messages.has_seen_no_peers = False
+        self._node._last_messages.on_wait()
         if timeout is None:
             try:
                 return self.wait_for(members, SILENCE)
@@ -246,7 +246,7 @@ class AsyncGroup(BaseGroup):
         """Wait until the group has at least ``members`` members, and return all members. Raises GroupTimeout,
         NodeStopped."""
         _check_members(members)
-        self._node._last_messages.has_seen_no_peers = False
+        self._node._last_messages.on_wait()
         if timeout is None:
             try:
                 return await self.wait_for(members, SILENCE)

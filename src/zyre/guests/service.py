@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from zyre.core.dispatch import ForGuests
 from zyre.core.driver import Driver
 from zyre.core.guests.limits import within_limit
-from zyre.core.host import require_started
+from zyre.core.host import meet, require_started
 from zyre.errors import InvalidPeer, NodeStopped, UsageError
 from zyre.events import (
     Collision,
@@ -181,6 +181,7 @@ class Guests:
         try:
             target = PeerId.parse(peer)
         except InvalidPeer:
+            meet(self._host, lambda: not isinstance(peer, str) or self.peers_of(guest).named(peer))
             target = self.peers_of(guest).identify(peer)
         return self._call(guest, lambda driver: driver.whisper_from(guest.uuid, target, content), False)
 

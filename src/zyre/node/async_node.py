@@ -278,7 +278,7 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         """Wait until a peer is present, and return it. ``Node.wait_for`` explains the arguments."""
         from zyre.node.peer_watch import wait_in_task
 
-        self._last_messages.has_seen_no_peers = False
+        self._last_messages.on_wait()
         return await wait_in_task(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------

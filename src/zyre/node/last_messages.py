@@ -37,8 +37,8 @@ class LastMessages:
         self.reason: BaseException | None = None
         """The exception because of which the program stops the node. An ``AsyncNode`` sets it, because it calls
         ``send`` in another thread."""
-        self.has_seen_no_peers = False
-        """Whether the program's last look at the peers has found none, and it has not waited for any since."""
+        self._found_no_peers: set[tuple[str, int]] = set()
+        """File and line of each place where the program has found no peers in its new node, at its last look."""
         self._unheard: str | None = ""
         """The last group that had no members when the program sent it a message. None after a message had receivers."""
 
@@ -58,12 +58,19 @@ class LastMessages:
             self._unheard = group
 
     def seen(self, peers: Roster) -> Roster:
-        """Return the peers to the caller of a method of the node. Only the program's own calls are remembered."""
-        if peers:
-            self.has_seen_no_peers = False
-        elif not sys._getframe(2).f_globals.get("__name__", "").startswith("zyre."):
-            self.has_seen_no_peers = True
+        """Return the peers to the caller of a public method. Only the program's own calls are remembered."""
+        if self._found_no_peers or (not peers and self._host.is_new):
+            caller = sys._getframe(2)
+            place = caller.f_code.co_filename, caller.f_lineno
+            if peers or not self._host.is_new:  # such as a loop that has waited for a peer
+                self._found_no_peers.discard(place)
+            elif not caller.f_globals.get("__name__", "").startswith("zyre."):
+                self._found_no_peers.add(place)
         return peers
+
+    def on_wait(self) -> None:
+        """Remember that the program waits for a peer, so it knows that a new node may have none."""
+        self._found_no_peers.clear()
 
     def _warn(self) -> None:
         """Warn if the program has found no peers or receivers, probably because it looked right after the start."""
@@ -73,9 +80,9 @@ class LastMessages:
                 "second: node.group(%r).wait_for(1, timeout=10) waits for one",
                 *(self._host.machine.name, self._unheard, self._unheard),
             )
-        elif self.has_seen_no_peers and self._host.is_new:
+        elif self._found_no_peers and self._host.is_new:
             _log.warning(
-                "%r has seen no peers, and stops before it could meet them. A new node finds others within about a "
+                "%r has seen no peers, because it has looked right after its start. A new node finds others within a "
                 "second: node.wait_for(name) waits for one, and node.group(name).wait_for(1) for a member",
                 self._host.machine.name,
             )

@@ -295,7 +295,7 @@ class Node(BaseNode, Bulk, Caller):
         """
         from zyre.node.peer_watch import wait_in_thread
 
-        self._last_messages.has_seen_no_peers = False
+        self._last_messages.on_wait()
         return wait_in_thread(self._host, peer, timeout)
 
     # -- events ----------------------------------------------------------------------------------------------------

@@ -6,13 +6,13 @@ import logging
 from collections.abc import Callable
 from typing import Final, Self
 
-from zyre.core.host import DISCOVERY, Host
+from zyre.core.host import CHECK, DISCOVERY, Host
 from zyre.errors import NodeStopped
 from zyre.node.waiting import new_async_parker
 from zyre.services.closing import Closable
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import CHECK, HELD_UP, Search
+from zyre.services.meeting.search import HELD_UP, Search
 from zyre.support.haste import handling, is_in_haste
 
 __all__ = ["FirstCopy", "SharedData"]

@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from zyre.core.host import Host
+from zyre.core.host import CHECK, Host
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import CHECK, HELD_UP, Search
+from zyre.services.meeting.search import HELD_UP, Search
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode

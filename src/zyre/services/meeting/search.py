@@ -14,12 +14,10 @@ from zyre.services.machine import ANSWER_TIME
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
 
-__all__ = ["CHECK", "HELD_UP", "Search"]
+__all__ = ["HELD_UP", "Search"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
-#: Seconds between two checks while a program waits for members.
-CHECK: Final = 0.005
 
 
 class Search:
