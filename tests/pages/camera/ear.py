@@ -1,5 +1,7 @@
 """Listens to the samples that a page sends to its loudspeaker."""
 
+from tests.support.nodes import until
+
 #: ``peak()`` is the loudest sample of the last two seconds. It needs no timer of the page.
 EAR = """{
     const connect = AudioNode.prototype.connect;
@@ -29,5 +31,8 @@ def armed_viewer(browser, url, script="", button="Sound on"):
     phone.says("Live")
     phone.says("The alarm is off")
     phone.tap(button)
-    phone.says("The alarm is on")
+    # Without a sound card, WebKit's sound may fail to start. The page then asks for another tap.
+    until(
+        lambda: "The alarm is on" in phone.text() or ("allows no sound" in phone.text() and phone.touch("#readiness"))
+    )
     return phone

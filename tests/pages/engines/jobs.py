@@ -120,11 +120,14 @@ def films(phone, party):
     phone.run(f"{VIDEO}.currentTime = 150")
     plays_after(phone, 150.2)
     phone.tap("Keep on this device")
+    # On a busy machine, the film would end before its conversion.
+    phone.run(f"rewinding = setInterval(() => {VIDEO}.currentTime > 220 && ({VIDEO}.currentTime = 160), 1000)")
     is_kept = f"{VIDEO}.src.startsWith('blob:')"
     for percent in (25, 50, 75):  # on a busy machine, the conversion takes longer than one wait
         phone.until(rf"document.body.innerText.match(/Converting: (\d+)/)?.[1] > {percent} || {is_kept}")
     phone.says("It plays without the computer")
     phone.until(is_kept)
+    phone.run("clearInterval(rewinding)")
     plays_after(phone, 151)
 
 
