@@ -102,7 +102,7 @@ class OwnNode:
     def meet(self, target: object) -> None:
         """Let a new node find the peer with this name, or all members of this group, if it knows neither yet."""
         if isinstance(target, str) and not self.peers.in_group(target):
-            meet(self._node._host, lambda: target in self.peers)
+            meet(self._node._host, lambda: self.peers.named(target) or self.peers.get(target))
 
     def find(self, target: object) -> Peer:
         """Return a connected peer. Raises InvalidPeer. If this node has refused other nodes, or was refused, the error
