@@ -46,6 +46,9 @@ providers.is_local_module_file = lambda path: False
 # With the default of 700 new objects, the garbage collector takes much of the time of collection and simulations.
 gc.set_threshold(50_000)
 
+# The computer of a developer may be private, but other implementations meet only open nodes.
+os.environ["ZYRE_PRIVATE"] = "off"
+
 # For pytest-timeout: a hanging test is a failure, but one test may contain several long waits.
 os.environ.setdefault("PYTEST_TIMEOUT", str(6 * PATIENCE))
 

@@ -17,6 +17,7 @@ def enter() -> str:
     libzyre and pyre cannot run on loopback, because it has no broadcasts.
     """
     network = enter_private_network()
+    os.environ["ZYRE_PRIVATE"] = "off"  # other implementations meet only open nodes
     os.environ["BENCH_INTERFACE"] = "va" if network else "lo"
     return network.reason
 

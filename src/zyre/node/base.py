@@ -16,6 +16,7 @@ from zyre.core.host import Closed, Host, Life, identify, require_own_process, wh
 from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.engine.security.arguments_and_environment import protect_if_asked, target_of
+from zyre.engine.security.secured_marks import privacy_of, using_store
 from zyre.engine.storage.identity import begin_life
 from zyre.errors import InvalidType, NodeNotStarted, UsageError, WouldBlock
 from zyre.events import Event
@@ -134,9 +135,10 @@ class BaseNode(Offering, Registering, Sends, Services):
                 if protection is not None:
                     profile = protection.introduce(profile)
                 journal_wanted = JournalOptions(journal, journal_contents, journal_limit)
-                host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
+                with using_store(store, privacy := privacy_of(protection, secrets)):
+                    host = open_host(profile, interfaces, seeds, journal_wanted, protection, store, remember, life.kept)
                 node._attach(host, profile.config, protection)
-                node._private = private
+                node._private, node._privacy = private, privacy
 
             build(self, profile)
             if uuid is None and life.kept is None and journal is None:

@@ -75,7 +75,8 @@ class Node(BaseNode, Bulk, Caller):
         access: peers that a node with a certificate accepts: a directory of public certificates, ``"*"`` for any peer
             that encrypts, or an Access.
         membership: directory that makes this machine a member of a secured cluster; ``zyre enroll`` creates it. The
-            node then accepts only other members. By default the value of ZYRE_MEMBERSHIP, if set.
+            node then accepts only other members. By default the value of ZYRE_MEMBERSHIP or, without any security
+            variable, the directory of ``zyre private``.
         journal: file that records all inputs of this node, so that ``zyre replay`` can reproduce its events. Each node
             needs its own file. It takes at most ``journal_limit`` bytes (64 MiB), together with a second file whose
             name ends in ``.1``.

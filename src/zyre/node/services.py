@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast, overload
 
 from zyre.core.host import require_own_process
+from zyre.engine.security.secured_marks import Privacy, using_store
 from zyre.errors import UsageError
 from zyre.identity import PeerId
 from zyre.node.last_messages import LastMessages
@@ -41,6 +42,7 @@ class Services:
     """The services of a node, such as file transfer, shared state and a common clock."""
 
     _host: Host
+    _privacy = Privacy.SIMULATED
 
     def _attach_services(self, config: NodeConfig) -> None:
         self._config = config
@@ -140,7 +142,8 @@ class Services:
         from zyre.state.shared import State
 
         node = cast("BaseNode", self)
-        return State(self._service("state", States).open(node._joinable(group), store))
+        with using_store(store, self._privacy):
+            return State(self._service("state", States).open(node._joinable(group), store))
 
     @replaceable
     def clock(self) -> Clock:
@@ -243,7 +246,8 @@ class Services:
         from zyre.documents.service import Documents
 
         documents = self._service("documents", Documents)
-        document = documents.open(name, initial, store)
+        with using_store(store, self._privacy):
+            document = documents.open(name, initial, store)
         documents.wait_for(name, document)  # here, because each edit reads the text, and a transaction cannot wait
         return document
 

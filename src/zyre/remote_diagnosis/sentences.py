@@ -210,12 +210,12 @@ SENTENCES: Final[Mapping[str, Complaint]] = {
     "secured-peer": Complaint(
         "error",
         "{peer} belongs to a secured cluster, and this node has no secret or certificate.",
-        "export ZYRE_SECRET=...    # the secret of that cluster",
+        "export ZYRE_SECRET=...    # the secret of that cluster; or: zyre private join",
     ),
     "open-peer": Complaint(
         "error",
         "This node is secured, and {peer} is not: they do not connect.",
-        "export ZYRE_SECRET=...    # on the other computer: the secret of this cluster",
+        "export ZYRE_SECRET=...    # on the other computer: the secret of this cluster; or: zyre private join",
     ),
     "wrong-secret": Complaint(
         "error",

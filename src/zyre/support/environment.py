@@ -36,6 +36,7 @@ _SETTINGS: Final = (
     "INTERFACE",
     "JOIN",
     "MEMBERSHIP",
+    "PRIVATE",
     "RELAY",
     "REMEMBER",
     "SCOPE",

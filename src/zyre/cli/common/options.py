@@ -131,6 +131,7 @@ class NodeSettings:
     certificate: str | None
     access: str | None
     membership: str | None
+    is_open: bool = False
 
     def node(
         self,
@@ -142,6 +143,8 @@ class NodeSettings:
         secret: str | None = None,
     ) -> zyre.Node:
         """Create a node, but do not start it. Its name, which peers can see, is COMMAND@HOST by default."""
+        if self.is_open and (self.certificate or self.membership):
+            raise click.UsageError("--open runs a node without keys: leave out --certificate and --membership")
         trigger = command in _SHORT_COMMANDS and from_environment("ZYRE_TRIGGER")  # other nodes mark themselves
         node = zyre.Node(
             self.name or f"{command}@{socket.gethostname()}",
@@ -155,7 +158,7 @@ class NodeSettings:
             join=self.join or None,
             config=config,
             store=store,
-            secret=secret,
+            secret="" if self.is_open and secret is None else secret,
             certificate=self.certificate,
             access=self.access,
             membership=self.membership,
@@ -274,6 +277,9 @@ _NODE_OPTIONS = (
         type=UserPath(file_okay=False, exists=True),
         metavar="DIRECTORY",
         help="Membership in a cluster with an authority: see 'zyre enroll'.  [default: ZYRE_MEMBERSHIP]",
+    ),
+    click.option(
+        "--open", "is_open", is_flag=True, help="Admit every node, even if this computer or the data was private."
     ),
 )
 

@@ -24,6 +24,7 @@ from zyre.cli.common.options import (
     timeout_option,
 )
 from zyre.cli.common.output import Output, make_output
+from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import TURN, forget_events
 from zyre.cli.common.terminal import warn
@@ -44,7 +45,7 @@ _NO_WORKER = 5.0
 #: Largest size in bytes of a file that is put as a job. The job also needs room for the file's name.
 _MOST_BYTES = Jobs.MOST_BYTES - 1024
 #: The endings of the files that a node keeps beside its store.
-_BESIDE_STORE = r"(\.(identity|jobs|eventlogs)\b.*|-wal|-shm|-commits)?"
+_BESIDE_STORE = r"(\.(identity|jobs|eventlogs|secured)\b.*|-wal|-shm|-commits)?"
 _FINAL = ("done", "failed", "cancelled")
 
 _group_argument = click.argument("group")
@@ -114,6 +115,8 @@ def put(
     contents = _files(_inputs(texts, files, store), left_out) if as_files else _contents(texts)
     output = make_output(as_json)
     with settings.node("jobs", store=store) as node, refusals_reported(node):
+        if as_files:
+            tell_privacy(node, as_json)
         queue = node.jobs(group)
         for info in queue.list("failed") if retry else ():
             ticket = queue.ticket(info.id)
@@ -440,7 +443,7 @@ def work(
     from zyre.cli.data_and_work.job_programs import JobPrograms
 
     output = make_output(as_json)
-    with settings.node("worker") as node, refusals_reported(node):
+    with tell_privacy(settings.node("worker"), as_json) as node, refusals_reported(node):
         programs = JobPrograms(program, node.jobs(group), output, limit, count)
         output.hint(f"{node.name} works for {group}; press Ctrl-C to stop")
         programs.run(node, at_once)

@@ -10,6 +10,7 @@ import zyre.filemq
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import ending_options, for_option, json_option
 from zyre.cli.common.output import make_output
+from zyre.cli.common.privacy import tell_open
 from zyre.cli.common.waiting import deadline_after, sleep_until
 from zyre.cli.files.paths import reports_itself
 
@@ -37,6 +38,7 @@ def publish(folder: str, endpoint: str, path: str, seconds: float | None, as_jso
     """Publish FOLDER at ENDPOINT until Ctrl-C. The default endpoint is tcp://*:5670."""
     output = make_output(as_json)
     with zyre.filemq.publish(folder, endpoint, path) as publisher:
+        tell_open("FILEMQ has no keys, so any computer here can read these files", as_json)
         output.result("published", f"{folder} is published at {publisher.endpoint}", endpoint=publisher.endpoint)
         sleep_until(deadline_after(seconds))
 
@@ -59,6 +61,7 @@ def subscribe(
     deadline = deadline_after(seconds)
     seen = 0
     with zyre.filemq.subscribe(endpoint, folder, path, keep_deleted=keep_deleted) as subscriber:
+        tell_open("FILEMQ has no keys, so any computer here can pose as the server", as_json)
         output.hint(f"changes at {endpoint} go to {subscriber.folder}; Ctrl-C ends it")
         change = subscriber.next(_SOON if seconds is None else min(_SOON, seconds))
         if change is None and not subscriber.is_subscribed:

@@ -7,7 +7,9 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import nullcontext
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 import click
@@ -15,11 +17,13 @@ import click
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, counted, make_output
+from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.progress import asking, follow, readable
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.sending import TURN, forget_events
 from zyre.cli.common.terminal import confirm, warn
 from zyre.cli.common.waiting import deadline_after
+from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.files.incoming import Incoming
 from zyre.files.values import Offer, Progress
 from zyre.support.closing import Closing
@@ -61,8 +65,10 @@ def receive(
     output = make_output(as_json)
     deadline = deadline_after(seconds)
     reports = _Reports(output, deadline, as_json=as_json)
-    with reports, settings.node("receive", groups) as node, refusals_reported(node):
-        inbox = node.files.receive(folder, "always" if yes else _ask)
+    with reports, tell_privacy(settings.node("receive", groups), as_json) as node, refusals_reported(node):
+        path = Path(folder).expanduser().absolute()
+        with using(path, path / FOLDER_MARK, node._privacy) if yes else nullcontext():  # a question protects, too
+            inbox = node.files.receive(folder, "always" if yes else _ask)
         output.hint(f"{node.name} receives files into {inbox.folder}; Ctrl-C ends it")
         while reports.received < (count or float("inf")):
             forget_events(node)

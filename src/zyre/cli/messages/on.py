@@ -11,6 +11,7 @@ import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ProgramCommand, node_options, seconds_option, split_pairs
 from zyre.cli.common.output import Output, make_output
+from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.waiting import events_until
 from zyre.support.system.command_lines import command_line
@@ -75,7 +76,7 @@ def on(
     reporter = _Reporter(output, command[0] if command else "", count)
     # With --json, standard output is for objects only, so the output of the program goes to standard error.
     trigger = Trigger(command, rule, timeout=timeout, on_run=reporter.take, stdout=sys.stderr if as_json else None)
-    with trigger, settings.node("on", rule.groups_to_join) as node, refusals_reported(node):
+    with trigger, tell_privacy(settings.node("on", rule.groups_to_join), as_json) as node, refusals_reported(node):
         reporter.node = node
         output.hint(f"{node.name} waits for {events}, to run {command_line(command)}; press Ctrl-C to stop")
         with suppress(zyre.NodeStopped):

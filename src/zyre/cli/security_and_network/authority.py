@@ -24,6 +24,7 @@ from zyre.cli.common.options import (
 from zyre.cli.common.output import make_output
 from zyre.cli.common.terminal import warn
 from zyre.cli.security_and_network.device_keys import revoke_devices
+from zyre.engine.security.arguments_and_environment import private_membership
 from zyre.engine.security.authority import (
     AUTHORITY,
     DAYS,
@@ -55,7 +56,8 @@ _HOME = "~/.zyre"
 
 
 def _default_directory() -> str:
-    return from_environment("ZYRE_MEMBERSHIP") or os.path.expanduser(_HOME)
+    usual = os.path.expanduser(_HOME)
+    return from_environment("ZYRE_MEMBERSHIP") or (usual if os.path.exists(usual) else private_membership() or usual)
 
 
 #: The directory with the keys that make this machine a member of a cluster.

@@ -20,8 +20,7 @@ from zyre.core.gossip.settings import Bind, Connect, read_steps
 from zyre.endpoint import Endpoint
 from zyre.engine.doctor.doctor import Reach, reach
 from zyre.engine.gossip.settings_file import load_settings
-from zyre.engine.security.arguments_and_environment import MEMBERSHIP_VARIABLE, SECRET_FILE_VARIABLE, SECRET_VARIABLE
-from zyre.support.environment import from_environment
+from zyre.engine.security.arguments_and_environment import is_secured_by_default
 
 __all__ = ["gossip"]
 
@@ -141,8 +140,8 @@ def _require_place(config: str, told: tuple[str, ...]) -> None:
 
 
 def _warn_of_open_hub() -> None:
-    """Print a warning if environment variables secure the nodes on this machine: they do not secure a hub."""
-    if any(map(from_environment, (SECRET_VARIABLE, SECRET_FILE_VARIABLE, MEMBERSHIP_VARIABLE))):
+    """Print a warning if the nodes on this machine are secured by default, because a hub is not."""
+    if is_secured_by_default():
         warn(
             "zyre: this hub does not encrypt, so secured nodes use it only with gossip_connect(..., encrypted=False). "
             "To encrypt, add --certificate, and pass the hub's public key to gossip_connect"

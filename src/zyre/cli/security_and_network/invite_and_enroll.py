@@ -32,9 +32,9 @@ from zyre.security.invitation_codes import read_code
 from zyre.support.plain_text import safe_join
 from zyre.support.system.server_loop import run_server
 
-__all__ = ["enroll", "invite"]
+__all__ = ["enroll", "invite", "place_of", "port_option", "show_and_wait", "typed_code"]
 
-_port_option = click.option(
+port_option = click.option(
     "--port",
     type=click.IntRange(1, 65535),
     default=DISCOVERY_PORT,
@@ -49,7 +49,7 @@ _port_option = click.option(
 @permission_options
 @seconds_option("--timeout", default=600.0, help="How long the code is valid.")
 @click.option("--interface", metavar="NAME|IP", help="Networks in which to announce the invitation.  [default: all]")
-@_port_option
+@port_option
 @json_option
 def invite(
     directory: str, name: str | None, groups: str | None, days: float, renew: bool, timeout: float,
@@ -66,7 +66,7 @@ def invite(
         check_member_name(name)
     choose_interfaces(interface)  # refuses a misspelt name
     invitation = Invitation(authority, name=name, days=days, renew=renew, metadata=permissions(groups))
-    certificate = run_server(_invite(invitation, interface, port, timeout, output))
+    certificate = run_server(show_and_wait(invitation, interface, port, timeout, output))
     member = certificate.metadata[NAME]
     output.result(
         "enrolled",
@@ -77,9 +77,15 @@ def invite(
     )
 
 
-async def _invite(
-    invitation: Invitation, interface: str | None, port: int, timeout: float, output: Output
+async def show_and_wait(
+    invitation: Invitation,
+    interface: str | None,
+    port: int,
+    timeout: float,
+    output: Output,
+    command: str = "zyre enroll",
 ) -> Certificate:
+    """Print the code for ``command`` on the other machine, and return the certificate of that machine."""
     tcp = await invitation.listen(port)
     shown = ""
 
@@ -88,18 +94,18 @@ async def _invite(
         interfaces = connected_interfaces(interface)
         if shown != (address := interfaces[0].address if interfaces else "HOST"):
             shown = address
-            _show(invitation, address, tcp, output)
+            _show(invitation, address, tcp, output, command)
         return interfaces
 
     look()
     return await invitation.wait(look, port, timeout)
 
 
-def _show(invitation: Invitation, address: str, tcp: int, output: Output) -> None:
+def _show(invitation: Invitation, address: str, tcp: int, output: Output, command: str) -> None:
     lines = (
         f"code: {invitation.code}",
-        "on the other machine, run 'zyre enroll' and enter the code; if it does not "
-        f"find this machine, run 'zyre enroll --host {address}:{tcp}'",
+        f"on the other machine, run '{command}' and enter the code; if it does not "
+        f"find this machine, run '{command} --host {address}:{tcp}'",
     )
     output.result("invitation", safe_join(lines), code=invitation.code, host=f"{address}:{tcp}")
 
@@ -114,7 +120,7 @@ def _show(invitation: Invitation, address: str, tcp: int, output: Output) -> Non
 @click.option("--host", metavar="HOST:PORT", help="Address that 'zyre invite' printed.  [default: found by broadcast]")
 @click.option("--renew", is_flag=True, help="Replace the key of this machine, which is a member already.")
 @seconds_option("--timeout", default=60.0, help="How long to search for the invitation.")
-@_port_option
+@port_option
 @json_option
 def enroll(
     name: str | None, directory: str, host: str | None, renew: bool, timeout: float, port: int, as_json: bool
@@ -133,9 +139,9 @@ def enroll(
         )
     if (folder / "authority_secret").exists():
         raise click.UsageError(f"{folder} belongs to the authority itself: run 'zyre keys renew' for a new key")
-    place = None if host is None else _place_of(host)
+    place = None if host is None else place_of(host)
     member = check_member_name(name or (renew and present_name(folder)) or default_name())
-    code = str(click.prompt("code", err=True)) if sys.stdin.isatty() else sys.stdin.readline()
+    code = typed_code()
     number, _ = read_code(code)
     try:
         asyncio.run(_enroll(code, number, member, folder, place, port, timeout))
@@ -154,6 +160,11 @@ def enroll(
     )
 
 
+def typed_code() -> str:
+    """Ask for the code, or read it from standard input."""
+    return str(click.prompt("code", err=True)) if sys.stdin.isatty() else sys.stdin.readline()
+
+
 async def _enroll(
     code: str, number: int, name: str, folder: Path, place: tuple[str, int] | None, port: int, timeout: float
 ) -> None:
@@ -161,7 +172,8 @@ async def _enroll(
     await become_member(code, name, folder, host, tcp)
 
 
-def _place_of(text: str) -> tuple[str, int]:
+def place_of(text: str) -> tuple[str, int]:
+    """Return the address and port in the value of ``--host``."""
     try:
         endpoint = Endpoint.parse(f"tcp://{text}")
     except zyre.InvalidEndpoint:

@@ -1,4 +1,5 @@
-"""Reads the security settings of a node from its arguments and from environment variables.
+"""Reads the security settings of a node from its arguments, else from environment variables, else from the directory
+of ``zyre private``.
 
 Nodes without security import only this small module, and not the other security modules.
 """
@@ -25,10 +26,13 @@ if TYPE_CHECKING:
 
 __all__ = [
     "MEMBERSHIP_VARIABLE",
+    "PRIVATE_DIRECTORY",
     "SECRET_FILE_VARIABLE",
     "SECRET_VARIABLE",
     "SecretFile",
     "check_key",
+    "is_secured_by_default",
+    "private_membership",
     "protect_if_asked",
     "secret_of_environment",
     "target_of",
@@ -41,6 +45,8 @@ SECRET_FILE_VARIABLE = "ZYRE_SECRET_FILE"
 #: Environment variable with the directory that makes this machine a member of a cluster. It applies only to nodes
 #: without security arguments.
 MEMBERSHIP_VARIABLE = "ZYRE_MEMBERSHIP"
+#: The membership of a private computer. It applies to nodes without security arguments and variables.
+PRIVATE_DIRECTORY = "~/.zyre-private"
 _SECURITY_VARIABLES = {
     SECRET_VARIABLE: "the secret",
     SECRET_FILE_VARIABLE: "the path of a file with the secret",
@@ -60,11 +66,26 @@ def protect_if_asked(
     if certificate is None and access is None and membership is None:
         if secret is None:
             secret, membership = secret_of_environment(), from_environment(MEMBERSHIP_VARIABLE) or None
+            if secret is None and membership is None:
+                membership = private_membership()
         if secret in (None, "") and membership is None:
             return None
     from zyre.engine.security.factory import protect
 
     return protect(profile, certificate, access, secret, membership)
+
+
+def private_membership() -> str | None:
+    """Return the directory of ``zyre private``, unless it is missing or ``ZYRE_PRIVATE`` is off. Its content does not
+    count, so that damage stops a node instead of opening it."""
+    directory = os.path.normpath(os.path.expanduser(PRIVATE_DIRECTORY))
+    is_off = from_environment("ZYRE_PRIVATE").lower() in ("0", "no", "off", "false")
+    return None if is_off or not os.path.lexists(directory) else directory
+
+
+def is_secured_by_default() -> bool:
+    """Whether a node without security arguments is secured, or does not start."""
+    return any(name in os.environ for name in _SECURITY_VARIABLES) or private_membership() is not None
 
 
 class SecretFile:

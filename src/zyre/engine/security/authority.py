@@ -20,6 +20,7 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from itertools import chain, count
 from pathlib import Path
 from typing import Final
 
@@ -301,6 +302,13 @@ class Authority:
             save_certificate(before, path.parent / FORMER / f"{name}.{credential_of(before).issued}.cert")
         save_certificate(certificate, path)
         return certificate
+
+    def free_name(self, name: str) -> str:
+        """Return ``name``, with a number if a member has it that is not revoked."""
+        revoked = self.revoked.keys
+        taken = {member.metadata[NAME].lower() for member in self.issued() if member.public_key not in revoked}
+        names = chain([name], (f"{name[:55]}-{number}" for number in count(2)))
+        return next(free for free in names if free.lower() not in taken)
 
     def _replaceable(self, path: Path, key: str, renew: bool) -> Certificate | None:
         """The previous certificate of a member, or None if there is none. Raises InvalidConfig if a certificate for

@@ -35,8 +35,8 @@ from zyre.support.system.socket_options import share_port
 __all__ = ["enroll", "find_invitation"]
 
 _WRONG: Final = (
-    "the codes are not the same, or the invitation has ended: ask for a new one. An invitation ends after three wrong "
-    "codes"
+    "the codes are not the same, or the invitation has ended: type the code again, or ask for a new one. An "
+    "invitation ends after three wrong codes"
 )
 _ON_A_MAC: Final = ". A Mac also needs the permission for the local network, which 'zyre doctor' tests"
 
@@ -62,15 +62,17 @@ async def find_invitation(number: int, discovery_port: int, timeout: float) -> t
                         return source[0], announced[1]
         except TimeoutError:
             raise EnrolmentFailed(
-                f"no invitation with the number {number} was heard: is 'zyre invite' still waiting, and in this "
+                f"no invitation with the number {number} was heard: is the other machine still waiting, and in this "
                 "network? If broadcasts do not reach from there to here, give its address: --host HOST:PORT"
                 + (_ON_A_MAC if sys.platform == "darwin" else "")
             ) from None
 
 
-async def enroll(code: str, name: str, directory: str | Path, host: str, port: int) -> Path:
+async def enroll(
+    code: str, name: str, directory: str | Path, host: str, port: int, *, needs_receipt: bool = False
+) -> Path:
     """Make this computer a member, with the invitation at ``host`` and ``port``. Returns the directory that stores the
-    membership.
+    membership. With ``needs_receipt``, the other machine must confirm that it has finished, too.
 
     Raises EnrolmentFailed, InvalidConfig, InvalidKey, NetworkError, OSError.
     """
@@ -93,6 +95,8 @@ async def enroll(code: str, name: str, directory: str | Path, host: str, port: i
             raise EnrolmentFailed(_WRONG) from None
         folder = _store_membership(request, answer, directory)
         await send(writer, exchange.seal({"done": True}))
+        if needs_receipt:
+            exchange.open(await receive(reader))
     except OSError as error:
         if error.filename is not None:
             raise

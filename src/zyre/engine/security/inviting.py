@@ -42,7 +42,9 @@ class Invitation:
     """An invitation for one new member.
 
     ``name`` is the name of the new member; by default, the member chooses it. ``metadata`` are the member's
-    permissions. Raises InvalidConfig if an optional library is missing.
+    permissions. With ``numbers_names``, a name that is taken gets a number. ``on_stored`` is called when the new member
+    has stored its certificate; if it raises OSError, that member is told. Raises InvalidConfig if an optional library
+    is missing.
     """
 
     def __init__(
@@ -53,11 +55,16 @@ class Invitation:
         days: float = DAYS,
         renew: bool = False,
         metadata: Mapping[str, str] | None = None,
+        numbers_names: bool = False,
+        on_stored: Callable[[], object] = lambda: None,
     ) -> None:
         self.number, self.code = make_code(secrets.randbits(64))
         Exchange(self.code, inviting=True)  # fails now if a library is missing, not only when the new computer connects
         self.wrong = 0
         """Number of wrong codes so far."""
+        self.unconfirmed: Certificate | None = None
+        """The certificate that was sent, until the new member has stored it."""
+        self._numbers_names, self._on_stored = numbers_names, on_stored
         self._authority = authority
         self._name = name
         self._days = days
@@ -135,7 +142,7 @@ class Invitation:
         request = self._open_request(exchange, await receive(reader))
         try:
             revoked = self._authority.revoked
-            certificate = self._issue(request)
+            certificate = self.unconfirmed = self._issue(request)
         except (InvalidConfig, InvalidKey) as error:
             self._taken = False
             await send(writer, exchange.seal({"refused": str(error)}))
@@ -152,14 +159,21 @@ class Invitation:
             "metadata": dict(certificate.metadata),
             "revoked": revoked.pack().hex() if revoked.version else "",
         }
-        outcome: Certificate | EnrolmentFailed = EnrolmentFailed(
-            f"the other machine has not confirmed that it is now the member {certificate.metadata[NAME]!r}: if 'zyre "
-            "enroll' has failed there, invite it again with --renew, because this name has a certificate now"
+        renew = "if 'zyre enroll' has failed there, invite it again with --renew, because this name has a certificate"
+        remedy = "try again" if self._numbers_names else renew
+        outcome: Certificate | EnrolmentFailed | OSError = EnrolmentFailed(
+            f"the other machine has not confirmed that it is now the member {certificate.metadata[NAME]!r}: {remedy}"
         )
         try:
             await send(writer, exchange.seal(answer))
             exchange.open(await receive(reader))
-            outcome = certificate
+            try:
+                self._on_stored()
+            except OSError as error:
+                outcome = error
+                return
+            outcome, self.unconfirmed = certificate, None
+            await send(writer, exchange.seal({"done": True}))
         finally:
             self._end(outcome)
 
@@ -185,7 +199,10 @@ class Invitation:
         name, key, signing_key = (request.get(item) for item in (NAME, "key", SIGNING_KEY))
         if not (isinstance(name, str) and isinstance(key, str) and isinstance(signing_key, str)):
             raise InvalidConfig("the request has no member name or no keys")
-        asked = Certificate(key, None, {NAME: self._name or name, SIGNING_KEY: signing_key})
+        name = self._name or name
+        if self._numbers_names:
+            name = self._authority.free_name(name)
+        asked = Certificate(key, None, {NAME: name, SIGNING_KEY: signing_key})
         return self._authority.issue(asked, days=self._days, renew=self._renew, **self._metadata)
 
     def _end(self, outcome: Certificate | EnrolmentFailed | OSError) -> None:

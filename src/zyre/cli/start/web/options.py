@@ -15,6 +15,8 @@ import click
 import zyre
 from zyre.cli.common.errors_and_exit_codes import SystemFailure
 from zyre.cli.common.options import Command, NodeSettings, UserPath, combined, node_options, seconds_option
+from zyre.cli.common.privacy import tell_privacy
+from zyre.engine.security.arguments_and_environment import is_secured_by_default
 from zyre.support.garbage_collection import without_collections
 
 if TYPE_CHECKING:  # help and completion work without the extra
@@ -25,8 +27,6 @@ if TYPE_CHECKING:  # help and completion work without the extra
 __all__ = ["SiteSettings", "site_options"]
 
 _FILE: Final = UserPath(exists=True, dir_okay=False)
-#: If one of these is set, the user has chosen how the cluster is secured.
-_SECURITY: Final = ("ZYRE_SECRET", "ZYRE_SECRET_FILE", "ZYRE_MEMBERSHIP")
 
 _OPTIONS: Final = (
     click.option("--hotspot", is_flag=True, help="Let this computer be the Wi-Fi (needs NetworkManager)."),
@@ -125,11 +125,12 @@ class SiteSettings:
         """Create the node. With ``--encrypt``, it has the secret of the household, unless it is secured in another way:
         otherwise, any node in the network could read the messages and the link."""
         own, secret = self.settings, None
-        if self.encrypt and not (own.certificate or own.access or own.membership or {*_SECURITY} & {*os.environ}):
+        is_secured = is_secured_by_default() and not own.is_open
+        if self.encrypt and not (own.certificate or own.access or own.membership or is_secured):
             from zyre.web.site.household.authority import Authority
 
             secret = Authority().secret
-        return own.node(name, groups, store=store, secret=secret)
+        return tell_privacy(own.node(name, groups, store=store, secret=secret), self.as_json, "phones with the link")
 
 
 def site_options(function: Command) -> Command:

@@ -19,6 +19,7 @@ from zyre.cli.start.web.data_folder import SiteStore, open_site_store
 from zyre.cli.start.web.obstacles import ObstacleReport
 from zyre.cli.start.web.options import SiteSettings
 from zyre.cli.start.web.screen import Code, Screen, side_by_side
+from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.support.plain_text import safe_join
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
@@ -228,7 +229,9 @@ def run_pages(
         key = guest_key if settings.key is None else settings.key
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
         wifi = stack.enter_context(settings.network())
-        node = stack.enter_context(settings.node(name, (), str(data / "node.db") if own else None))
+        node = settings.node(name, (), str(data / "node.db") if own else None)
+        with using(data, data / FOLDER_MARK, node._privacy):
+            stack.enter_context(node)
         is_encrypted = settings.encrypt or settings.tls is not None
         ties = ties_of(node, is_named, None if settings.key is None else new_invitation(key=key))
         ties.report = screen.notice

@@ -1,0 +1,46 @@
+"""The first line of each command that gives out or takes in files, or runs code for peers: is it open or private?"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+import zyre
+from zyre.cli.common.line_wrapping import fit
+from zyre.cli.common.terminal import styled, warn
+from zyre.engine.security.secured_marks import Privacy
+
+__all__ = ["is_private", "tell_open", "tell_privacy"]
+
+
+def is_private(node: zyre.Node) -> bool:
+    """Whether a node admits only peers with a secret or a known key."""
+    return node._privacy is Privacy.SECURED
+
+
+def tell_privacy(node: zyre.Node, as_json: bool, guests: str = "") -> zyre.Node:
+    """Print the line for a new node, and return the node. ``guests`` are those that take part without a node."""
+    if is_private(node):
+        _tell(f"Private: only your own computers{guests and f' and {guests}'} take part.", as_json, "green")
+    else:
+        tell_open("any computer in this network can take part. See 'zyre private'", as_json)
+    return node
+
+
+def tell_open(why: str, as_json: bool) -> None:
+    """Print the line for a command that is open."""
+    _tell(f"Open: {why}.", as_json, "yellow")
+
+
+def _tell(sentence: str, as_json: bool, colour: str) -> None:
+    if not as_json and _is_read_by_people():
+        warn(styled(fit(sentence, sys.stderr), fg=colour))
+
+
+def _is_read_by_people() -> bool:
+    """Whether standard error is a terminal, or a log that has all output. A script may take any other text there for a
+    failure."""
+    try:
+        return sys.stderr.isatty() or os.path.sameopenfile(sys.stdout.fileno(), sys.stderr.fileno())
+    except OSError:  # they are no files
+        return False

@@ -1,0 +1,88 @@
+"""Makes this computer private, and open again.
+
+A private computer is a member of a cluster with an authority, and has its membership in ``PRIVATE_DIRECTORY``. That
+directory appears and vanishes by one rename, so a failure leaves the computer as it was.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+from zyre.engine.security.arguments_and_environment import PRIVATE_DIRECTORY
+from zyre.engine.security.authority import AUTHORITY, Authority, join_cluster, load_member, new_request
+from zyre.security.certificate import SECRET_SUFFIX, Certificate
+from zyre.support.disk.busy_files import rename_file
+from zyre.support.disk.syncing import sync_folder
+
+__all__ = ["LIFETIME", "PrivateComputer"]
+
+#: Days for which certificates are valid: a hundred years. A lost computer is revoked instead.
+LIFETIME: Final = 36500
+
+
+class PrivateComputer:
+    """The directories of this user. All methods may raise OSError."""
+
+    def __init__(self) -> None:
+        self.directory = Path(os.path.expanduser(PRIVATE_DIRECTORY))
+        self.off = self.directory.with_name(f"{self.directory.name}-off")
+        """Has the keys while the computer is open, because only these can remove a computer of their cluster."""
+
+    @property
+    def is_private(self) -> bool:
+        """Whether the nodes of this user are secured by default."""
+        return os.path.lexists(self.directory)
+
+    @staticmethod
+    def is_first(directory: Path) -> bool:
+        """Whether a directory is that of the computer that has begun its cluster, and so has the authority."""
+        return (directory / (AUTHORITY + SECRET_SUFFIX)).exists()
+
+    @contextmanager
+    def draft(self) -> Iterator[Path]:
+        """Yield an empty directory, which is deleted afterwards unless ``switch_on`` has taken it."""
+        draft = Path(tempfile.mkdtemp(prefix=f"{self.directory.name}-new-", dir=self.directory.parent))
+        try:
+            yield draft
+        finally:
+            shutil.rmtree(draft, ignore_errors=True)
+
+    @contextmanager
+    def authority(self, name: str) -> Iterator[Authority]:
+        """Yield the authority of this computer. If it has none, create a cluster ``name`` in a draft. Raises
+        InvalidConfig, InvalidKey."""
+        if self.is_private or self.is_first(self.off):
+            load_member(directory := self.directory if self.is_private else self.off)
+            yield Authority(directory)
+            return
+        with self.draft() as draft:
+            request = new_request(name)
+            authority = Authority.found(draft, name)
+            signed = authority.issue(request, days=LIFETIME)
+            own = Certificate(request.public_key, request.secret_key, signed.metadata)
+            join_cluster(draft, name, authority.public, own)
+            yield authority
+
+    def switch_on(self, membership: Path) -> None:
+        """Let all later nodes of this user use a membership."""
+        if membership != self.directory:
+            self._rename(membership, self.directory)
+
+    def switch_off(self) -> None:
+        """Let later nodes be open. No key is deleted."""
+        if os.path.lexists(self.off):
+            names = (f"{self.off}-{number}" for number in count(2))
+            rename_file(self.off, next(name for name in names if not os.path.lexists(name)))
+        self._rename(self.directory, self.off)
+
+    def _rename(self, source: Path, target: Path) -> None:
+        rename_file(source, target)
+        with suppress(OSError):  # some network drives cannot sync folders
+            sync_folder(target.parent)

@@ -1,0 +1,70 @@
+"""Keeps one rule: a folder or store that was used in a secured cluster does not start open by accident.
+
+An empty file, the *mark*, remembers that use. It lies beside the data, so it moves with it.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from enum import Enum
+from typing import Final
+
+from zyre.errors import InvalidConfig
+from zyre.support.disk.textfiles import user_path
+
+__all__ = ["FOLDER_MARK", "Privacy", "privacy_of", "using", "using_store"]
+
+#: The name of the mark in a folder, and the ending of the mark beside a store.
+FOLDER_MARK: Final = ".zyre-secured"
+_STORE_MARK: Final = ".secured"
+
+_log = logging.getLogger("zyre")
+
+
+class Privacy(Enum):
+    """The peers that a node admits."""
+
+    SECURED = "only those with a secret or key"
+    OPEN = "all, by default"
+    OPENED = "all, because the program has asked for that"
+    SIMULATED = "those of the simulator"
+
+
+def privacy_of(protection: object, secret: object) -> Privacy:
+    """Return the privacy of a real node with this protection, and this argument ``secret``."""
+    if protection is None:
+        return Privacy.OPENED if secret == "" else Privacy.OPEN
+    from zyre.security.access_rules import ANYONE  # only secured nodes load this module
+
+    admits_all = getattr(getattr(protection, "access", None), "certificates", None) == ANYONE
+    return Privacy.OPENED if admits_all else Privacy.SECURED
+
+
+@contextmanager
+def using(data: str | os.PathLike[str], mark: str | os.PathLike[str], privacy: Privacy) -> Iterator[None]:
+    """Check the mark before a block that opens ``data``, and update it afterwards. Raises InvalidConfig."""
+    if privacy is Privacy.OPEN and os.path.lexists(mark) and os.path.lexists(data):
+        raise InvalidConfig(
+            f"{data} was used in a secured cluster, and would now be open to every computer in this network. Start it "
+            "with the same secret or keys as before ('zyre private on'), or allow this once with Node(secret='')"
+        )
+    yield
+    if privacy is Privacy.SECURED and not os.path.lexists(mark):
+        try:
+            os.close(os.open(mark, os.O_WRONLY | os.O_CREAT, 0o666))
+        except OSError as error:
+            _log.warning("%s cannot be written (%s): %s may start open later", mark, error.strerror, data)
+    elif privacy in (Privacy.OPEN, Privacy.OPENED):
+        with suppress(OSError):
+            os.unlink(mark)
+
+
+def using_store(store: object, privacy: Privacy) -> AbstractContextManager[None]:
+    """Like ``using``, for the argument ``store`` of a program. The block reports a wrong type."""
+    if not isinstance(store, str | os.PathLike):
+        return nullcontext()
+    path = user_path(store)
+    return using(path, path + _STORE_MARK, privacy)

@@ -1,0 +1,141 @@
+"""One command on each computer makes them private."""
+
+import errno
+import json
+import time
+
+import pytest
+
+import zyre
+from tests.cli.command import Command, run
+from tests.support.nodes import expect, until
+from zyre.engine.security.authority import load_member
+from zyre.engine.security.private_computer import PrivateComputer
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def pair(at, place):
+    """Return a function that invites at "desk", and joins at another computer. It returns both exit codes."""
+
+    def invite_and_join(name, *, inviting="", joining="", change=str):
+        at("desk")
+        with Command("private", "invite", "--name", "desk", "--json", *place, first=inviting) as command:
+            invitation = json.loads(command.wait_for("invitation"))
+            at(name)
+            words = "private", "join", "--name", name.rstrip("2"), "--host", invitation["host"]
+            code, _, _ = run(*words, stdin=change(invitation["code"]).encode(), first=joining)
+            if change is not str:
+                command.process.terminate()
+            return command.end()[0], code
+
+    return invite_and_join
+
+
+def private_alone(at, name):
+    at(name)
+    with (computer := PrivateComputer()).authority(name) as authority:
+        computer.switch_on(authority.directory)
+    return computer
+
+
+def listed(place):
+    return {one["name"]: one["online"] for one in map(json.loads, run("private", "list", "--json", *place)[1])}
+
+
+def test_two_commands_make_computers_private_and_a_third_one_gets_nothing(at, pair, port):
+    assert pair("laptop") == (0, 0)
+    nodes = []
+    for name in ("desk", "laptop", "stranger"):
+        at(name)
+        nodes.append(zyre.Node(name, port=port, interface="lo"))
+    with nodes[0] as desk, nodes[1] as laptop, nodes[2]:
+        expect(desk, zyre.Refused, code="open peer")
+        until(lambda: desk.peers and laptop.peers)
+        assert [peer.name for node in nodes for peer in node.peers] == ["laptop", "desk"]
+    certificate = load_member(at("laptop") / ".zyre-private").certificate
+    assert int(certificate.metadata["expires"]) > time.time() + 99 * 365 * 86400
+
+
+@pytest.mark.full
+def test_a_later_computer_joins_and_a_lost_one_is_removed(at, pair, port, place):
+    assert pair("laptop") == pair("laptop2") == (0, 0)
+    assert "only the first computer, desk" in run("private", "remove", "laptop")[2]
+    with zyre.Node("kept", port=port, interface="lo") as kept:
+        at("laptop")
+        with zyre.Node("lost", port=port, interface="lo"):
+            expect(kept, zyre.Enter, name="lost")
+            at("desk")
+            until(lambda: listed(place) == {"desk": True, "laptop": True, "laptop-2": True})
+            assert run("private", "remove", "laptop", *place)[0] == 0
+            with zyre.Node(port=port, interface="lo"):  # on a slow machine, the command's own node meets none
+                expect(kept, zyre.Exit, name="lost", reason="revoked")
+    assert listed(place) == {"desk": True, "laptop-2": False}
+
+
+FULL = f"""if True:
+    import zyre.engine.security.{{}} as module
+    def fail(*arguments):
+        raise OSError({errno.ENOSPC}, "No space left on device", "file")
+    module.{{}} = fail
+"""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "trouble",
+    [
+        {"change": lambda code: code.rpartition("-")[0] + ("-acorn", "-actor")[code.endswith("acorn")]},
+        {"joining": FULL.format("enrolling", "load_member")},
+        {"inviting": FULL.format("private_computer", "rename_file")},
+    ],
+    ids=["wrong code", "full here", "full there"],
+)
+def test_a_failure_leaves_both_computers_as_they_were(at, pair, trouble):
+    assert 0 not in pair("laptop", **trouble)
+    assert [*at("desk").iterdir(), *at("laptop").iterdir()] == []
+
+
+@pytest.mark.full
+def test_a_certificate_that_was_not_confirmed_is_revoked(at, pair, place):
+    private_alone(at, "desk")
+    assert 0 not in pair("laptop", joining=FULL.format("enrolling", "load_member"))
+    at("desk")
+    assert listed(place) == {"desk": True}
+
+
+def test_arguments_and_variables_win(at, lan, monkeypatch):
+    def mode(**arguments):
+        return type(zyre.Node(port=0, **arguments)._protection).__name__
+
+    private_alone(at, "desk")
+    assert (mode(), mode(secret=""), mode(secret="a long secret")) == (
+        "MemberProtection",
+        "NoneType",
+        "SecretProtection",
+    )
+    assert not lan.node("simulated").public_key
+    monkeypatch.setenv("ZYRE_PRIVATE", "off")
+    assert mode() == "NoneType"
+    monkeypatch.delenv("ZYRE_PRIVATE")
+    monkeypatch.setenv("ZYRE_SECRET", "a long secret")
+    assert mode() == "SecretProtection"
+
+
+def test_off_and_on_keep_the_keys(at):
+    private_alone(at, "desk")
+    key = zyre.Node(port=0).public_key
+    assert run("private", "off")[0] == 0
+    assert not zyre.Node(port=0).public_key
+    assert run("private", "on")[0] == 0
+    assert zyre.Node(port=0).public_key == key
+
+
+@pytest.mark.parametrize("name", ["authority", "node.cert", "node.cert_secret", "*"])
+def test_a_damaged_key_never_gives_an_open_node(at, name):
+    for path in private_alone(at, "desk").directory.glob(name):
+        if path.is_file():
+            path.unlink() if name == "*" else path.write_bytes(b"")
+    with pytest.raises(zyre.ZyreError):
+        zyre.Node(port=0)
