@@ -30,13 +30,17 @@ from zyre.bridge.mqtt import MqttBridge
 from zyre.bridge.nats import NatsBridge
 from zyre.cli import READY_PAGES
 from zyre.devices.keys import open_keyring
+from zyre.files.trash.trash_bin import TrashBin
 
 #: The commands without a case, by reason.
 EXCEPTIONS = {
     "meets no peer": ("npm", "ports", "keys authority", "keys init", "keys renew", "keys secret"),
     "meets only the nodes that it has started": ("demo",),
     "prints only its own arguments and numbers": ("sockets pub", "sockets push", "jobs cancel"),
-    "names of members cannot have such characters": ("invite", "enroll"),
+    "names of members cannot have such characters": (
+        *("invite", "enroll"),
+        *(f"private {verb}" for verb in ("invite", "join", "list", "remove", "off", "on")),
+    ),
 }
 CASES = []
 BUTTON = rb'"command_topic": ("[^"]+")'
@@ -307,6 +311,14 @@ def own_pages(scene):
     web = scene.join("web folder", "--http", 0, "--no-wifi", "--events", words=["web", scene.file.parent])
     assert "<i>" not in fetch(web.shows(NAME, GROUP, HEADER).find(LINK), TEXT)
     web.shows(FILE)  # a name with a line break is not served
+
+
+@case("trash", is_full=True)
+def trash(scene):
+    with TrashBin(scene.file.parent).replacing(scene.file, NAME):
+        pass
+    scene.run("trash", scene.file.parent).shows(FILE, NAME)
+    scene.run("trash", scene.file, "--restore").shows(FILE)
 
 
 @case("web home")

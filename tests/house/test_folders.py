@@ -19,6 +19,7 @@ MAY_LIST = {
     "engine.transport.tcp_options": "/proc",
     "eventlog.log_files": "its own numbered files, of which an unreadable one must not be skipped",
     "files.partial": "its own partial files, which the reader hides",
+    "files.trash.batches": "its own hidden files",
     "share.disk": "its own control folder",
     "share.watching": "only tells when to list the folder",
     "support.inherited": "/dev/fd",

@@ -44,6 +44,7 @@ HEADINGS: Final = {
         "send": Subcommand("zyre.cli.files.send", "send", "Send files and folders to a node or a group."),
         "receive": Subcommand("zyre.cli.files.receive", "receive", "Receive files from other nodes."),
         "share": Subcommand("zyre.cli.files.share", "share", "Keep a folder the same on all nodes that share it."),
+        "trash": Subcommand("zyre.cli.files.trash", "trash", "Bring back files that others have deleted or replaced."),
         "localsend": Subcommand(
             "zyre.cli.files.localsend", "localsend", "Exchange files with the app LocalSend on phones."
         ),
@@ -100,6 +101,9 @@ HEADINGS: Final = {
         ),
     },
     "Security and network": {
+        "private": Subcommand(
+            "zyre.cli.security_and_network.private", "private", "Keep everything between your own computers."
+        ),
         "keys": Subcommand(
             "zyre.cli.security_and_network.keys", "keys", "Create and show secrets and certificates, for encryption."
         ),

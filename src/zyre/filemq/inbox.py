@@ -21,6 +21,7 @@ from typing import IO, Final, NamedTuple
 
 from zyre.errors import DecodeError, UsageError
 from zyre.files.names import forbids_characters, free_name, numbered, place
+from zyre.files.trash.trash_bin import TrashBin
 from zyre.support.disk.busy_files import is_busy, remove_file, rename_file, replace_file
 from zyre.support.disk.checked_text import read_records, write_records
 from zyre.support.disk.damage import give_up
@@ -75,6 +76,7 @@ class Inbox:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._drive = DriveFolder(folder)
+        self.trash = TrashBin(folder)
         self.digests: dict[str, str] = {}
         """SHA-1 digests of the received files, by name. Files that were changed or deleted in the folder later are left
         out."""
@@ -156,6 +158,7 @@ class Inbox:
         if offset == 0:
             self._begin(name)
         assert self._part is not None, "a file begins at offset 0"
+        self.trash.make_room(len(data))
         self._part.write(data)
 
     def _begin(self, name: str) -> None:
@@ -192,7 +195,8 @@ class Inbox:
         else:
             path.parent.mkdir(parents=True, exist_ok=True)
             self._keep_own(name, path, origin)
-            replace_file(part, path)
+            with self.trash.replacing(path):
+                replace_file(part, path)
         about = path.stat()
         own_name = "" if path.name == self._usual_place(name).name else path.name
         self._received[name] = _Received(about.st_size, about.st_mtime_ns, digest, origin, own_name)
@@ -262,7 +266,7 @@ class Inbox:
             self._undeleted[name] = origin
             return None
         if not (is_changed := self._is_changed(name, path)):
-            remove_file(path)
+            self.trash.delete(path)
         del self._received[name]
         self.digests.pop(name, None)
         self._is_saved = False
@@ -314,4 +318,5 @@ class Inbox:
         overwrites it."""
         if self._part is not None:
             self._part.close()
+        self.trash.rest()
         self._lock.close()

@@ -120,6 +120,7 @@ class Subscriber(Worker):
                     for closed in self._inbox.take_closed():
                         self._change(Delete(*closed))
                     self._inbox.drop_empty_folders()
+                    self._inbox.trash.rest()
                     self._save()
             if self._socket is not None:
                 self._say(KTHXBAI)

@@ -7,6 +7,8 @@ transfer by choosing its next request. All messages are requests of zyre.calls t
 from zyre.files.incoming import Incoming
 from zyre.files.outgoing import Outgoing
 from zyre.files.service import Files, Inbox
+from zyre.files.trash.batches import TrashedFile
+from zyre.files.trash.restoring import Restored, Trash
 from zyre.files.values import Offer, Progress
 
-__all__ = ["Files", "Inbox", "Incoming", "Offer", "Outgoing", "Progress"]
+__all__ = ["Files", "Inbox", "Incoming", "Offer", "Outgoing", "Progress", "Restored", "Trash", "TrashedFile"]

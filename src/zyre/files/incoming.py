@@ -36,6 +36,7 @@ from zyre.files.own_node import OwnNode
 from zyre.files.packs import MOST_IN_PACK, InPieces, PackedFiles, SmallFile, is_small
 from zyre.files.partial import PartialFile, is_in_use, remove_forgotten
 from zyre.files.pieces import PIECE, Pieces
+from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.values import Ended, Offer, Tracked, summary
 from zyre.files.window import MOST_AT_ONCE, Window
 from zyre.files.wire import CHANGED, ENDED, PAGE, Entry, Message, decode_entries, decode_share
@@ -230,6 +231,7 @@ class Incoming(Tracked):
     def _run(self, former: Collection[Incoming]) -> None:
         try:
             self._let_finish(former)
+            TrashBin(self.folder).rest()
             while not self._pull_when_possible():
                 self._look += 1  # a file has changed: use the sender's new list, and skip files that have arrived
                 self._alone |= self._look >= _ALONE_FROM
@@ -717,7 +719,7 @@ class Incoming(Tracked):
             self._open.discard(file)
         if isinstance(file, PartialFile):  # small files get their names in batches
             try:
-                file.former = self._landed.get(str(file.path), "")
+                file.former, file.inbox = self._landed.get(str(file.path), ""), self.folder
                 self._landed[str(file.complete())] = file.part.name
                 self._landing.arrived.add(wide_hash(file.entry))
             except Disturbed as reason:

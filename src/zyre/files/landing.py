@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import numbered, similar_names
+from zyre.files.trash.trash_bin import TrashBin
 from zyre.files.wire import Entry
 from zyre.support.disk.busy_files import FileBusy, remove_file, rename_file, replace_file
 from zyre.support.disk.syncing import sync, sync_folder
@@ -75,15 +76,20 @@ def hidden_name(entry: Entry) -> str:
     return f".zyre-{blake2b(repr(entry[:3]).encode('utf-8', 'surrogatepass'), digest_size=8).hexdigest()}.part"
 
 
-def take_name(part: str, path: str, entry: Entry | None = None, former: str = "") -> str:
+def take_name(part: str, path: str, entry: Entry | None = None, former: str = "", inbox: Path | None = None) -> str:
     """Rename a complete file from its hidden name ``part`` to ``path``. If that name is taken, a number is added. If
     the same file, described by ``entry``, was received into this folder before, only one copy stays. ``former`` is the
-    hidden name of an earlier version that this transfer has written to ``path``, and that is replaced if nobody has
-    changed it. If the disk refuses a name, the file gets a similar one. Returns the new path. Raises OSError."""
+    hidden name of an earlier version that this transfer has written to ``path``, and that goes into the trash of
+    ``inbox`` unless a person has changed it. If the disk refuses a name, the file gets a similar one. Returns the
+    new path. Raises OSError."""
     if former and entry is not None and _is_version(path, former, entry):
-        with suppress(FileBusy):  # then both versions stay
-            replace_file(part, path)
-            return path
+        trash = TrashBin(inbox or Path(path).parent)
+        try:
+            with suppress(FileBusy), trash.replacing(path):  # if it is busy, both versions stay
+                replace_file(part, path)
+                return path
+        finally:
+            trash.rest()
     try:
         return _take_free_name(part, path, entry)
     except OSError:
@@ -227,7 +233,7 @@ class Landing:
                         self.is_disturbed = True
                         waiting.pop()
                         continue
-                    final = take_name(part, path, entry, self._landed.get(path, ""))
+                    final = take_name(part, path, entry, self._landed.get(path, ""), self._folder)
                 except OSError as error:
                     self._refused(entry, error)
                 else:

@@ -59,6 +59,7 @@ class PartialFile:
         self._journal = self.part.with_suffix(".json")
         self.former = ""
         """The hidden name of an earlier version that this transfer has written to ``path``; see ``take_name``."""
+        self.inbox: Path | None = None
         self._guard = threading.Lock()
         self._syncing = threading.Lock()
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -264,7 +265,7 @@ class PartialFile:
                 self._seal.check()
             if os.name == "nt":  # an open file cannot be renamed there
                 self._file.close()
-            self.path = _land(self.part, self.path, self.entry, self.former)
+            self.path = _land(self.part, self.path, self.entry, self.former, self.inbox)
             self._file.close()  # until here, the lock has kept other programs from emptying the file
         remove_file(self._journal)
         return self.path
@@ -321,14 +322,14 @@ def _write_journal(journal: Path, fields: dict[str, object]) -> None:
     replace_file(fresh, journal)
 
 
-def _land(part: Path, path: Path, entry: Entry, former: str) -> Path:
+def _land(part: Path, path: Path, entry: Entry, former: str, inbox: Path | None) -> Path:
     """Set time and permissions of a complete file, and rename it from its hidden name ``part`` to ``path``; see
     ``take_name``. Returns the new path. Raises OSError."""
     with suppress(FileNotFoundError):  # if another program has just completed the file, ``take_name`` finds it
         if entry.executable:
             part.chmod(part.stat().st_mode | 0o111)
         set_time(part, entry.mtime_ns)
-    return Path(take_name(str(part), str(path), entry, former))
+    return Path(take_name(str(part), str(path), entry, former, inbox))
 
 
 def read_piece(path: str | Path, number: int, length: int) -> bytes:

@@ -1,0 +1,235 @@
+"""Moves the files that peers delete or replace into the trash of their folder, and removes them when they are old."""
+
+from __future__ import annotations
+
+import errno
+import logging
+import math
+import os
+import shutil
+import stat
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from zyre.files.trash import space
+from zyre.files.trash.batches import LIST, PLAIN, Batch, batches_in, encode_line
+from zyre.services.lived_time import LivedTime
+from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file
+from zyre.support.disk.syncing import sync
+from zyre.support.folders.names import OWN
+
+__all__ = ["TrashBin"]
+
+#: Lived seconds for which a file is kept.
+_KEEP: Final = 30 * 86400
+#: Seconds and files after which a new batch begins.
+_BATCH_SECONDS: Final = 3600
+_BATCH_FILES: Final = 10_000
+#: Most seconds that count for a pause between two runs, so that one pair of wrong clocks cannot empty the trash.
+_LONGEST_PAUSE: Final = 7 * 86400.0
+#: Seconds between two checks of an unchanged trash, and between two warnings of its limit.
+_CHECK: Final = 60.0
+_WARNING: Final = 3600.0
+#: Bytes that the next batch and its list may need on a full disk.
+_ROOM: Final = 65536
+_APPEND: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
+_FULL: Final = (errno.ENOSPC, getattr(errno, "EDQUOT", errno.ENOSPC))
+
+_log = logging.getLogger("zyre")
+
+
+class TrashBin:
+    """The trash of ``folder``, at ``place`` in it. It is created for the first file. Any thread may use it."""
+
+    def __init__(self, folder: Path, place: str = PLAIN) -> None:
+        self._folder, self._trash = folder, folder / place
+        self._start = len(os.path.join(folder, ""))
+        self._guard = threading.RLock()
+        self._lived: LivedTime | None = None
+        self._batch, self._number, self._batch_ends = "", 0, -math.inf
+        self._is_synced = True
+        self._size: int | None = None
+        """The bytes in the trash, or more. They are counted only when the disk is nearly full."""
+        self._check_at = self._count_at = self._warn_at = -math.inf
+
+    def delete(self, file: str | Path) -> None:
+        """Move a file into the trash, if it exists. Raises OSError."""
+        with self._guard:
+            if not self._take(os.fspath(file), "deleted", "") or os.path.lexists(file):
+                remove_file(file)
+
+    @contextmanager
+    def replacing(self, file: str | Path, by: str = "") -> Iterator[None]:
+        """Keep a file that the block replaces. If the disk has hard links, its name is never missing. Raises
+        OSError."""
+        with self._guard:
+            kept = self._take(os.fspath(file), "replaced", by)
+            try:
+                yield
+            except OSError:
+                with suppress(OSError):
+                    if kept and not os.path.lexists(file):
+                        rename_file(kept, file)
+                    elif kept and os.path.samefile(kept, file):
+                        remove_file(kept)
+                raise
+
+    def note_rename(self, file: str) -> None:
+        """Keep the name of a file that is about to get another one, if the disk has hard links."""
+        with self._guard, suppress(OSError):  # the content stays in the folder anyway
+            self._store(file, "renamed", "", os.lstat(file))
+
+    def _take(self, file: str, kind: str, by: str) -> str:
+        """Return the new path of a file, or an empty text if it is missing, or if the disk is full."""
+        try:
+            about = os.lstat(file)
+        except (FileNotFoundError, NotADirectoryError):
+            return ""
+        for is_last in (False, True) if stat.S_ISREG(about.st_mode) else ():
+            try:
+                return self._store(file, kind, by, about)
+            except OSError as error:
+                if error.errno not in _FULL:
+                    raise
+                if is_last:
+                    self._warn(1)
+                else:
+                    self.make_room(_ROOM)
+        return ""
+
+    def _store(self, file: str, kind: str, by: str, about: os.stat_result) -> str:
+        lines = self._open_list()
+        try:
+            self._number, self._is_synced = self._number + 1, False
+            line = encode_line(self._number, file[self._start :].replace(os.sep, "/"), time.time(), kind, by, about)
+            if os.write(lines, line) != len(line):
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        finally:
+            os.close(lines)  # an open file would keep the drive from being ejected
+        kept = f"{self._batch}{os.sep}{OWN}{self._number}"
+        is_linked = kind != "deleted" and _link(file, kept)
+        if kind == "renamed":
+            return kept
+        if not is_linked:
+            _move(file, kept)
+        if self._size is not None:
+            self._size += space.weight(about.st_size)
+        return kept
+
+    def _open_list(self) -> int:
+        if self._number < _BATCH_FILES and time.monotonic() < self._batch_ends:
+            with suppress(FileNotFoundError):  # a person has emptied the trash
+                return os.open(f"{self._batch}{os.sep}{LIST}", _APPEND, 0o600)
+        self._sync_list()
+        self._trash.mkdir(exist_ok=True)  # without parents, which are missing if the drive is
+        batch = self._trash / f"{self._now():.0f}-{os.urandom(4).hex()}"
+        batch.mkdir(mode=0o700)  # the files may come from private folders
+        self._batch, self._number, self._batch_ends = str(batch), 0, time.monotonic() + _BATCH_SECONDS
+        return os.open(batch / LIST, _APPEND, 0o600)
+
+    def _sync_list(self) -> None:
+        if not self._is_synced:
+            self._is_synced = True
+            with suppress(OSError), open(os.path.join(self._batch, LIST), "r+b") as lines:
+                sync(lines.fileno())
+
+    def _now(self) -> float:
+        if self._lived is None:
+            self._lived = LivedTime(self._trash / f"{OWN}time", time.monotonic)
+            self._lived.load(_LONGEST_PAUSE)
+            self._lived.at_least(max((batch.began for batch in batches_in(self._trash)), default=0))
+        self._lived.save()
+        return self._lived.now()
+
+    def rest(self) -> None:
+        """Sync the list to the disk, and keep the limits. Call it after changes, and about once a minute."""
+        with self._guard:
+            if not self._is_synced:
+                self._sync_list()
+                self.make_room(0)
+            if time.monotonic() >= self._check_at:
+                self._check_at = time.monotonic() + _CHECK
+                if batches := batches_in(self._trash):
+                    self._expire(batches)
+
+    def _expire(self, batches: list[Batch]) -> None:
+        oldest = self._now() - _KEEP - _BATCH_SECONDS
+        for batch in batches:
+            if batch.began < oldest:
+                batch.delete()
+        if time.monotonic() >= self._count_at:
+            self._size, self._count_at = None, time.monotonic() + _BATCH_SECONDS
+        with suppress(OSError):
+            most = space.most_files(shutil.disk_usage(self._trash).total)
+            if (count := sum(len(batch.names()) for batch in batches)) > most:
+                self._shrink(0, count - most * 9 // 10)  # more than needed, because each turn reads all lists
+        self.make_room(0)
+
+    def make_room(self, size: int) -> None:
+        """Delete files for good, if the trash would exceed its limit after ``size`` further bytes on its disk."""
+        with self._guard, suppress(OSError):  # there is no trash, or its drive is gone
+            disk = shutil.disk_usage(self._trash)
+            free = disk.free - size
+            if not space.is_roomy(free, disk.total) and (
+                self._size is None or space.excess(self._size, free, disk.total)
+            ):
+                self._shrink(size, 0)
+
+    def _shrink(self, needed: int, count: int) -> None:
+        """Delete at least ``count`` files, and enough for ``needed`` further bytes."""
+        files = [file for batch in batches_in(self._trash) for file, is_here in batch.read() if is_here]
+        if not count:  # deleting a second name makes no room
+            files = [file for file in files if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
+        self._size, disk = sum(space.weight(file.size) for file in files), shutil.disk_usage(self._trash)
+        goal, lost = self._size - space.excess(self._size, disk.free - needed, disk.total), 0
+        for file in space.least_needed_first(files):
+            if self._size <= goal and lost >= count:
+                break
+            with suppress(FileBusy):
+                remove_file(file.content)
+                self._size -= space.weight(file.size)
+                lost += 1
+        if lost:
+            self._size = None  # a renamed file may have lost its other name
+            self._warn(lost)
+
+    def _warn(self, lost: int) -> None:
+        if time.monotonic() >= self._warn_at:
+            self._warn_at = time.monotonic() + _WARNING
+            _log.warning(
+                "the trash of %s has reached its limit: %d deleted or replaced files cannot be brought back, and more "
+                "may follow. Make room on its disk",
+                *(self._folder, lost),
+            )
+
+
+def _link(file: str, kept: str) -> bool:
+    """Give a file a second name. Returns False if the disk has no hard links."""
+    if is_busy(file):  # Windows would not remove that name again
+        return False
+    try:
+        os.link(file, kept)
+    except OSError:
+        return False
+    return True
+
+
+def _move(file: str, kept: str) -> None:
+    """Move a file, or copy it if it lies on another disk that is mounted in the folder."""
+    try:
+        rename_file(file, kept)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        if os.path.getsize(file) > shutil.disk_usage(os.path.dirname(kept)).free / 2:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
+        draft = f"{kept}.new"
+        try:
+            shutil.copy2(file, draft)
+            rename_file(draft, kept)
+        finally:
+            remove_file(draft)

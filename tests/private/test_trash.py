@@ -1,0 +1,244 @@
+"""What a peer deletes or overwrites can be brought back."""
+
+import errno
+import json
+import os
+import random
+import shutil
+import time
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+import zyre.filemq
+from tests.cli.command import Command, run
+from tests.share.hall import content, fill
+from tests.support.nodes import until
+from zyre.files import Trash
+from zyre.files.landing import hidden_name, take_name
+from zyre.files.trash.batches import LIST, encode_line
+from zyre.files.trash.trash_bin import TrashBin
+from zyre.files.wire import Entry
+
+MIB = 1 << 20
+
+
+def visible(folder):
+    return {path: data for path, data in content(folder).items() if ".zyre-" not in path}
+
+
+def kept(folder):
+    return [(file.path, file.kind, file.content.read_bytes()) for file in Trash(folder).files()]
+
+
+def replace(trash, path, data):
+    path.with_name("new").write_bytes(data)
+    with trash.replacing(path, "bob"):
+        os.replace(path.with_name("new"), path)
+
+
+def test_a_restore_in_a_shared_folder_reaches_the_peer(hall):
+    files = {"album/a.jpg": b"a", "album/b.jpg": b"b", "plan.txt": b"plan"}
+    ann, bob = hall.share("ann", files), hall.share("bob")
+    hall.until(lambda: content(bob) == files)
+    inode, before = (ann / "album/a.jpg").stat().st_ino, time.time()
+    shutil.rmtree(bob / "album")
+    fill(bob, {"plan.txt": b"nonsense"})
+    hall.until(lambda: content(ann) == {"plan.txt": b"nonsense"})
+    assert [file.by for file in Trash(ann).files("plan.txt")] == ["bob"]
+    assert Trash(ann).restore(as_of=before).problems == {}
+    hall.until(lambda: content(ann) == content(bob) == files)
+    assert (ann / "album/a.jpg").stat().st_ino == inode, "it was moved, and not copied"
+    assert kept(ann) == [("plan.txt", "replaced", b"nonsense")]
+
+
+def test_a_restore_as_of_a_time_undoes_renames_and_swaps_of_files_and_folders(hall):
+    files = {"old": b"renamed", "note": b"note", "album/a": b"a"}
+    ann, bob = hall.share("ann", files), hall.share("bob")
+    hall.until(lambda: content(bob) == files)
+    before = time.time()
+    (bob / "old").rename(bob / "new")
+    (bob / "note").unlink()
+    shutil.rmtree(bob / "album")
+    fill(bob, {"note/b": b"b", "album": b"file"})
+    hall.until(lambda: content(ann) == content(bob))
+    assert Trash(ann).restore(as_of=before).problems == {}
+    assert content(ann) == files | {"new": b"renamed", "note (2)/b": b"b", "album (2)": b"file"}
+    assert not (ann / "old").samefile(ann / "new")
+    hall.until(lambda: content(bob) == content(ann))
+
+
+def test_a_restore_holds_although_a_crash_has_kept_the_change_out_of_the_index(hall, monkeypatch):
+    files = {"gone": b"gone", "plan": b"plan"}
+    ann, bob = hall.share("ann", files), hall.share("bob")
+    hall.until(lambda: content(bob) == files)
+    before, keeper = time.time(), hall.folders[0]._keeper
+    monkeypatch.setattr(
+        keeper.index, "append", lambda lines, files, call=keeper.index.append: kept(ann) == [] and call(lines, files)
+    )
+    (bob / "gone").unlink()
+    fill(bob, {"plan": b"nonsense"})
+    hall.until(lambda: content(ann) == {"plan": b"nonsense"})
+    hall.folders[0].close()
+    Trash(ann).restore(as_of=before)
+    hall.share("ann")
+    hall.until(lambda: content(ann) == content(bob) == files)
+
+
+@pytest.mark.slow
+def test_a_subscription_keeps_what_its_server_deletes_and_replaces(tmp_path):
+    source, copy = fill(tmp_path / "source", {"a": b"a", "b": b"b"}), tmp_path / "copy"
+    with (
+        zyre.filemq.publish(source, "tcp://127.0.0.1:*", interval=0.05) as server,
+        zyre.filemq.subscribe(server.endpoint, copy),
+    ):
+        until(lambda: len(visible(copy)) == 2)
+        (source / "a").unlink()
+        fill(source, {"b": b"other"})
+        until(lambda: visible(copy) == {"b": b"other"})
+    assert sorted(kept(copy)) == [("a", "deleted", b"a"), ("b", "replaced", b"b")]
+
+
+def test_a_transfer_keeps_the_version_that_it_replaces(tmp_path):
+    fill(tmp_path, {"album/a": b"1", "part": b"22"}, time=1000)
+    entry = Entry("album/a", 1, 1000 * 10**9)
+    take_name(str(tmp_path / "part"), str(tmp_path / "album/a"), entry, hidden_name(entry), tmp_path)
+    assert (visible(tmp_path), kept(tmp_path)) == ({"album/a": b"22"}, [("album/a", "replaced", b"1")])
+
+
+def test_a_folder_gets_its_deleted_files_and_a_named_file_its_latest_version(tmp_path):
+    trash = TrashBin(fill(tmp_path, {"a/gone": b"gone", "a/plan": b"1", "ab": b"other"}))
+    for name in ("a/gone", "ab"):
+        trash.delete(tmp_path / name)
+    for data in (b"2", b"3"):
+        replace(trash, tmp_path / "a/plan", data)
+    assert Trash(tmp_path).restore("a").files == [tmp_path / "a/gone"]
+    Trash(tmp_path).restore("a/plan")
+    assert visible(tmp_path) == {"a/gone": b"gone", "a/plan": b"2"}
+    Trash(tmp_path).restore(Trash(tmp_path).files("a/plan")[-1], to=tmp_path / "look")
+    assert (tmp_path / "look/a/plan").read_bytes() == b"1"
+    assert (Trash(tmp_path).empty(), kept(tmp_path)) == (3, [])
+    trash.delete(tmp_path / "a/plan")
+    assert kept(tmp_path) == [("a/plan", "deleted", b"2")]
+
+
+def test_a_restore_as_of_a_time_can_be_repeated(tmp_path):
+    trash, before = TrashBin(fill(tmp_path, {"plan": b"first"}, time=1000)), time.time() - 5
+    replace(trash, tmp_path / "plan", b"second")
+    trash.delete(fill(tmp_path, {"later": b"later"}) / "later")
+    for _ in range(2):
+        assert Trash(tmp_path).restore(as_of=before).problems == {}
+        assert visible(tmp_path) == {"plan": b"first"}
+    trash.delete(tmp_path / "plan")
+    Trash(tmp_path).restore(as_of=before)
+    assert visible(tmp_path) == {"plan": b"first"}
+
+
+@pytest.mark.parametrize("has_links", [True, False])
+def test_a_replacement_that_fails_changes_nothing(tmp_path, monkeypatch, has_links):
+    if not has_links:
+        monkeypatch.setattr(os, "link", Mock(side_effect=PermissionError))
+    with pytest.raises(FileNotFoundError), TrashBin(fill(tmp_path, {"plan": b"1"})).replacing(tmp_path / "plan"):
+        os.replace(tmp_path / "missing", tmp_path / "plan")
+    assert (visible(tmp_path), kept(tmp_path)) == ({"plan": b"1"}, [])
+
+
+def test_a_file_on_another_disk_is_copied(tmp_path, monkeypatch):
+    def rename(source, target, call=os.rename):
+        if ".zyre-" not in str(source):
+            raise OSError(errno.EXDEV, "another disk")
+        call(source, target)
+
+    monkeypatch.setattr(os, "rename", rename)
+    TrashBin(fill(tmp_path, {"plan": b"1"})).delete(tmp_path / "plan")
+    assert (visible(tmp_path), kept(tmp_path)) == ({}, [("plan", "deleted", b"1")])
+
+
+def test_only_lived_time_ends_the_thirty_days(tmp_path, monkeypatch):
+    now = [1e6]
+    monkeypatch.setattr("zyre.files.trash.trash_bin.time", Mock(monotonic=lambda: now[0], time=lambda: 1000.0))
+    (trash := TrashBin(fill(tmp_path, {"plan": b"1"}))).delete(tmp_path / "plan")
+    TrashBin(tmp_path).rest()  # the file was deleted in 1970
+    now[0] += 30 * 86400
+    trash.rest()
+    assert kept(tmp_path)
+    now[0] += 86400
+    trash.rest()
+    assert not kept(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("free", "needed", "left"), [(10, 0, "1234"), (4, 0, "1234"), (2, 0, "134"), (4, 6, "4"), (0, 5, "1234")]
+)
+def test_a_trash_gives_way_on_a_full_disk_and_says_so(tmp_path, monkeypatch, caplog, free, needed, left):
+    trash = TrashBin(fill(tmp_path, {"film": b"1" * MIB}))
+    for digit in b"2345":
+        replace(trash, tmp_path / "film", bytes([digit]) * MIB)
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=100 * MIB, free=free * MIB))
+    trash.make_room(needed * MIB)
+    assert "".join(sorted(data[:1].decode() for *_, data in kept(tmp_path))) == left
+    assert ("has reached its limit" in caplog.text) == (left != "1234")
+
+
+def test_a_false_list_writes_nothing_outside(tmp_path):
+    folder = fill(tmp_path / "inbox", {"plan": b"1"})
+    TrashBin(folder).delete(folder / "plan")
+    (file,) = Trash(folder).files()
+    for path in ("../outside", str(tmp_path / "outside")):
+        file.content.with_name(LIST).write_bytes(encode_line(1, path, 1.0, "deleted", "", file.content.stat()))
+        assert list(Trash(folder).restore().problems) == [path]
+    assert not (tmp_path / "outside").exists()
+
+
+def test_a_file_without_its_line_can_still_be_restored(tmp_path):
+    TrashBin(fill(tmp_path, {"plan": b"1"})).delete(tmp_path / "plan")
+    Trash(tmp_path).files()[0].content.with_name(LIST).unlink()
+    assert [path.read_bytes() for path in Trash(tmp_path).restore("unknown").files] == [b"1"]
+
+
+def test_both_computers_say_that_a_file_stays_different(hall):
+    copies = {f"layout (ann, 2026-05-01 12.0{number}).json": b"%d" % number for number in range(5)}
+    fill(hall._root / "ann", copies | {"layout.json": b"hers"})
+    fill(hall._root / "bob", copies | {"layout.json": b"his"})
+    hall.share("ann"), hall.share("bob")
+    hall.until(
+        lambda: all("many conflict copies" in one.status.problems.get("layout.json", "") for one in hall.folders)
+    )
+
+
+@pytest.mark.slow
+def test_the_command_lists_and_restores(tmp_path):
+    trash = TrashBin(fill(tmp_path, {"album/a\x7f": b"a", "plan": b"1"}, time=1000))
+    trash.delete(tmp_path / "album/a\x7f")
+    replace(trash, tmp_path / "plan", b"2")
+    (tmp_path / "album").rmdir()
+    _, (deleted, replaced), _ = run("trash", tmp_path)
+    assert deleted.endswith("album/a\\x7f")
+    assert replaced.endswith("plan  (by bob)")
+    assert json.loads(*run("trash", tmp_path / "album", "--restore", "--json")[1])["type"] == "restored"
+    assert run("trash", tmp_path, "--restore")[0] == 1
+    assert run("trash", tmp_path, "--as-of", "yesterday")[0] == 0
+    assert visible(tmp_path) == {"album/a\x7f": b"a", "plan": b"1"}
+
+
+@pytest.mark.full
+@pytest.mark.timeout(900)
+def test_200_deletions_and_overwrites_with_kills_between_them_are_all_restored(tmp_path, port, place):
+    chance = random.Random(76)
+    files = {f"{number % 7}/{number}": chance.randbytes(chance.choice((9, 200_000))) for number in range(250)}
+    ann, bob, names = fill(tmp_path / "ann", files), fill(tmp_path / "bob"), chance.sample(sorted(files), 200)
+    with zyre.Node(port=port, interface="lo") as node, node.files.share(bob, "photos") as his:
+        with Command("share", ann, "photos", *place):
+            until(lambda: content(bob) == files and his.status.files == len(files))
+        before = time.time()
+        for start in range(0, 200, 20):
+            for name in names[start : start + 20]:
+                (bob / name).unlink() if chance.random() < 0.5 else (bob / name).write_bytes(chance.randbytes(50))
+            goal = start + chance.randrange(1, 20)
+            with Command("share", ann, "photos", *place):  # its end is a kill
+                until(lambda goal=goal: len(Trash(ann).files()) >= goal)
+        with Command("share", ann, "photos", *place):
+            until(lambda: content(ann) == content(bob))
+            assert Trash(ann).restore(as_of=before).problems == {}
+            until(lambda: content(ann) == content(bob) == files)
