@@ -28,6 +28,10 @@ class Circles:
         """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
         return name not in self._peers or peer in self._peers[name]
 
+    def is_limited(self, name: str) -> bool:
+        """Whether a name has a circle."""
+        return name in self._peers
+
     def limit(self, name: str, peers: frozenset[PeerId] = frozenset()) -> None:
         """Replace a circle. The first call must come before its content is opened."""
         before, self._peers[name] = self._peers.get(name, peers), peers

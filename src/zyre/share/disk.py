@@ -1,22 +1,25 @@
 """Scans, reads, replaces and deletes the files of a shared folder. No other module touches them.
 
 A file is replaced only if it has not changed since the last scan. It is replaced by a rename, so that other programs
-see the old content or the new one, but never a part.
+see the old content or the new one, but never a part. Old content goes into the trash, unless a conflict copy has it.
 """
 
 from __future__ import annotations
 
 import errno
 import filecmp
+import json
 import os
 import shutil
 import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.files.trash.batches import IN_CONTROL, RESTORED
+from zyre.files.trash.trash_bin import TrashBin
 from zyre.share.changed_files import Look
 from zyre.share.ignored_files import Rules
 from zyre.share.local_names import Places
@@ -47,6 +50,7 @@ class Disk:
         self.root = root
         self._name = name
         self.control = root / CONTROL
+        self.trash = TrashBin(root, IN_CONTROL)
         self.places = places
         self.rules = rules
         self.clashes: dict[str, str] = {}
@@ -98,6 +102,20 @@ class Disk:
                 if not is_needed(journal.stem):
                     journal.with_suffix(".part").unlink(missing_ok=True)
                     journal.unlink(missing_ok=True)
+
+    def restored(self) -> set[str]:
+        """Return the files that were restored from the trash since ``forget_restored``."""
+        paths = set()
+        with suppress(FileNotFoundError):
+            for line in (self.root / RESTORED).read_bytes().splitlines():
+                with suppress(ValueError):
+                    paths.add(self.places.path_of(str(json.loads(line))))
+        return paths
+
+    def forget_restored(self) -> None:
+        """Called when the index has all restored files."""
+        with suppress(OSError):
+            (self.root / RESTORED).unlink()
 
     # -- scanning -------------------------------------------------------------------------------------------------
 
@@ -318,8 +336,10 @@ class Disk:
             self._keep(target, task.keep)
         version = task.version
         if version is None:
-            if task.replaces is not None:
+            if task.keep is not None:
                 remove_file(target)
+            elif task.replaces is not None:
+                self.trash.delete(target)
             self.places.forget(task.path)
             self._give_name(self.places.displaced_by(task.path))
             self.removed.add(Path(target))
@@ -333,8 +353,11 @@ class Disk:
             mode = mode | (mode & 0o444) >> 2 if version.executable else mode & ~0o111
         if self.has_modes and mode != about.st_mode:
             os.chmod(target if content is None else content, stat.S_IMODE(mode))
-        if content is not None and self._put(task.path, content, target, is_new=task.replaces is None):
-            about = _stat_of_written(target, about)
+        if content is not None:
+            is_lost = task.replaces is not None and task.keep is None
+            with self.trash.replacing(target, version.author) if is_lost else nullcontext():
+                if self._put(task.path, content, target, is_new=task.replaces is None):
+                    about = _stat_of_written(target, about)
         mark = self._new_mark(target, about)
         return Present(version.digest, about.st_size, about.st_mtime_ns, version.executable, mark)
 
@@ -369,6 +392,7 @@ class Disk:
         self._check(about, file)
         self._require(target, None)
         self._written.update((path, new))
+        self.trash.note_rename(source)
         if self._put(new, source, target, is_new=True):
             about = _stat_of_written(target, about)
         self.removed.add(Path(source))

@@ -75,7 +75,7 @@ class Fetcher:
 
     ``on_news`` is called when a content has arrived, or when no peer has it; see ``take``. ``old`` returns a piece of
     the file that will be replaced: if this piece has not changed, it need not be fetched. The arguments of ``old`` are
-    the digest of the new content, and the number of the piece.
+    the digest of the new content, and the number of the piece. ``make_room`` lets the trash free a number of bytes.
     """
 
     def __init__(
@@ -85,7 +85,9 @@ class Fetcher:
         folder: Path,
         on_news: Callable[[], object],
         old: Callable[[str, int], bytes | None],
+        make_room: Callable[[int], object] = lambda size: None,
     ) -> None:
+        self._shrink_trash = make_room
         self._members, self._folder, self._on_news, self._old = members, folder, on_news, old
         self._remote = Pieces(members, files)
         self._changed = threading.Condition()
@@ -214,6 +216,7 @@ class Fetcher:
             except OSError as error:
                 if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                     raise
+                self._shrink_trash(SMALL)
                 self._wait_for_disk(_FULL, version)
             else:
                 if self.paused == _FULL:  # otherwise, a large file may still wait for room
@@ -223,8 +226,8 @@ class Fetcher:
     def _wait_for_room(self, version: Version, size: int) -> None:
         """Wait until ``size`` more bytes of a large file fit on the disk."""
         while True:
-            disk = shutil.disk_usage(self._folder)
-            if size + min(_RESERVE, disk.total // 10) <= disk.free:
+            self._shrink_trash(needed := size + min(_RESERVE, shutil.disk_usage(self._folder).total // 10))
+            if needed <= shutil.disk_usage(self._folder).free:
                 self.paused = ""
                 return
             self._wait_for_disk(f"{_FULL}: the next file needs {size:,} bytes", version)

@@ -13,10 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.core.peers.recent_peers import RecentPeers
+from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
 from zyre.files.wire import CHANGED, Message
 from zyre.share.changed_files import SETTLE
+from zyre.share.credentials import Credentials
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
 from zyre.share.folder_lock import Claim
@@ -77,7 +79,7 @@ class SharedFolder(Closing):
 
     ``direction`` is ``"both"``, ``"send"`` or ``"receive"``. With ``"send"``, changes of other nodes do not arrive in
     this folder. With ``"receive"``, changes made in this folder are not sent, but undone. With ``keep_deleted``, files
-    that are deleted on other nodes stay in this folder.
+    that are deleted on other nodes stay in this folder. Deleted and replaced files go into a ``zyre.files.Trash``.
 
     Raises InvalidConfig, and UsageError if more than ``Limits.mesh`` other nodes share the folder. If that happens
     later, a warning is logged, and changes are not exchanged until there are fewer.
@@ -106,15 +108,18 @@ class SharedFolder(Closing):
         self._members = Members(node, name, self._on_join, self._on_end)
         self._claim = Claim(self.path)
         try:
-            self._keeper = self._make_keeper(node.name, direction, keep_deleted)
+            with using(self.path, self.path / CONTROL / FOLDER_MARK, node._privacy):
+                self._keeper = self._make_keeper(node.name, direction, keep_deleted)
         except BaseException:
             self._claim.release()
             raise
         self._look, self._work = threading.Event(), threading.Event()
         self._files = node.files
+        control, make_room = self.path / CONTROL, self._keeper.disk.trash.make_room
         self._fetcher = Fetcher(
-            self._members, self._files.own_node, self.path / CONTROL, self._work.set, self._keeper.old
+            self._members, self._files.own_node, control, self._work.set, self._keeper.old, make_room
         )
+        self._credentials = Credentials(control, node.uuid)
         self._seen: RecentPeers[tuple[str, int, str]] = RecentPeers()
         """For each peer, the place up to which its changes are known: ``epoch`` and ``since`` of its last reply; see
         ``zyre.share.wire``. Then the digest of this node's index at that request."""
@@ -129,6 +134,12 @@ class SharedFolder(Closing):
         self._shares.folders[name] = self
         self._files.folders[self._members.group] = self._serve_part
         self._members.open()
+        if self._members.is_open_to_network:
+            _log.warning(
+                "the folder %s is open: any computer in this network can read, change and delete its files. 'zyre "
+                "private' prevents that",
+                self.path,
+            )
         self._watcher.start()
         self._threads = [
             threading.Thread(target=target, name="zyre-share", daemon=True) for target in (self._scan, self._exchange)
@@ -282,6 +293,8 @@ class SharedFolder(Closing):
             self._put(None)
 
     def _serve(self, peer: PeerId, question: Question, rest: Sequence[bytes]) -> tuple[bytes, ...]:
+        if question.do in ("key", "prove"):
+            return self._credentials.answer(peer, question)
         if not self._members.includes(peer):
             return ()
         if question.do == "news":
@@ -369,6 +382,8 @@ class SharedFolder(Closing):
         if missing or not keeper.is_waiting or (keeper.is_outdated and not ready):
             fetcher.want(keeper.plan())
         self._notices.send()
+        if not keeper.lost:
+            keeper.disk.trash.rest()
 
     def _pull(self, peer: PeerId) -> None:
         """Get the changes of a peer: the records of all files that have changed there since the last call."""

@@ -57,6 +57,10 @@ _LONGEST_DELAY: Final = 3600.0
 _MOST_COPIES: Final = 20
 _MOST_COPIES_AN_HOUR: Final = 5
 _HOUR_NS: Final = 3600 * 10**9
+_MANY_COPIES: Final = (
+    "has many conflict copies, and {} until they are deleted: if programs on several nodes write it all the time, add "
+    f"it to {IGNORE_FILE}"
+)
 #: The error for a file that a program on Windows lets no other one read. Other systems meet it on network drives.
 _LOCKED: Final = errno.EACCES if sys.platform == "win32" else errno.EBUSY
 
@@ -93,6 +97,8 @@ class Keeper:
         """Whether a program has kept the last scan from reading a file. No system reports when that ends."""
         self._refused: dict[str, _Refusal] = {}
         """Files that cannot be written."""
+        self._different: list[str] = []
+        """Files that another node does not take from this one, because they have many conflict copies."""
         self.lost = ""
         """The reason if the folder cannot be used: its drive is missing, or ``.zyreignore`` has an error."""
         self._original: set[str] | None = None
@@ -205,6 +211,7 @@ class Keeper:
         with self._guard:
             self.stop()
             self.save()
+            self.disk.trash.rest()
             try:
                 self.index.close()
             except OSError:  # the drive was disconnected: the next start behaves as after a crash
@@ -229,6 +236,7 @@ class Keeper:
                 seen = {path: look for path, look in seen.items() if not self.disk.rules.ignores(path)}
             self._require_index()  # a drive may have been connected during the scan
             if self._is_first:
+                self._expect_restored(known, seen)
                 self._recognize(known, seen)
                 self._is_first = False
         except InvalidConfig as error:
@@ -242,6 +250,9 @@ class Keeper:
             self._original = set(seen)
         stable, is_moving = self._survey.compare(known, seen, time.monotonic())
         self._take(stable, known)
+        if not (is_moving or self.closed or self.held):
+            self.replica.restored.clear()
+            self.disk.forget_restored()
         if was_confirmed and not is_moving:  # there was nothing to delete
             self.confirmed = False
         if was_held or self.disk.removed:
@@ -249,6 +260,15 @@ class Keeper:
         self.has_news |= was_held and not self.held  # after a pause, peers may still need contents from here
         # The next scan finds that a new disk lacks nothing any more. From then on, missing files were deleted there.
         return is_moving or bool(self.disk.elsewhere.unseen)
+
+    def _expect_restored(self, known: dict[str, Present], seen: dict[str, Look]) -> None:
+        """Let files that were restored from the trash count as new changes. After a crash, the index may not know that
+        they were ever deleted or replaced, so that this would be done again."""
+        with self._guard:
+            self.replica.restored = self.disk.restored() & seen.keys()
+            for path in self.replica.restored & known.keys():
+                self.replica.hide(path)
+                del known[path]
 
     def _recognize(self, known: dict[str, Present], seen: dict[str, Look]) -> None:
         """Recognize the files of the last run in the first scan, without reading them. ``known`` is changed, too.
@@ -393,6 +413,8 @@ class Keeper:
         while not self.held:
             with self._guard:
                 tasks = list(self.replica.tasks(self.disk.rules.ignores))
+                if any(task.replaces for task in tasks):  # even after a crash, a restore must outdate these versions
+                    self.save()
             waiting.clear()
             count = sum(self._begin(task, waiting) for task in tasks)
             for path in self._refused.keys() - {task.path for task in tasks}:
@@ -402,6 +424,7 @@ class Keeper:
                 break
         self._waiting = waiting
         with self._guard:
+            self._different = self._find_different()
             self.save()
             if not self.held:
                 self.disk.discard_parts(lambda digest: digest in waiting or self.replica.needs(digest))
@@ -413,9 +436,7 @@ class Keeper:
         if self._must_wait(task.path):
             return False
         if task.keep is not None and self._has_many_copies(task):
-            why = "has many conflict copies, and is not replaced until they are deleted"
-            hint = f"if programs on several nodes write it all the time, add it to {IGNORE_FILE}"
-            self._refused[task.path] = _Refusal(f"{why}: {hint}", 0.0, 0.0, True)
+            self._refused[task.path] = _Refusal(_MANY_COPIES.format("is not replaced"), 0.0, 0.0, True)
             return False
         if task.version is None or (task.replaces is not None and task.replaces.digest == task.version.digest):
             return self._perform(task, None)
@@ -444,14 +465,27 @@ class Keeper:
 
     def _has_many_copies(self, task: Task) -> bool:
         assert task.replaces is not None
-        present, time_ns = self.replica.present, task.replaces.mtime_ns
         start = task.path.rpartition(".")[0] or task.path
-        ages = [
-            abs(file.mtime_ns - time_ns)
-            for path, file in list(present.items())
+        times = [
+            file.mtime_ns
+            for path, file in list(self.replica.present.items())
             if path.startswith(start) and original_of(path) == task.path
         ]
-        return len(ages) >= _MOST_COPIES or sum(age < _HOUR_NS for age in ages) >= _MOST_COPIES_AN_HOUR
+        return _are_many(times, task.replaces.mtime_ns)
+
+    def _find_different(self) -> list[str]:
+        """Apply the rule of ``_has_many_copies`` to the versions that other nodes have."""
+        replica, copies = self.replica, defaultdict(list)
+        for path, file in replica.present.items() if replica.disputed else ():
+            if (original := original_of(path)) in replica.disputed and original in replica.present:
+                copies[original].append(file.mtime_ns)
+        return [
+            path
+            for path, times in copies.items()
+            for version in replica.records[path].versions
+            if version.digest != replica.present[path].digest and _are_many(times, version.mtime_ns)
+            if not self.disk.rules.ignores(path)
+        ]
 
     def _move(self, task: Task, version: Version) -> bool:
         """If a task creates a file, and an equal file will be deleted, rename the old file instead. After a user has
@@ -580,6 +614,7 @@ class Keeper:
         return (
             {path: why for path, why in about.items() if why}
             | self._unread
+            | dict.fromkeys(self._different, _MANY_COPIES.format("stays different on another node"))
             | {path: refusal.why for path, refusal in list(self._refused.items())}
         )
 
@@ -633,3 +668,8 @@ class Keeper:
                 except (Changed, OSError, ValueError):
                     continue
         return None
+
+
+def _are_many(copies: list[int], time_ns: int) -> bool:
+    """Whether a version with this modification time gets no conflict copy, because of those with these times."""
+    return len(copies) >= _MOST_COPIES or sum(abs(one - time_ns) < _HOUR_NS for one in copies) >= _MOST_COPIES_AN_HOUR

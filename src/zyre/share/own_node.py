@@ -10,6 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
+from zyre.core.own_addresses import is_loopback
+from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import ZyreError
 from zyre.events import Join
 from zyre.services.circles import circles_of
@@ -55,6 +57,13 @@ class Members:
         if self._was_too_large and not was_too_large:
             self._limit.warn(self.group, count)
         return self._was_too_large
+
+    @property
+    def is_open_to_network(self) -> bool:
+        """Whether other computers can become members without a key, although the program has not asked for that."""
+        locality = self._node._host.machine.locality
+        is_local = locality is not None and (locality.scope == "host" or is_loopback(locality.bound.host))
+        return self._node._privacy is Privacy.OPEN and not is_local and not self._circles.is_limited(self.group)
 
     def open(self) -> None:
         """Join the group of the folder. Raises InvalidName."""

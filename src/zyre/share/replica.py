@@ -63,6 +63,10 @@ class Replica:
         numbers rise even if a user restores an old index from a backup."""
         self.records: dict[str, Record] = {}
         self.present: dict[str, Present] = {}
+        self.restored: set[str] = set()
+        """Files that a person has brought back, in place of all their known versions."""
+        self.disputed: set[str] = set()
+        """Files with several versions of which none has replaced the others."""
         self.held = ""
         """The reason why sharing is paused, if too many files vanished at once; otherwise empty."""
         self.last = 0
@@ -125,6 +129,8 @@ class Replica:
         if before is not None and (file is None or file.digest != before.digest or not known):
             record = without(record, before.digest)  # the user changed this content, so the change replaces it
         if not known:
+            for version in record.versions if path in self.restored else ():
+                record = without(record, version.digest)
             if before is None and file is None:
                 return False
             self.clock = max(self.clock + 1, int(now * 1e6))
@@ -195,6 +201,7 @@ class Replica:
         if record == before:
             return False
         self.records[path] = record
+        (self.disputed.add if len(record.versions) > 1 else self.disputed.discard)(path)
         self._digest ^= _hash(path, before) ^ _hash(path, record)
         if bool(record.versions) != bool(before.versions):
             for folder in folders_of(path):

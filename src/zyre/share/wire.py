@@ -14,6 +14,8 @@ as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``
              number of a piece
 ``digests``  as for ``piece``                                   the digests of up to 64 pieces, beginning with that
                                                                 number
+``key``      ``epoch``: a ticket                                a key; see ``zyre.share.credentials``
+``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
 ===========  =================================================  ==================================================
 
 With ``changes``, ``digests`` may have the digest of the sender's index. If that is the receiver's, too, the page is

@@ -4,23 +4,30 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 import click
 
 import zyre
 from zyre.cli.common.errors_and_exit_codes import NoResult
+from zyre.cli.common.line_wrapping import fit
 from zyre.cli.common.options import NodeSettings, for_option, node_options
 from zyre.cli.common.output import Output, counted, make_output
-from zyre.cli.common.progress import readable
+from zyre.cli.common.privacy import is_private, tell_privacy
+from zyre.cli.common.progress import asking, readable
 from zyre.cli.common.refused_nodes import refusals_reported
+from zyre.cli.common.terminal import confirm, say
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.files.paths import reports_itself
+from zyre.share.acquaintances import Acquaintances, Answers, Ask
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status
+from zyre.support.closing import Closing
 from zyre.support.folders.left_out import LeftOut
 from zyre.support.plain_text import safe_join
 
@@ -55,6 +62,7 @@ _SIGNS: Final = {"added": "+", "changed": "~", "deleted": "-", "conflict": "!"}
 @click.option(
     "--play", metavar="FILE", help="Print an address at which a video player can watch FILE while it arrives."
 )
+@click.option("--ask-again", is_flag=True, help="Forget which computers were accepted or refused, and ask about each.")
 @for_option
 @node_options
 def share(
@@ -65,31 +73,70 @@ def share(
     keep_deleted: bool,
     confirm_deletions: bool,
     play: str | None,
+    ask_again: bool,
     seconds: float | None,
     as_json: bool,
 ) -> None:
     """Keep DIR in step with the folders that other nodes share under the same NAME, until Ctrl-C.
 
     Run the same command on each machine. A file that two nodes change at the same time is kept in both versions. Files
-    that match a pattern in DIR/.zyreignore are not shared.
+    that match a pattern in DIR/.zyreignore are not shared. 'zyre trash' brings back what others delete.
+
+    Unless this computer is private ('zyre private'), a new folder asks at a terminal before it meets a computer.
     """
     output = make_output(as_json)
-    with (
-        settings.node("share") as node,
-        refusals_reported(node),
-        SharedFolder(node, folder, share_name, direction=direction, keep_deleted=keep_deleted) as shared,
-    ):
-        if confirm_deletions:
-            shared.confirm()
-        output.result(
-            "sharing",
-            f"{node.name} shares {shared.path} as {share_name!r}",
-            name=node.name,
-            folder=str(shared.path),
-            share=share_name,
+    can_ask = not as_json and sys.stdin.isatty() and sys.stdout.isatty()
+    if ask_again and not can_ask:
+        raise click.UsageError("--ask-again needs a terminal for the answers, and no --json")
+    with ExitStack() as stack:
+        node = stack.enter_context(tell_privacy(settings.node("share"), as_json))
+        stack.enter_context(refusals_reported(node))
+        bar = stack.enter_context(_Bar(as_json))
+        with asking:  # a question follows these lines
+            _keep_strangers_out(node, folder, share_name, partial(_ask, bar, direction) if can_ask else None, ask_again)
+            shared = stack.enter_context(
+                SharedFolder(node, folder, share_name, direction=direction, keep_deleted=keep_deleted)
+            )
+            if confirm_deletions:
+                shared.confirm()
+            output.result(
+                "sharing",
+                f"{node.name} shares {shared.path} as {share_name!r}",
+                name=node.name,
+                folder=str(shared.path),
+                share=share_name,
+                private=is_private(node),
+            )
+            output.hint("run the same command on other machines; Ctrl-C ends it")
+        _follow(
+            shared, output, deadline_after(seconds), play, as_json, (_Partners(node, shared, output).check, bar.show)
         )
-        output.hint("run the same command on other machines; Ctrl-C ends it")
-        _follow(shared, output, deadline_after(seconds), play, as_json, _Partners(node, shared, output).check)
+
+
+def _keep_strangers_out(node: zyre.Node, folder: str, name: str, ask: Ask | None, ask_again: bool) -> None:
+    """In an open cluster without a name, let only accepted computers into a folder, if it is one that asks."""
+    path = Path(folder).expanduser().absolute()
+    if is_private(node) or node._host.machine.cluster or not (folder and path.is_dir()):
+        return  # for a wrong folder, ``SharedFolder`` has the message
+    answers = Answers(path)
+    if ask_again:
+        answers.save({})
+    if answers.is_needed(can_ask=ask is not None):
+        answers.load()
+        Acquaintances(node, name, answers, ask)
+
+
+def _ask(bar: _Bar, direction: str, peer: zyre.Peer, is_namesake: bool) -> bool | None:
+    rights = ", and could change and delete them" * (direction != "send")
+    with asking:
+        bar.hide()
+        say(fit(f"{peer.name} at {peer.address} is new here. It would get all files{rights}.", sys.stdout))
+        if is_namesake:
+            say(fit("You have accepted a computer of this name before, but this one lacks its key.", sys.stdout))
+        try:
+            return confirm("Accept it?")
+        except click.Abort:  # the end of the input
+            return None
 
 
 class _Partners:
@@ -104,7 +151,7 @@ class _Partners:
         if status.peers:
             self._due = float("inf")
         names = sorted(group[len(GROUP) :] for group in self._node.peer_groups if group.startswith(GROUP))
-        if names and time.monotonic() > self._due:
+        if names and self._shared.name not in names and time.monotonic() > self._due:
             self._due = float("inf")
             others = ", ".join(map(repr, names))
             sentence = f"no other node shares {self._shared.name!r}; they share {others}"
@@ -117,27 +164,29 @@ def _follow(
     deadline: float | None,
     film: str | None,
     as_json: bool,
-    check: Callable[[Status], None],
+    observers: Sequence[Callable[[Status], None]],
 ) -> None:
     """Print the changes of files, and important changes of the status."""
     said, left_out = _Said(output), LeftOut("not shared")
-    with _progress(as_json) as show:
-        while deadline is None or time.monotonic() < deadline:
-            changes = list(_of_a_moment(shared))
-            for number, change in enumerate(changes):
-                if as_json or number < _MOST_LINES or change.kind == "conflict":
-                    output.result(change.kind, _line(change), path=change.path, name=change.name, here=change.here)
-            if not as_json and len(changes) > _MOST_LINES:
-                output.result("change", f"  … and {len(changes) - _MOST_LINES:,} more files")
-            if film is not None and shared.knows(film):
-                url = shared.url(film)
-                output.result("play", f"play {film} at {url}", path=film, url=url)
-                film = None
-            status = shared.status
-            said.tell(status)
-            left_out.update(dict.fromkeys(shared.system_files, "named like a file of the system or an editor"))
-            check(status)
-            show(status)
+    while deadline is None or time.monotonic() < deadline:
+        if asking.locked():  # the lines would hide the question
+            time.sleep(_MOMENT)
+            continue
+        changes = list(_of_a_moment(shared))
+        for number, change in enumerate(changes):
+            if as_json or number < _MOST_LINES or change.kind == "conflict":
+                output.result(change.kind, _line(change), path=change.path, name=change.name, here=change.here)
+        if not as_json and len(changes) > _MOST_LINES:
+            output.result("change", f"  … and {len(changes) - _MOST_LINES:,} more files")
+        if film is not None and shared.knows(film):
+            url = shared.url(film)
+            output.result("play", f"play {film} at {url}", path=film, url=url)
+            film = None
+        status = shared.status
+        said.tell(status)
+        left_out.update(dict.fromkeys(shared.system_files, "named like a file of the system or an editor"))
+        for observer in observers:
+            observer(status)
     if film is not None:
         raise NoResult(f"no node here has shared a file {film!r}")
 
@@ -188,23 +237,36 @@ class _Said:
             self._output.result(about, sentence, **{about: value})
 
 
-@contextmanager
-def _progress(as_json: bool) -> Iterator[Any]:
-    """Yield a function that shows how much is still to come: a bar on a terminal, nothing elsewhere."""
-    if as_json or not sys.stderr.isatty():
-        yield lambda status: None
-        return
-    from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TransferSpeedColumn
+class _Bar(Closing):
+    """Shows how much is still to come: on a terminal, and not while a question is open, which it would erase."""
 
-    from zyre.cli.common.tables import make_console
+    def __init__(self, as_json: bool) -> None:
+        self._bar = None
+        if not as_json and sys.stderr.isatty():
+            from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TransferSpeedColumn
 
-    columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TransferSpeedColumn())
-    with Progress(*columns, console=make_console(stderr=True), transient=True) as bar:
-        task = bar.add_task("", total=None, visible=False)
+            from zyre.cli.common.tables import make_console
 
-        def show(status: Status) -> None:
-            total = status.received + status.coming_size
-            bar.update(task, total=total, completed=status.received, visible=status.coming > 0)
-            bar.update(task, description=f"{counted(status.coming, 'file')} to come")
+            columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TransferSpeedColumn())
+            self._bar = Progress(*columns, console=make_console(stderr=True), transient=True)
+            self._task = self._bar.add_task("", total=None)
 
-        yield show
+    def show(self, status: Status) -> None:
+        if self._bar is None or not asking.acquire(blocking=False):
+            return
+        try:
+            self._bar.update(self._task, total=status.received + status.coming_size, completed=status.received)
+            self._bar.update(self._task, description=f"{counted(status.coming, 'file')} to come")
+            if status.coming:
+                self._bar.start()
+            else:
+                self.hide()
+        finally:
+            asking.release()
+
+    def hide(self) -> None:
+        if self._bar is not None and self._bar.live.is_started:
+            self._bar.stop()
+
+    def close(self) -> None:
+        self.hide()
