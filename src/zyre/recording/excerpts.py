@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict, is_dataclass
-from typing import Any
+from typing import Any, Literal, TypeAlias
 
 from zyre.core.messaging.bundles import ReceivedBundle
 from zyre.engine.receiving.flight_recorder import LargeMessage, Segment, Skipped
@@ -16,14 +16,16 @@ from zyre.recording.records import member
 from zyre.statistics import Statistics
 from zyre.support.event_json import Record, event_record
 
-__all__ = ["counters_record", "records_of"]
+__all__ = ["Shown", "counters_record", "records_of"]
+
+Shown: TypeAlias = Literal["content", "size", "nothing"]
 
 
 def records_of(
     segments: Iterable[Segment],
     warnings: Iterable[LogLine],
     since: float,
-    shows_content: Callable[[PeerId, str], bool],
+    shown: Callable[[PeerId, str], Shown],
     *,
     is_private: bool,
 ) -> Iterator[Record]:
@@ -31,7 +33,7 @@ def records_of(
     seconds of ``engine.clock.now``.
 
     Args:
-        shows_content: tells whether to include the content of messages from a sender to a group ("" for whispers).
+        shown: tells what to include of the messages from a sender to a group ("" for whispers).
         is_private: whether to leave out messages and log lines completely.
     """
     segments = list(segments)
@@ -52,7 +54,7 @@ def records_of(
             while lines and lines[-1].time <= time:
                 yield _log_record(lines.pop())
             for item in items:
-                for record in _records_of_item(item, shows_content, is_private=is_private):
+                for record in _records_of_item(item, shown, is_private=is_private):
                     record["time"] = time
                     yield record
     if present is not None:
@@ -91,21 +93,21 @@ class _State:
             yield peer | {"time": time}
 
 
-def _records_of_item(item: Any, shows_content: Callable[[PeerId, str], bool], *, is_private: bool) -> Iterator[Record]:
+def _records_of_item(item: Any, shown: Callable[[PeerId, str], Shown], *, is_private: bool) -> Iterator[Record]:
     if isinstance(item, Skipped):
         yield {"type": "unrecorded", "messages": item.messages}
     elif isinstance(item, (ReceivedBundle, Whisper, Shout, LargeMessage)):
         if is_private:
             return
         for event in item.open()[0] if isinstance(item, ReceivedBundle) else (item,):
-            yield _message_record(event, shows_content)
+            if (part := shown(PeerId(event.peer), getattr(event, "group", ""))) != "nothing":
+                yield _message_record(event, part == "content")
     else:
         yield event_record(item)
 
 
-def _message_record(event: Any, shows_content: Callable[[PeerId, str], bool]) -> Record:
+def _message_record(event: Any, shown: bool) -> Record:
     group = getattr(event, "group", "")
-    shown = shows_content(event.peer, group)
     if shown and not isinstance(event, LargeMessage):
         return event_record(event)
     is_large = isinstance(event, LargeMessage)

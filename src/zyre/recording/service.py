@@ -11,6 +11,7 @@ import zlib
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -20,18 +21,19 @@ from zyre.engine import clock
 from zyre.engine.node_host import NodeHost
 from zyre.engine.receiving import recent_warnings
 from zyre.engine.receiving.flight_recorder import Segment
+from zyre.engine.security.secured_marks import Privacy
 from zyre.identity import PeerId
 from zyre.recording.collector import Collector
-from zyre.recording.excerpts import counters_record, records_of
+from zyre.recording.excerpts import Shown, counters_record, records_of
 from zyre.recording.merged_histories import OFF
 from zyre.recording.reporter import Reporter
-from zyre.security.access_rules import ANYONE
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.sending import EXTENSION, send_outbox
 from zyre.services.work_thread import WorkThread
 from zyre.support.event_json import Record, json_line
 
 if TYPE_CHECKING:
+    from zyre.core.node import NodeMachine
     from zyre.node.base import BaseNode
 
 __all__ = ["RecordingService"]
@@ -41,6 +43,7 @@ __all__ = ["RecordingService"]
 _LOOK: Final = 0.2
 #: Largest number of messages that wait for the service's thread. Later ones are dropped, and their senders ask again.
 _MOST_WAITING: Final = 1000
+_WITHHELD: Final = "(only full members of a secured cluster get this text; see 'zyre private')"
 
 
 class RecordingService:
@@ -49,8 +52,7 @@ class RecordingService:
     def __init__(self, node: BaseNode) -> None:
         self._host = node._host
         self._is_private = node._private
-        access = getattr(node._protection, "access", None)
-        self._has_members = node._protection is not None and getattr(access, "certificates", None) != ANYONE
+        self._has_members = node._privacy is Privacy.SECURED
         """Whether only members of a secured cluster can connect to this node."""
         self._machines: list[ServiceMachine] = [Reporter(self._begin)]
         self._thread = WorkThread(self._host, self._advance, clock.now)
@@ -86,25 +88,25 @@ class RecordingService:
         """Copy the latest history for a peer. The returned function adds later records, and encodes everything."""
         began = clock.now()
         past = self._history(began - last)
-        permitted = self._host.ask(
-            lambda machine: None if (known := machine.directory.by_id.get(peer)) is None else known.permitted
-        )
-
+        is_own = peer == self._host.machine.identity
+        permitted = None if is_own else self._host.ask(partial(_groups_permitted, peer))
+        is_owner = self._has_members and permitted is None
         private: set[PeerId] = set()
 
-        def shows_content(sender: PeerId, group: str) -> bool:
-            """Whether the answer includes the content of a message. In an open cluster, any computer on the network can
-            ask. It gets the messages to groups, which it could join anyway, but no whispers."""
-            if sender in private or not (group or self._has_members):
-                return False
-            return permitted is None or not group or permits(permitted, group)
+        def shown(sender: PeerId, group: str) -> Shown:
+            """In an open cluster, any computer can ask. It gets the messages to groups, which it could join anyway."""
+            if permitted is not None and not (group and permits(permitted, group)):
+                return "nothing"
+            return "size" if sender in private or not (group or is_owner) else "content"
 
         def finish() -> bytes:
             segments = [*past, *_after(self._history(began), began)]
             for roster in (self._host.roster, *(segment.peers for segment in segments)):
                 private.update(known.uuid for known in roster if known.private)
-            warnings = recent_warnings.lines.copy() if self._speaks_for_process else ()
-            records = records_of(segments, warnings, began - last, shows_content, is_private=self._is_private)
+            warnings = list(recent_warnings.lines.copy()) if self._speaks_for_process else []
+            if not (is_own or is_owner):  # they may quote passwords, file names and values
+                warnings = [line._replace(text=_WITHHELD) for line in warnings]
+            records = records_of(segments, warnings, began - last, shown, is_private=self._is_private)
             if not segments:
                 records = iter([{"type": OFF, "time": began}])
             return _pack(chain(records, [counters_record(self._host.statistics(), clock.now())]))
@@ -141,6 +143,11 @@ class RecordingService:
     def own_history(self, last: float) -> Callable[[], bytes]:
         """The history of this node for its own program: a function that returns the same data as a peer would get."""
         return self._begin(self._host.machine.identity, last)
+
+
+def _groups_permitted(peer: PeerId, machine: NodeMachine) -> tuple[str, ...] | None:
+    """Return the patterns of a peer's groups, or None for all. A peer that has just left may see none."""
+    return () if (known := machine.directory.by_id.get(peer)) is None else known.permitted
 
 
 def _after(segments: Iterable[Segment], time: float) -> Iterator[Segment]:
