@@ -116,7 +116,7 @@ class Access:
         if grant.is_own:
             right = None if (own := self.invitations.get(grant.name)) is None else Right(own)
         else:
-            right = self.site.received.rights.get(grant.name)
+            right = (received := self.site.received.rights.get(grant.name)) and self._within_own(received)
         if right is None:
             raise NotAdmitted(_INVALID)
         if (steady_time() if now is None else now) >= right.invitation.expires:
@@ -124,6 +124,20 @@ class Access:
         if grant.group and not right.invitation.permits(grant.group):
             raise NotAdmitted("This link does not open this page. Scan the code on the computer that serves it.")
         return right
+
+    def _within_own(self, right: Right) -> Right:
+        """Let the link of another computer write no more than a link of this one. Only a link for a host is compared
+        with those for this host."""
+        link, most = right.invitation, None
+        for own in tuple(self.invitations.values()):
+            if link.is_private or not own.is_private:
+                if own.rights in ("all", link.rights) or link.read_only:
+                    return right
+                most = own if most is None or most.read_only else most
+        if most is None:
+            return right
+        limited = replace(link, read_only=most.read_only, only_own=most.only_own, open_groups=most.open_groups)
+        return right._replace(invitation=limited)
 
     def token(self, grant: Grant, purpose: str) -> str:
         """Return a text for addresses that stands for a grant, and does not reveal its key."""
