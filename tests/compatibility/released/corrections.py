@@ -11,6 +11,10 @@ RACE = "a race: "
 _SILENT_DROP = "a full event queue dropped messages without a Gap"
 
 CORRECTED = {
+    (
+        "8a5a45de",
+        "tests/pages/door/test_obstacles.py::test_the_host_is_told_of_its_home_network_and_the_manual_closes_it",
+    ): "guests of a door reached the devices in the network of its uplink",
     ("8a5a45de", "tests/newest/test_real_nodes.py::test_a_full_queue_keeps_the_newest_frame"): _SILENT_DROP,
     ("8a5a45de", "tests/engine/test_node_host.py::TestSlowPeer::test_stopped_and_continued"): (
         "a paused reader lost 201 messages without a Gap"

@@ -47,6 +47,7 @@ class Hotel:
         lab.connect(self.router, "eth0", "uplink", "198.51.100.2")
         _configure(self.internet, f"address add {SERVER6}/64 dev eth0", "route add ::/0 via 2001:db8::2")
         _configure(self.router, "address add 2001:db8::2/64 dev eth0", f"route add default via {SERVER}")
+        _configure(self.router, f"route add ::/0 via {SERVER6}")
         for interface, number in NETWORKS.items():
             lab.connect(self.router, interface, interface, f"10.42.{number}.1")
             _configure(self.router, f"address add 2001:db8:{number}::1/64 dev {interface}")

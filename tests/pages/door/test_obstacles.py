@@ -2,7 +2,6 @@
 
 import shutil
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -118,17 +117,6 @@ def test_a_lost_default_route_is_found_before_a_guest_tries(hotel):
 
 
 @pytest.mark.full
-def test_the_host_is_told_of_its_home_network_and_the_manual_closes_it(hotel):
-    for host, address in ((hotel.internet, "192.168.1.50/24"), (hotel.router, "192.168.1.2/24")):
-        host.run("ip", "address", "add", address, "dev", "eth0")
-    door, phone = hotel.door(), hotel.phone()
-    assert door.record("reachable")["networks"] == ["192.168.1.0/24"]
-    phone.tap()
-    assert phone.passes(server="192.168.1.50")
-    manual = (Path(__file__).parents[3] / "docs/pages/door.md").read_text(encoding="utf-8")
-    hotel.router.run("nft", manual.partition("$ sudo nft '")[2].partition("'")[0])
-    assert (phone.passes(server="192.168.1.50"), phone.passes(53, "192.168.1.50"), phone.passes()) == (
-        False,
-        True,
-        True,
-    )
+def test_the_host_is_told_of_its_networks_that_stay_open_without_a_default_route(hotel):
+    hotel.router.run("ip", "-batch", "-", text="route delete default\nroute delete ::/0")
+    assert hotel.door().record("reachable")["networks"] == ["10.42.2.0/24"]

@@ -1,21 +1,25 @@
 """Tells the way to the Internet from this computer's other networks, by its routes.
 
-Addresses cannot tell them apart: an uplink often has private ones, and a home with IPv6 has public ones.
+Addresses alone cannot tell them apart, because a home with IPv6 has public ones.
 """
 
 from __future__ import annotations
 
-from ipaddress import ip_network
+from ipaddress import ip_address, ip_network
 from typing import Final, NamedTuple
 
 from zyre.web.pages.door.network import Route
 
-__all__ = ["Exits", "Fence", "exits_of", "private_networks"]
+__all__ = ["Exits", "Fence", "exits_of", "local_networks", "private_networks", "public_routers"]
 
 #: Longest prefix, in bits, of a route to the Internet. VPNs split the default route, or use 2000::/3.
 _WIDE: Final = 3
 #: The addresses of homes and offices (RFC 1918), and those that VPNs such as Tailscale use (RFC 6598).
 _PRIVATE: Final = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10")))
+#: With link-local addresses (RFC 3927, 4291) and unique local ones (RFC 4193), these are never on the Internet.
+_LOCAL: Final = (*_PRIVATE, *map(ip_network, ("169.254.0.0/16", "fe80::/10", "fc00::/7")))
+#: Shortest prefix of a local network, by the version of IP. A VPN may route wider parts of the Internet.
+_NARROW: Final = {4: 16, 6: 48}
 
 
 class Exits(NamedTuple):
@@ -25,10 +29,6 @@ class Exits(NamedTuple):
     side_routers: frozenset[str] = frozenset()
     """Routers at these interfaces that lead only to other networks."""
 
-    def carry(self, route: Route) -> bool:
-        """Whether guests may use a route."""
-        return route.interface in self.interfaces and route.gateway not in self.side_routers
-
 
 class Fence(NamedTuple):
     """The destinations of admitted guests. ``opened`` has networks that they may reach by any route."""
@@ -36,6 +36,8 @@ class Fence(NamedTuple):
     exits4: Exits
     exits6: Exits
     opened: tuple[str, ...]
+    closed: tuple[str, ...] = ()
+    """Networks on the way to the Internet that they do not reach."""
 
 
 def exits_of(routes: list[Route]) -> Exits | None:
@@ -46,8 +48,19 @@ def exits_of(routes: list[Route]) -> Exits | None:
     return Exits(interfaces, routers - {route.gateway for route in wide}) if wide else None
 
 
+def local_networks(routes: list[Route]) -> tuple[str, ...]:
+    """Return the networks that are not the Internet, even at an uplink: private ones, and those at an interface."""
+    beside = (route.network for route in routes if not route.gateway)
+    return tuple(map(str, (*_LOCAL, *(one for one in beside if one.prefixlen >= _NARROW[one.version]))))
+
+
+def public_routers(routes: list[Route]) -> tuple[str, ...]:
+    """Return the routers to the Internet that have a public address, and so are a part of it."""
+    routers = (route.gateway for route in routes if route.gateway and route.network.prefixlen <= _WIDE)
+    return tuple(router for router in routers if not any(ip_address(router) in block for block in _LOCAL))
+
+
 def private_networks(routes: list[Route]) -> list[str]:
-    """Return the private IPv4 networks that guests still reach."""
-    exits = exits_of(routes)
-    networks = dict.fromkeys(route.network for route in routes if exits is None or exits.carry(route))
+    """Return the private IPv4 networks that guests reach, because no route leads to the Internet."""
+    networks = dict.fromkeys(route.network for route in routes if exits_of(routes) is None)
     return [str(one) for one in networks if any(one[0] in block for block in _PRIVATE)]

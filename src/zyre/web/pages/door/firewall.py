@@ -36,6 +36,8 @@ table inet $table {
     set side_routers6 { type ipv6_addr; $side_routers6 }
     set opened4 { type ipv4_addr; flags interval; auto-merge; $opened4 }
     set opened6 { type ipv6_addr; flags interval; auto-merge; $opened6 }
+    set closed4 { type ipv4_addr; flags interval; auto-merge; $closed4 }
+    set closed6 { type ipv6_addr; flags interval; auto-merge; $closed6 }
     counter tried {}
     counter fenced {}
     counter passed {}
@@ -68,8 +70,8 @@ table inet $table {
         reject with icmpx type admin-prohibited
     }
     chain from_guest {
-        meta nfproto ipv4 oifname @exits4 rt ip nexthop != @side_routers4 accept
-        meta nfproto ipv6 oifname @exits6 rt ip6 nexthop != @side_routers6 accept
+        ip daddr != @closed4 oifname @exits4 rt ip nexthop != @side_routers4 accept
+        ip6 daddr != @closed6 oifname @exits6 rt ip6 nexthop != @side_routers6 accept
         ip daddr @opened4 accept
         ip6 daddr @opened6 accept
         # DHCP may name a DNS server in any network.
@@ -156,7 +158,8 @@ def _sets_of(fence: Fence) -> dict[str, str]:
     for version, exits in ((4, fence.exits4), (6, fence.exits6)):
         sets[f"exits{version}"] = _listed(f'"{name}"' for name in exits.interfaces if '"' not in name)
         sets[f"side_routers{version}"] = _listed(exits.side_routers)
-        sets[f"opened{version}"] = _listed(one for one in fence.opened if (":" in one) == (version == 6))
+        for name, networks in (("opened", fence.opened), ("closed", fence.closed)):
+            sets[f"{name}{version}"] = _listed(one for one in set(networks) if (":" in one) == (version == 6))
     return sets
 
 

@@ -14,7 +14,7 @@ from zyre.engine import clock
 from zyre.errors import InvalidConfig, NetworkError
 from zyre.support.closing import Closing
 from zyre.web.pages.door.diagnosis import NOT_ROUTING, TrafficWatch
-from zyre.web.pages.door.fence import Exits, Fence, exits_of
+from zyre.web.pages.door.fence import Exits, Fence, exits_of, local_networks, public_routers
 from zyre.web.pages.door.firewall import Listing, Table
 from zyre.web.pages.door.network import check_interface, is_forwarding, neighbours, routes_from, run_tool, uplinks
 from zyre.web.pages.door.portal import Portal
@@ -109,11 +109,13 @@ class Gate(Closing):
     def _find_fence(self) -> Fence:
         """Before the first default route, the networks beside this computer count as the Internet. The loss of that
         route does not open them again."""
-        exits4, exits6 = (exits_of(routes_from(self.interface, version)) for version in (4, 6))
+        routes4, routes6 = (routes_from(self.interface, version) for version in (4, 6))
+        exits4, exits6, routes = exits_of(routes4), exits_of(routes6), routes4 + routes6
         self._has_seen_exit |= bool(exits4 or exits6)
         # A version of IP without a default route uses the uplink of the other one.
         uplink = Exits((exits4 or exits6 or Exits()).interfaces)
-        return Fence(exits4 or uplink, exits6 or uplink, self._opened if self._has_seen_exit else ("0.0.0.0/0", "::/0"))
+        opened = (*self._opened, *public_routers(routes)) if self._has_seen_exit else ("0.0.0.0/0", "::/0")
+        return Fence(exits4 or uplink, exits6 or uplink, opened, local_networks(routes))
 
     def _is_intact(self, listing: Listing) -> bool:
         running = {device for device, end in self._ends.items() if end > clock.now()}
