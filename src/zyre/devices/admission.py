@@ -70,6 +70,13 @@ class Admission:
         if self.keyring is not None and pin not in self.keyring.pins:
             raise UsageError("the device has no key of this cluster; see 'zyre keys device'")
 
+    def enter(self, hello: Hello) -> Rights:
+        """Like ``rights``, for a device that connects."""
+        rights = self.rights(hello)
+        if self.keyring is not None:
+            self.keyring.require_news()
+        return rights
+
     def rights(self, hello: Hello) -> Rights:
         """Return the present rights of a device. Raises KeyRefused, UsageError."""
         if self.keyring is None:

@@ -53,7 +53,7 @@ class Gateway:
 
     async def serve(self, hello: Hello, connection: Connection) -> None:
         """Admit a device, and serve its connection. Raises ZyreError, IncompleteReadError, OSError."""
-        rights = self._admission.rights(hello)
+        rights = self._admission.enter(hello)
         session, former_host = self._sessions.get(rights.uuid), self._other_host(rights.uuid)
         if session is None or not session.guest.is_here:
             had_host = (

@@ -76,6 +76,18 @@ def test_a_starting_host_asks_the_others_first(house, monkeypatch):
     assert "revoked" in refusal(house.keyring("attic"), key)
 
 
+def test_a_host_lets_no_device_in_while_a_present_host_is_silent(house, monkeypatch):
+    hall = house.keyring("hall")
+    hall.require_news()
+    monkeypatch.setattr("zyre.devices.keys.exchange.MarkExchange.send", lambda *arguments, to: None)
+    house.keyring("attic")
+    until(lambda: hall.wait_for_hosts(0) == [("attic", False)])
+    with pytest.raises(KeyRefused, match="waits for the revoked keys"):
+        hall.require_news()
+    monkeypatch.setattr("zyre.devices.keys.keyring._MUTE", 0)
+    hall.require_news()
+
+
 def test_a_computer_that_has_missed_everything_revokes_the_newest_key(house):
     hall = house.keyring("hall")
     hall.revoke("café")

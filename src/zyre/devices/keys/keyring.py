@@ -29,6 +29,7 @@ from zyre.valid_names import check_collection, check_group, check_name
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
+    from zyre.roster import Peer
 
 __all__ = ["Keyring", "open_keyring"]
 
@@ -37,6 +38,8 @@ _STORE: Final = "~/.zyre-devices"
 #: Longest time in seconds for which a starting host waits for the revocations of another one. Nodes answer a first
 #: beacon at once, and this also covers the second one.
 _CATCH_UP: Final = 1.2
+#: Longest time in seconds for which a present host that says nothing keeps new devices waiting.
+_MUTE: Final = 30.0
 
 _log = logging.getLogger("zyre")
 
@@ -73,6 +76,7 @@ class Keyring:
         self._node, self._roots = node, roots
         self._ledger = Ledger(Path(user_path(from_environment(_STORE_VARIABLE) or _STORE)).absolute(), roots)
         self._is_closed = False
+        self._mute_since: dict[PeerId, float] = {}
         with _storing():
             self._ledger.sync()
             if is_host:
@@ -109,6 +113,14 @@ class Keyring:
         # A new key tells this host of the revocations before it.
         self._ledger.add(Mark(subject, number) for number in proven - known)
         return grant
+
+    def require_news(self) -> None:
+        """Raise KeyRefused while a present host has not sent its revocations, for example after this one was away."""
+        now = self._node._host.unadjusted_time()
+        with self._running.use() as exchange:
+            self._mute_since = {peer.uuid: self._mute_since.get(peer.uuid, now) for peer in self._mute(exchange)}
+            if any(now < since + _MUTE for since in self._mute_since.values()):
+                raise KeyRefused("this host waits for the revoked keys of another one", is_final=False)
 
     def issue(self, name: str, groups: Iterable[str]) -> str:
         """Make a key. Earlier keys of this name stay valid. Raises InvalidName, InvalidConfig, StoreError."""
@@ -163,9 +175,12 @@ class Keyring:
         return self._ledger.is_readable and not self._is_closed
 
     def _hosts(self, exchange: MarkExchange) -> list[tuple[str, bool]]:
-        # A member of the group that has not spoken yet may be a busy host.
-        mute = (peer for peer in self._node.peers if GROUP in peer.groups and peer.uuid not in exchange.heard)
-        return exchange.hosts() + [(peer.name, False) for peer in mute if "services" in peer.extensions]
+        return exchange.hosts() + [(peer.name, False) for peer in self._mute(exchange)]
+
+    def _mute(self, exchange: MarkExchange) -> list[Peer]:
+        """Return the members of the group that have not spoken yet. Each may be a busy host."""
+        members = self._node.peers.in_group(GROUP)
+        return [peer for peer in members if peer.uuid not in exchange.heard and "services" in peer.extensions]
 
     def _sync(self) -> None:
         """Read, store and send the marks at once. Raises StoreError."""
