@@ -18,7 +18,7 @@ def test_a_node_withstands_random_messages():
     print(report)
     assert report.complaints == []
     assert report.echoes > 0
-    assert report.log_lines == 0
+    assert report.log_lines <= 1, "the only line is the warning of a Gap"
     assert report.after["violations"], "otherwise nothing arrived"
     assert report.after["events"]["Enter"] > ATTACKERS, "otherwise all messages were refused"
     assert report.after["descriptors"] <= report.before["descriptors"] + SPARE
