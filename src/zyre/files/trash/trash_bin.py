@@ -59,7 +59,7 @@ class TrashBin:
     def delete(self, file: str | Path) -> None:
         """Move a file into the trash, if it exists. Raises OSError."""
         with self._guard:
-            if not self._take(os.fspath(file), "deleted", "") or os.path.lexists(file):
+            if not self._take(os.fspath(file), "deleted", ""):
                 remove_file(file)
 
     @contextmanager
@@ -115,7 +115,7 @@ class TrashBin:
         if kind == "renamed":
             return kept
         if not is_linked:
-            _move(file, kept)
+            _move(file, kept, may_stay=kind == "replaced")
         if self._size is not None:
             self._size += space.weight(about.st_size)
         return kept
@@ -218,7 +218,7 @@ def _link(file: str, kept: str) -> bool:
     return True
 
 
-def _move(file: str, kept: str) -> None:
+def _move(file: str, kept: str, *, may_stay: bool) -> None:
     """Move a file, or copy it if it lies on another disk that is mounted in the folder."""
     try:
         rename_file(file, kept)
@@ -230,6 +230,12 @@ def _move(file: str, kept: str) -> None:
         draft = f"{kept}.new"
         try:
             shutil.copy2(file, draft)
+            with suppress(PermissionError), open(draft, "r+b") as copy:  # a file may be read-only
+                sync(copy.fileno())
             rename_file(draft, kept)
-        finally:
+            if not may_stay:
+                remove_file(file)
+        except OSError:
             remove_file(draft)
+            remove_file(kept)
+            raise
