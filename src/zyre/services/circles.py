@@ -23,14 +23,19 @@ class Circles:
         self.listeners: list[Callable[[str, PeerId], object]] = []
         """Called with the name and the peer, after a peer was added to a circle or removed from it."""
         self._peers: dict[str, frozenset[PeerId]] = {}
+        self._left_open: set[str] = set()
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
         return name not in self._peers or peer in self._peers[name]
 
-    def is_limited(self, name: str) -> bool:
-        """Whether a name has a circle."""
-        return name in self._peers
+    def is_decided(self, name: str) -> bool:
+        """Whether a name has a circle, or is open on purpose."""
+        return name in self._peers or name in self._left_open
+
+    def leave_open(self, name: str) -> None:
+        """Note that a name is open to all peers on purpose, so that it needs no warning."""
+        self._left_open.add(name)
 
     def limit(self, name: str, peers: frozenset[PeerId] = frozenset()) -> None:
         """Replace a circle. The first call must come before its content is opened."""

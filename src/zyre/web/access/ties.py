@@ -96,7 +96,9 @@ class Ties:
     def close(self, group: str, is_private: bool = False) -> None:
         """Keep strangers out of a group, before its state, document or shared folder is opened."""
         (self.private if is_private else self.personal).add(group)
-        if not self.trusts_programs:
+        if self.trusts_programs:
+            self.circles.leave_open(group)
+        else:
             self.circles.limit(group)
 
     def opens(self, group: str, standing: Standing) -> bool:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import Any, Final
 
+from zyre.share.own_node import GROUP
 from zyre.support.plain_text import counted
 from zyre.web.files.media.reading import Unreadable
 from zyre.web.files.shared_folder import Sharing
@@ -40,6 +41,8 @@ _NO_FFPLAY: Final = Obstacle(_ONLY_PAGES, "Or install ffmpeg with ffplay, and st
 _NO_DEVICE: Final = Obstacle(_ONLY_PAGES, "Or connect one to the computer.")
 
 _Song = dict[str, Any]
+#: The name of the shared folder with the songs of the guests.
+_SONGS: Final = "songs of zyre web music"
 
 
 def start(page: Page, is_silent: bool = False) -> None:
@@ -48,7 +51,8 @@ def start(page: Page, is_silent: bool = False) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     page.on_end(lambda: shutil.rmtree(folder, ignore_errors=True))
     page.share(folder, Sharing(is_common=True))
-    page.keep(page.node.files.share(folder, "songs of zyre web music"))
+    page.ties.circles.leave_open(GROUP + _SONGS)
+    page.keep(page.node.files.share(folder, _SONGS))
     speaker, songs = Loudspeaker(not is_silent), Songs(page)
     page.on_end(speaker.stop)
     music = _Music(page, speaker, songs)
