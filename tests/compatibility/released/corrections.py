@@ -11,6 +11,9 @@ RACE = "a race: "
 _SILENT_DROP = "a full event queue dropped messages without a Gap"
 
 CORRECTED = {
+    ("8a5a45de", "tests/pages/door/test_fence.py::test_the_fence_follows_the_routes"): (
+        "guests of a door reached the private address of the router on their way to the Internet"
+    ),
     (
         "8a5a45de",
         "tests/pages/door/test_obstacles.py::test_the_host_is_told_of_its_home_network_and_the_manual_closes_it",
