@@ -30,6 +30,7 @@ def test_a_wide_screen_is_a_person_after_somebody_has_typed_there(web, browser):
     phone, laptop = browser.open(below(url, "notes")), browser.open(below(url, "notes"), PROJECTOR)
     laptop.says("1 person")
     phone.says("only you")
+    laptop.until("!document.querySelector('textarea').readOnly")
     laptop.fill("textarea", "Milk")
     phone.says("2 people")
     laptop.go(below(url, "camera"))
