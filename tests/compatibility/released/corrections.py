@@ -11,6 +11,9 @@ RACE = "a race: "
 _SILENT_DROP = "a full event queue dropped messages without a Gap"
 
 CORRECTED = {
+    ("eb1b977c", "tests/examples/test_wishes.py::test_votes_from_both_sides_of_a_cut_count_once"): (
+        "a folder was open to the whole network without a word. The example works, but this test allows no warning"
+    ),
     ("8a5a45de", "tests/pages/door/test_fence.py::test_the_fence_follows_the_routes"): (
         "guests of a door reached the private address of the router on their way to the Internet"
     ),
