@@ -2,7 +2,7 @@
 
 Both nodes run on this machine, each in its own process, and the folders lie on its disk. For comparison, the same files
 are copied by ``rsync -a`` and ``unison``, as far as they are installed. Every copy ends with a sync to the disk. Then
-the folder with the files is renamed on the first node.
+the folder with the files is renamed on the first node, and then deleted.
 """
 
 from __future__ import annotations
@@ -34,15 +34,21 @@ def fill(folder: Path, count: int, size: int) -> None:
 
 
 def serve(folder: str, port: str) -> None:
-    """Share a folder until the end of standard input. Each line there has two names: rename the first to the second."""
+    """Share a folder until the end of standard input. A line there has two names to rename, or one to delete."""
     with zyre.Node("source", port=int(port), interface="lo") as node, SharedFolder(node, folder, "bench") as shared:
         while not shared.status.files or shared._keeper.has_news:
             time.sleep(0.05)
         time.sleep(2.0)
         print("ready", flush=True)
         for line in sys.stdin:
-            old, new = line.split()
-            os.rename(Path(folder, old), Path(folder, new))
+            old, *new = (Path(folder, name) for name in line.split())
+            if new:
+                old.rename(*new)
+            else:
+                old.rename(Path(folder).with_name("deleted"))  # in one step, so that only the peer's work is measured
+                while shared.status.files:
+                    shared.confirm()
+                    time.sleep(0.1)
 
 
 def rivals(source: Path, place: Path) -> dict[str, float]:
@@ -73,6 +79,16 @@ def rename(server: Child, target: Path, count: int) -> float:
     return time.perf_counter() - began
 
 
+def delete(server: Child, target: Path) -> float:
+    """Delete all files on the server, and return how many seconds later they are gone here, too."""
+    server.tell("new")
+    began = time.perf_counter()
+    while (target / "new").exists():
+        assert time.perf_counter() - began < PATIENCE
+        time.sleep(0.02)
+    return time.perf_counter() - began
+
+
 def measure(count: int, size: int, port: int) -> None:
     """Print how long the files take."""
     with tempfile.TemporaryDirectory() as place:
@@ -92,11 +108,13 @@ def measure(count: int, size: int, port: int) -> None:
                 took = time.perf_counter() - began
                 cpu = time.process_time() - before
                 renamed = rename(server, target, count)
+                time.sleep(5.0)  # both nodes scan the renamed folder
+                deleted = delete(server, target)
             server.communicate()
         total = count * size / 1e6
         compared = "".join(f"; {name} {seconds:.1f} s" for name, seconds in others.items())
         print(f"{count:,} files of {size:,} bytes: {took:.1f} s, {total / took:.0f} MB/s{compared}", end="; ")
-        print(f"CPU of the receiver {cpu:.1f} s; renamed folder {renamed:.1f} s", flush=True)
+        print(f"CPU of the receiver {cpu:.1f} s; renamed folder {renamed:.1f} s; deleted {deleted:.1f} s", flush=True)
 
 
 def main() -> None:

@@ -5,7 +5,10 @@ import json
 import os
 import random
 import shutil
+import subprocess
 import time
+from pathlib import Path
+from subprocess import PIPE
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -179,6 +182,82 @@ def test_a_trash_gives_way_on_a_full_disk_and_says_so(tmp_path, monkeypatch, cap
     trash.make_room(needed * MIB)
     assert "".join(sorted(data[:1].decode() for *_, data in kept(tmp_path))) == left
     assert ("has reached its limit" in caplog.text) == (left != "1234")
+
+
+def disk_with(monkeypatch, free, total=100 * MIB):
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: SimpleNamespace(total=total, free=free))
+
+
+def test_a_file_that_must_leave_anyway_displaces_no_older_one(tmp_path, monkeypatch):
+    files = {"empty": b"", "photo": b"photo", "film": bytes(4 * MIB)}
+    trash = TrashBin(fill(tmp_path, files))
+    for name in files:
+        trash.delete(tmp_path / name)
+    disk_with(monkeypatch, MIB)
+    trash.rest()
+    assert {file.path for file in Trash(tmp_path).files()} == {"empty", "photo"}
+
+
+def test_a_large_disk_that_is_never_roomy_keeps_a_deleted_folder_for_a_week(tmp_path, monkeypatch):
+    now = [1e6]
+    monkeypatch.setattr("zyre.files.trash.trash_bin.time", Mock(monotonic=lambda: now[0], time=time.time))
+    monkeypatch.setattr("zyre.files.trash.space._BLOCK", 50 << 30)
+    disk_with(monkeypatch, 25 << 30, total=500 << 30)
+    (trash := TrashBin(fill(tmp_path, {"photos": b"1"}))).delete(tmp_path / "photos")
+    for days, count in ((0, 1), (7, 1), (1, 0)):
+        now[0] += days * 86400
+        trash.rest()
+        assert len(kept(tmp_path)) == count
+
+
+def test_a_file_on_another_disk_stays_if_its_copy_has_no_room(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "rename", Mock(side_effect=OSError(errno.EXDEV, "another disk")))
+    disk_with(monkeypatch, MIB)
+    with pytest.raises(OSError, match="no room"):
+        TrashBin(fill(tmp_path, {"film": bytes(MIB)})).delete(tmp_path / "film")
+    assert list(visible(tmp_path)) == ["film"]
+
+
+@pytest.fixture
+def small_disk(tmp_path):
+    """A real disk of 16 MiB with 1,200 inodes, which is mounted in the namespace of a child."""
+    if not shutil.which("unshare"):
+        pytest.skip("only Linux has namespaces for mounts")
+    script = 'mount -t tmpfs -o size=16m,nr_inodes=1200 none "$0" && echo && exec cat'
+    with subprocess.Popen(["unshare", "-rm", "sh", "-c", script, tmp_path], stdin=PIPE, stdout=PIPE) as holder:
+        if not holder.stdout.readline():
+            pytest.skip("this user may not mount a disk in a namespace")
+        yield Path(f"/proc/{holder.pid}/root{tmp_path}")
+
+
+@pytest.mark.parametrize(("count", "is_at_limit"), [(1050, False), (1150, True)])
+def test_a_flood_of_small_deletions_displaces_no_photo(small_disk, caplog, count, is_at_limit):
+    files = {"photo": b"photo"} | dict.fromkeys(map(str, range(count)), b"")
+    trash = TrashBin(fill(small_disk, files))
+    for name in files:
+        trash.delete(small_disk / name)
+    trash.rest()
+    assert ("photo", "deleted", b"photo") in kept(small_disk)
+    assert (len(kept(small_disk)) < len(files)) == ("has reached its limit" in caplog.text) == is_at_limit
+
+
+def test_a_restore_on_a_full_disk_loses_nothing(small_disk):
+    trash = TrashBin(fill(small_disk, {"plan": b"old", "photo": bytes(MIB)}))
+    trash.delete(small_disk / "photo")
+    replace(trash, small_disk / "plan", b"new")
+    with pytest.raises(OSError, match="No space"):
+        (small_disk / "filler").write_bytes(bytes(16 * MIB))
+    assert list(Trash(small_disk).restore("plan").problems) == ["plan"]
+    assert ((small_disk / "plan").read_bytes(), len(kept(small_disk))) == (b"new", 2)
+    assert Trash(small_disk).restore("photo").files == [small_disk / "photo"]
+
+
+@pytest.mark.slow
+def test_the_page_for_photos_leaves_the_trash_of_its_folder_alone(at, place):
+    folder = fill(at("ann") / "photos", {"plan": b"1"})
+    TrashBin(folder).delete(folder / "plan")
+    assert run("web", "photos", folder, "--http", 0, "--no-wifi", "--for", 0.1, *place)[0] == 0
+    assert kept(folder) == [("plan", "deleted", b"1")]
 
 
 def test_a_false_list_writes_nothing_outside(tmp_path):

@@ -71,7 +71,7 @@ class Trash:
         """
         result = Restored([], {})
         chosen = [path] if isinstance(path, TrashedFile) else self._choose(path, as_of, to is not None, result.problems)
-        trash_bin = TrashBin(self.folder, IN_CONTROL if (self.folder / CONTROL).is_dir() else PLAIN)
+        trash_bin = TrashBin(self.folder, IN_CONTROL if (self.folder / CONTROL).is_dir() else PLAIN, loses_nothing=True)
         try:
             for file in chosen:
                 try:

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import os
+import sys
+from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import Final
 
 from zyre.files.trash.batches import TrashedFile
 
-__all__ = ["excess", "is_roomy", "least_needed_first", "most_files", "weight"]
+__all__ = ["ROOMY", "excess", "excess_files", "fewest_for", "in_between", "reserve", "weight"]
 
-#: A trash may have any size while this part of its disk is free.
-_ROOMY: Final = 0.1
+#: A trash keeps everything while this part of its disk is free.
+ROOMY: Final = 0.1
+#: The part of a large disk, and the bytes, for which even recent deletions leave. Many disks are never roomy.
+_RESERVED_PART: Final = 0.01
+_RESERVED_BYTES: Final = 1 << 30
 #: Bytes that a file takes at least on usual disks.
 _BLOCK: Final = 4096
-#: Bounds for the number of files, and the bytes of the disk for each. ext4 has one inode for 16 KiB by default.
-_FEWEST_FILES: Final = 1000
+#: Largest number of files in a trash, because a restore has their list in memory.
 _MOST_FILES: Final = 1_000_000
-_BYTES_PER_FILE: Final = 65536
 
 
 def weight(size: int) -> int:
@@ -24,24 +28,43 @@ def weight(size: int) -> int:
     return -(-size // _BLOCK) * _BLOCK
 
 
-def is_roomy(free: int, total: int) -> bool:
-    """Whether a trash of any size may stay."""
-    return free >= _ROOMY * total
+def reserve(total: int) -> float:
+    """Return the bytes that a trash leaves free in any case, on a disk of ``total`` bytes."""
+    return min(ROOMY * total, max(_RESERVED_PART * total, _RESERVED_BYTES))
 
 
-def most_files(total: int) -> int:
-    """Return the largest number of files in a trash on a disk of ``total`` bytes."""
-    return min(max(_FEWEST_FILES, total // _BYTES_PER_FILE), _MOST_FILES)
+def excess(size: int, free: int, wanted: float) -> float:
+    """Return how much must leave a trash of ``size``, so that ``wanted`` is free, or as much as the trash takes.
+    ``free`` is negative if a new file does not fit. Nothing leaves for a file that cannot fit anyway."""
+    return 0.0 if size + free < 0 else max(0.0, min((size - free) / 2, wanted - free))
 
 
-def excess(size: int, free: int, total: int) -> float:
-    """Return the bytes that must leave a trash of ``size``, so that the disk is roomy, or has as much free space as the
-    trash takes. ``free`` is negative if a new file does not fit. Nothing leaves for a file that cannot fit anyway."""
-    return 0.0 if size + free < 0 else max(0.0, min((size - free) / 2, _ROOMY * total - free))
+def excess_files(count: int, trash: Path) -> int:
+    """Return how many of its ``count`` files must leave a trash, for example for lack of inodes. Raises OSError."""
+    too_many = max(0, count - _MOST_FILES)
+    if sys.platform != "win32":
+        disk = os.statvfs(trash)  # a disk without a fixed number of inodes reports 0
+        too_many = max(too_many, int(excess(count, disk.f_favail, ROOMY * disk.f_files)))
+    return too_many
 
 
-def least_needed_first(files: Sequence[TrashedFile]) -> list[TrashedFile]:
-    """Sort files that are in order of age. Versions between the first and the last one of a path come first, so that a
-    file that changes all the time displaces no other one."""
+def in_between(files: Sequence[TrashedFile]) -> set[TrashedFile]:
+    """Return the versions between the first and the last one of each path. ``files`` are in order of age."""
     first, last = {file.path: file for file in reversed(files)}, {file.path: file for file in files}
-    return sorted(files, key=lambda file: file is first[file.path] or file is last[file.path])
+    return set(files).difference(first.values(), last.values())
+
+
+def fewest_for(size: float, files: Iterable[TrashedFile]) -> list[TrashedFile]:
+    """Return the first files that free ``size`` bytes, without those that a later, larger one makes needless."""
+    chosen, needed = [], []
+    for file in files:
+        if size <= 0:
+            break
+        chosen.append(file)
+        size -= weight(file.size)
+    for file in reversed(chosen):
+        if file.size and size + weight(file.size) > 0:
+            needed.append(file)
+        else:
+            size += weight(file.size)
+    return needed

@@ -10,13 +10,13 @@ import shutil
 import stat
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from zyre.files.trash import space
-from zyre.files.trash.batches import LIST, PLAIN, Batch, batches_in, encode_line
+from zyre.files.trash.batches import LIST, PLAIN, Batch, TrashedFile, batches_in, encode_line
 from zyre.services.lived_time import LivedTime
 from zyre.support.disk.busy_files import FileBusy, is_busy, remove_file, rename_file
 from zyre.support.disk.syncing import sync
@@ -26,6 +26,8 @@ __all__ = ["TrashBin"]
 
 #: Lived seconds for which a file is kept.
 _KEEP: Final = 30 * 86400
+#: Lived seconds for which a file is kept although its disk is not roomy.
+_KEEP_AT_LEAST: Final = 7 * 86400
 #: Seconds and files after which a new batch begins.
 _BATCH_SECONDS: Final = 3600
 _BATCH_FILES: Final = 10_000
@@ -43,9 +45,13 @@ _log = logging.getLogger("zyre")
 
 
 class TrashBin:
-    """The trash of ``folder``, at ``place`` in it. It is created for the first file. Any thread may use it."""
+    """The trash of ``folder``, at ``place`` in it. It is created for the first file. Any thread may use it.
 
-    def __init__(self, folder: Path, place: str = PLAIN) -> None:
+    With ``loses_nothing``, it deletes no file for good, and a full disk raises OSError instead.
+    """
+
+    def __init__(self, folder: Path, place: str = PLAIN, *, loses_nothing: bool = False) -> None:
+        self._loses_nothing = loses_nothing
         self._folder, self._trash = folder, folder / place
         self._start = len(os.path.join(folder, ""))
         self._guard = threading.RLock()
@@ -93,10 +99,12 @@ class TrashBin:
             try:
                 return self._store(file, kind, by, about)
             except OSError as error:
-                if error.errno not in _FULL:
+                if error.errno not in _FULL or self._loses_nothing:
+                    raise
+                if about.st_dev != self._folder.stat().st_dev:  # its loss would make no room
                     raise
                 if is_last:
-                    self._warn(1)
+                    self._warn(file[self._start :], 1)
                 else:
                     self.make_room(_ROOM)
         return ""
@@ -148,8 +156,12 @@ class TrashBin:
     def rest(self) -> None:
         """Sync the list to the disk, and keep the limits. Call it after changes, and about once a minute."""
         with self._guard:
-            if not self._is_synced:
-                self._sync_list()
+            has_grown = not self._is_synced
+            self._sync_list()
+            if self._loses_nothing:
+                return
+            if has_grown:
+                self._count_at = -math.inf
                 self.make_room(0)
             if time.monotonic() >= self._check_at:
                 self._check_at = time.monotonic() + _CHECK
@@ -157,53 +169,67 @@ class TrashBin:
                     self._expire(batches)
 
     def _expire(self, batches: list[Batch]) -> None:
-        oldest = self._now() - _KEEP - _BATCH_SECONDS
+        now = self._now()
         for batch in batches:
-            if batch.began < oldest:
+            if batch.began + _BATCH_SECONDS < now - _KEEP:
                 batch.delete()
         if time.monotonic() >= self._count_at:
             self._size, self._count_at = None, time.monotonic() + _BATCH_SECONDS
-        with suppress(OSError):
-            most = space.most_files(shutil.disk_usage(self._trash).total)
-            if (count := sum(len(batch.names()) for batch in batches)) > most:
-                self._shrink(0, count - most * 9 // 10)  # more than needed, because each turn reads all lists
+            with suppress(OSError):
+                self._limit_count(batches)
+                self._thin_out({one.folder for one in batches if one.began + _BATCH_SECONDS < now - _KEEP_AT_LEAST})
         self.make_room(0)
+
+    def _limit_count(self, batches: list[Batch]) -> None:
+        """The smallest files leave first, so that a flood of them displaces no photo."""
+        if count := space.excess_files(sum(len(batch.names()) for batch in batches), self._trash):
+            between = space.in_between(files := self._files())
+            self._destroy(sorted(files, key=lambda file: (file not in between, file.size))[:count])
+
+    def _thin_out(self, old_batches: set[Path]) -> None:
+        """If the disk is not roomy, delete versions in between, and then the files of old batches."""
+        disk = shutil.disk_usage(self._trash)
+        if disk.free < (wanted := space.ROOMY * disk.total):
+            self._shrink(disk.free, wanted, old_batches)
 
     def make_room(self, size: int) -> None:
         """Delete files for good, if the trash would exceed its limit after ``size`` further bytes on its disk."""
         with self._guard, suppress(OSError):  # there is no trash, or its drive is gone
             disk = shutil.disk_usage(self._trash)
-            free = disk.free - size
-            if not space.is_roomy(free, disk.total) and (
-                self._size is None or space.excess(self._size, free, disk.total)
-            ):
-                self._shrink(size, 0)
+            free, wanted = disk.free - size, space.reserve(disk.total)
+            if free < wanted and (self._size is None or space.excess(self._size, free, wanted)):
+                self._shrink(free, wanted, {batch.folder for batch in batches_in(self._trash)})
 
-    def _shrink(self, needed: int, count: int) -> None:
-        """Delete at least ``count`` files, and enough for ``needed`` further bytes."""
-        files = [file for batch in batches_in(self._trash) for file, is_here in batch.read() if is_here]
-        if not count:  # deleting a second name makes no room
-            files = [file for file in files if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
-        self._size, disk = sum(space.weight(file.size) for file in files), shutil.disk_usage(self._trash)
-        goal, lost = self._size - space.excess(self._size, disk.free - needed, disk.total), 0
-        for file in space.least_needed_first(files):
-            if self._size <= goal and lost >= count:
-                break
+    def _files(self) -> list[TrashedFile]:
+        return [file for batch in batches_in(self._trash) for file, is_here in batch.read() if is_here]
+
+    def _shrink(self, free: int, wanted: float, batches: set[Path]) -> None:
+        """Delete the excess: versions in between first, so that a file that changes all the time displaces no other
+        one, and then the oldest files of ``batches``."""
+        # Deleting a second name makes no room.
+        files = [file for file in self._files() if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
+        self._size, between = sum(space.weight(file.size) for file in files), space.in_between(files)
+        spare = [file for file in files if file in between or file.content.parent in batches]
+        spare.sort(key=lambda file: file not in between)
+        self._destroy(space.fewest_for(space.excess(self._size, free, wanted), spare))
+
+    def _destroy(self, files: Iterable[TrashedFile]) -> None:
+        lost = []
+        for file in files:
             with suppress(FileBusy):
                 remove_file(file.content)
-                self._size -= space.weight(file.size)
-                lost += 1
+                lost.append(file.path)
         if lost:
             self._size = None  # a renamed file may have lost its other name
-            self._warn(lost)
+            self._warn(lost[0], len(lost))
 
-    def _warn(self, lost: int) -> None:
+    def _warn(self, example: str, lost: int) -> None:
         if time.monotonic() >= self._warn_at:
             self._warn_at = time.monotonic() + _WARNING
             _log.warning(
-                "the trash of %s has reached its limit: %d deleted or replaced files cannot be brought back, and more "
-                "may follow. Make room on its disk",
-                *(self._folder, lost),
+                "the trash of %s has reached its limit: deleted or replaced files cannot be brought back (%d, such as "
+                "%s), and more may follow. Make room on its disk",
+                *(self._folder, lost, example),
             )
 
 
@@ -225,8 +251,9 @@ def _move(file: str, kept: str, *, may_stay: bool) -> None:
     except OSError as error:
         if error.errno != errno.EXDEV:
             raise
-        if os.path.getsize(file) > shutil.disk_usage(os.path.dirname(kept)).free / 2:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
+        disk = shutil.disk_usage(os.path.dirname(kept))
+        if disk.free - os.path.getsize(file) < space.reserve(disk.total) + _ROOM:
+            raise OSError(errno.EXDEV, "the trash is on another disk, which has no room for the old file") from None
         draft = f"{kept}.new"
         try:
             shutil.copy2(file, draft)

@@ -29,7 +29,8 @@ from zyre.web.site.page import Caller, Page, Refusal
 
 __all__ = ["start"]
 
-_TRASH: Final = ".zyre-trash"
+#: It is deleted at the end, so it must not be the trash that FILEMQ or ``zyre receive`` keeps in the same folder.
+_TRASH: Final = ".zyre-removed"
 #: Seconds for which a removed picture can be brought back. Pages offer it for ten; the rest is for a slow network.
 _UNDO: Final = 20.0
 
