@@ -3,8 +3,8 @@
 from tests.damage.frame import Format, touched
 from zyre.files import Trash
 from zyre.files.trash.trash_bin import TrashBin
-from zyre.share.acquaintances import Answer, Answers
-from zyre.share.credentials import Credentials
+from zyre.share.access.acquaintances import Answer, Answers
+from zyre.share.access.credentials import Credentials
 
 
 def write_trash(folder):

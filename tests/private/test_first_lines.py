@@ -88,6 +88,16 @@ def test_data_of_a_secured_cluster_starts_open_only_on_purpose(kind, tmp_path):
     opened(path)
 
 
+@pytest.mark.parametrize("other", ["share", "share/a/share/b/share"])
+def test_a_folder_around_or_within_a_secured_one_starts_open_only_on_purpose(other, tmp_path):
+    (tmp_path / "share/a/share/b").mkdir(parents=True)
+    opened(tmp_path / "share/a/share", secret=SECRET)
+    with pytest.raises(zyre.InvalidConfig, match=r"a.share was used in a secured cluster"):
+        opened(tmp_path / other)
+    opened(tmp_path / other, secret="")
+    opened(tmp_path / other)
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("words", [("share", ".", "photos"), ("receive", "--yes"), ("web", "photos", ".", "--http", 0)])
 def test_a_command_stops_with_a_sentence_and_an_option_allows_it(words, at, place, monkeypatch):

@@ -13,8 +13,8 @@ import zyre
 from tests.cli.command import Command
 from tests.share.hall import content, fill
 from tests.support.nodes import until
-from zyre.share.acquaintances import Acquaintances, Answers
-from zyre.share.credentials import Credentials, digest_of_ticket, proof_of
+from zyre.share.access.acquaintances import Acquaintances, Answers
+from zyre.share.access.credentials import Credentials, digest_of_ticket, proof_of
 from zyre.share.wire import Question
 
 pytestmark = pytest.mark.slow

@@ -17,8 +17,9 @@ from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.errors import CallError, DecodeError, InvalidConfig, NodeStopped
 from zyre.files.names import forbids_characters
 from zyre.files.wire import CHANGED, Message
+from zyre.share.access.credentials import Credentials
+from zyre.share.access.secured_parts import refuse_secured_parts
 from zyre.share.changed_files import SETTLE
-from zyre.share.credentials import Credentials
 from zyre.share.disk import Disk
 from zyre.share.fetching import Fetcher
 from zyre.share.folder_lock import Claim
@@ -105,6 +106,7 @@ class SharedFolder(Closing):
         self._shares = node._service("share", Shares)
         if name in self._shares.folders:
             raise InvalidConfig(f"this node shares {self._shares.folders[name].path} as {name!r}: use another name")
+        refuse_secured_parts(self.path, node._privacy)
         self._members = Members(node, name, self._on_join, self._on_end)
         self._claim = Claim(self.path)
         try:

@@ -63,7 +63,9 @@ class Members:
         """Whether other computers can become members without a key, although the program has not asked for that."""
         locality = self._node._host.machine.locality
         is_local = locality is not None and (locality.scope == "host" or is_loopback(locality.bound.host))
-        return self._node._privacy is Privacy.OPEN and not is_local and not self._circles.is_decided(self.group)
+        return (
+            self._node._privacy is Privacy.OPEN_BY_DEFAULT and not is_local and not self._circles.is_decided(self.group)
+        )
 
     def open(self) -> None:
         """Join the group of the folder. Raises InvalidName."""

@@ -14,7 +14,7 @@ as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``
              number of a piece
 ``digests``  as for ``piece``                                   the digests of up to 64 pieces, beginning with that
                                                                 number
-``key``      ``epoch``: a ticket                                a key; see ``zyre.share.credentials``
+``key``      ``epoch``: a ticket                                a key; see ``zyre.share.access.credentials``
 ``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
 ===========  =================================================  ==================================================
 

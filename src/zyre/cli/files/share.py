@@ -23,7 +23,7 @@ from zyre.cli.common.refused_nodes import refusals_reported
 from zyre.cli.common.terminal import confirm, say
 from zyre.cli.common.waiting import deadline_after
 from zyre.cli.files.paths import reports_itself
-from zyre.share.acquaintances import Acquaintances, Answers, Ask
+from zyre.share.access.acquaintances import Acquaintances, Answers, Ask
 from zyre.share.folder import SharedFolder
 from zyre.share.own_node import GROUP
 from zyre.share.values import Change, Status

@@ -15,7 +15,7 @@ from typing import Final
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import user_path
 
-__all__ = ["FOLDER_MARK", "Privacy", "privacy_of", "using", "using_store"]
+__all__ = ["FOLDER_MARK", "Privacy", "privacy_of", "refusal_to_open", "using", "using_store"]
 
 #: The name of the mark in a folder, and the ending of the mark beside a store.
 FOLDER_MARK: Final = ".zyre-secured"
@@ -28,36 +28,41 @@ class Privacy(Enum):
     """The peers that a node admits."""
 
     SECURED = "only those with a secret or key"
-    OPEN = "all, by default"
-    OPENED = "all, because the program has asked for that"
+    OPEN_BY_DEFAULT = "all, because the program has not said otherwise"
+    OPEN_ON_PURPOSE = "all, because the program has asked for that"
     SIMULATED = "those of the simulator"
 
 
 def privacy_of(protection: object, secret: object) -> Privacy:
     """Return the privacy of a real node with this protection, and this argument ``secret``."""
     if protection is None:
-        return Privacy.OPENED if secret == "" else Privacy.OPEN
+        return Privacy.OPEN_ON_PURPOSE if secret == "" else Privacy.OPEN_BY_DEFAULT
     from zyre.security.access_rules import ANYONE  # only secured nodes load this module
 
     admits_all = getattr(getattr(protection, "access", None), "certificates", None) == ANYONE
-    return Privacy.OPENED if admits_all else Privacy.SECURED
+    return Privacy.OPEN_ON_PURPOSE if admits_all else Privacy.SECURED
+
+
+def refusal_to_open(data: str | os.PathLike[str]) -> InvalidConfig:
+    """Return the error for data with a mark."""
+    return InvalidConfig(
+        f"{data} was used in a secured cluster, and would now be open to every computer in this network. Start it "
+        "with the same secret or keys as before ('zyre private on'), or allow this once with Node(secret='')"
+    )
 
 
 @contextmanager
 def using(data: str | os.PathLike[str], mark: str | os.PathLike[str], privacy: Privacy) -> Iterator[None]:
     """Check the mark before a block that opens ``data``, and update it afterwards. Raises InvalidConfig."""
-    if privacy is Privacy.OPEN and os.path.lexists(mark) and os.path.lexists(data):
-        raise InvalidConfig(
-            f"{data} was used in a secured cluster, and would now be open to every computer in this network. Start it "
-            "with the same secret or keys as before ('zyre private on'), or allow this once with Node(secret='')"
-        )
+    if privacy is Privacy.OPEN_BY_DEFAULT and os.path.lexists(mark) and os.path.lexists(data):
+        raise refusal_to_open(data)
     yield
     if privacy is Privacy.SECURED and not os.path.lexists(mark):
         try:
             os.close(os.open(mark, os.O_WRONLY | os.O_CREAT, 0o666))
         except OSError as error:
             _log.warning("%s cannot be written (%s): %s may start open later", mark, error.strerror, data)
-    elif privacy in (Privacy.OPEN, Privacy.OPENED):
+    elif privacy in (Privacy.OPEN_BY_DEFAULT, Privacy.OPEN_ON_PURPOSE):
         with suppress(OSError):
             os.unlink(mark)
 

@@ -18,7 +18,7 @@ from zyre.engine.security.secured_marks import FOLDER_MARK
 from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
 from zyre.services.circles import circles_of
-from zyre.share.credentials import MOST_TICKETS, digest_of_ticket, proof_of
+from zyre.share.access.credentials import MOST_TICKETS, digest_of_ticket, proof_of
 from zyre.share.own_node import GROUP
 from zyre.share.wire import SERVICE, Question, encode_question
 from zyre.support.disk.checked_text import read_records, write_records
@@ -43,7 +43,7 @@ _log = logging.getLogger("zyre")
 
 
 class Answer(NamedTuple):
-    """A person's decision about a computer. ``key`` is hexadecimal; see ``zyre.share.credentials``."""
+    """A person's decision about a computer. ``key`` is hexadecimal; see ``zyre.share.access.credentials``."""
 
     key: str
     name: str

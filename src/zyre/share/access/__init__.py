@@ -1,0 +1,1 @@
+"""Decides which computers may use a shared folder in an open cluster."""
