@@ -5,6 +5,7 @@ import logging
 import pytest
 
 import zyre
+import zyre.logs
 import zyre.vitals
 from tests.support.nodes import expect, until
 from tests.support.patience import PATIENCE
@@ -55,9 +56,9 @@ def test_each_service_that_answers_by_itself_is_checked(monkeypatch):
     assert services == VIEWS.keys()
 
 
-def memberships(folder):
+def memberships(folder, groups="public"):
     authority = Authority.found(folder / "authority", "office")
-    for name, limits in (("payroll", {}), ("office", {}), ("owner", {}), ("visitor", {"groups": "public"})):
+    for name, limits in (("payroll", {}), ("office", {}), ("owner", {}), ("visitor", {"groups": groups})):
         signed = authority.issue(request := new_request(name), **limits)
         certificate = zyre.Certificate(request.public_key, request.secret_key, signed.metadata)
         yield name, join_cluster(folder / name, "office", authority.public, certificate)
@@ -83,6 +84,26 @@ def test_a_view_shows_a_peer_no_more_than_it_may_see(service, asker, may_see, po
             seen = VIEWS[service](asking, asking.wait_for("payroll", PATIENCE), tmp_path)
     assert {kind for kind, text in TEXTS.items() if text in seen} == (may_see if service == RECORDING else set())
     assert asker != "visitor" or '"whisper"' not in seen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("groups", ["public", "LOGS"])
+def test_a_member_with_a_limit_reads_log_lines_only_with_the_right_to_them(groups, port, tmp_path):
+    keys, names = dict(memberships(tmp_path, groups)), ("payroll", "owner", "visitor")
+    payroll, owner, visitor = (zyre.Node(name, port=port, interface="lo", membership=keys[name]) for name in names)
+
+    def lines(node):
+        node.wait_for("payroll", PATIENCE)
+        return [line.text for line in zyre.logs.watch(node, follow=False) if isinstance(line, zyre.logs.Line)]
+
+    with payroll, owner, visitor:
+        (logger := logging.Logger("database")).addHandler(zyre.logs.Handler(payroll))
+        logger.warning(TEXTS["warning"])
+        until(lambda: lines(owner))
+        if groups == "LOGS":
+            until(lambda: lines(visitor))
+        else:
+            assert not lines(visitor)
 
 
 RIGHTS = {"nothing": {"read_only": True}, "own": {"only_own": True}, "all": {}}

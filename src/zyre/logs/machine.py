@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
@@ -17,12 +17,13 @@ __all__ = ["LogsMachine"]
 
 
 class LogsMachine(ServiceMachine):
-    """The log lines that a node sends and receives."""
+    """The log lines that a node sends and receives. ``may_read`` tells whether a peer gets its lines."""
 
     service = LOGS
 
-    def __init__(self) -> None:
+    def __init__(self, may_read: Callable[[PeerId], bool] = lambda peer: True) -> None:
         super().__init__()
+        self._may_read = may_read
         self.source: LogSource | None = None
         """Sends this node's lines to viewers. None while the program has no ``Handler`` for this node."""
         self.views: dict[int, LogView] = {}
@@ -75,7 +76,8 @@ class LogsMachine(ServiceMachine):
             return
         elif isinstance(message, Request):
             self._new.pop(peer, None)
-            self.source.request(peer, message, now)
+            if self._may_read(peer):
+                self.source.request(peer, message, now)
         else:
             self.source.end(peer, message, now)
 

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from zyre.core.admission.access import permits
 from zyre.core.host import Life
 from zyre.engine.node_host import NodeHost
 from zyre.errors import InvalidConfig, NodeNotStarted, NodeStopped
@@ -45,6 +46,8 @@ _READINGS: Final = 5
 _QUICK: Final = 2e-5
 #: Largest number of earlier lines that a view can get from each node.
 _MOST_LAST: Final = 100_000
+#: A member with a limit on groups needs the right to this one, because log lines may quote the messages of any group.
+_READERS: Final = "LOGS"
 
 
 class LogService:
@@ -65,7 +68,7 @@ class LogService:
         self._numbers = itertools.count(1)
         self._levels: dict[str, int] = {}
         self._next_levels = 0.0
-        self._machine = LogsMachine()
+        self._machine = LogsMachine(self._may_read)
         self._runner = Runner(host, self._machine, self._after)
 
     def serve(self, store: LineStore) -> None:
@@ -76,6 +79,10 @@ class LogService:
         node = self._node()
         if node is not None:
             node._last_messages.add(self._send_last)
+
+    def _may_read(self, peer: PeerId) -> bool:
+        record = self._host.machine.directory.by_id.get(peer)
+        return record is not None and (record.permitted is None or permits(record.permitted, _READERS))
 
     def _send_last(self, timeout: float) -> None:
         """Send the last lines before the node stops. These lines often say why a program ends."""

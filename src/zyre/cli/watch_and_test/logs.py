@@ -17,6 +17,7 @@ import zyre.logs
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, ending_options, node_options
 from zyre.cli.common.output import Output, make_output
+from zyre.cli.common.privacy import is_private
 from zyre.cli.common.refused_nodes import refusals_explained, refusals_reported
 from zyre.cli.common.sending import forget_events
 from zyre.cli.common.terminal import say, styled, write_data
@@ -177,7 +178,8 @@ def _why_no_answer(node: zyre.Node, view: zyre.logs.View) -> str:
         return "no nodes found; `zyre doctor` finds out why"
     if not view.asked:
         return f"no node has this name; here: {', '.join(here[:_MOST_NAMES])}"
-    return f"no node here shows log lines; {_HOW_TO_HAVE_LOGS}"
+    limit = ". A member with a limit on groups needs the group LOGS" * is_private(node)
+    return f"no node here shows log lines; {_HOW_TO_HAVE_LOGS}{limit}"
 
 
 # -- output ------------------------------------------------------------------------------------------------------------
