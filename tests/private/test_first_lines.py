@@ -81,10 +81,11 @@ def has_store(method):
 def test_data_of_a_secured_cluster_starts_open_only_on_purpose(kind, tmp_path):
     opened(path := tmp_path / kind)
     opened(path, secret=SECRET)
-    with pytest.raises(zyre.InvalidConfig, match="was used in a secured cluster"):
-        opened(path)
+    for missing in (None, ""):
+        with pytest.raises(zyre.InvalidConfig, match="was used in a secured cluster"):
+            opened(path, secret=missing)
     opened(path, secret=SECRET)
-    opened(path, secret="")
+    opened(path, secret=False)
     opened(path)
 
 
@@ -94,7 +95,7 @@ def test_a_folder_around_or_within_a_secured_one_starts_open_only_on_purpose(oth
     opened(tmp_path / "share/a/share", secret=SECRET)
     with pytest.raises(zyre.InvalidConfig, match=r"a.share was used in a secured cluster"):
         opened(tmp_path / other)
-    opened(tmp_path / other, secret="")
+    opened(tmp_path / other, secret=False)
     opened(tmp_path / other)
 
 
@@ -106,12 +107,12 @@ def test_a_command_stops_with_a_sentence_and_an_option_allows_it(words, at, plac
     assert run(*words, "--for", 0.1, *place)[0] == 0
     monkeypatch.delenv("ZYRE_SECRET")
     code, _, error = run(*words, "--for", 0.1, *place)
-    assert (code, "allow this once with --open" in error) == (2, True)
+    assert (code, "open it for good with --open" in error) == (2, True)
     assert run(*words, "--for", 0.1, "--open", *place)[0] == 0
 
 
 @pytest.mark.lan
-@pytest.mark.parametrize("arguments", [{}, {"secret": ""}, {"secret": SECRET}, {"scope": "host"}], ids=str)
+@pytest.mark.parametrize("arguments", [{}, {"secret": False}, {"secret": SECRET}, {"scope": "host"}], ids=str)
 def test_a_program_is_warned_of_a_folder_that_is_open_by_default(arguments, port, tmp_path, caplog):
     with zyre.Node(port=port, **arguments) as node, node.files.share(tmp_path, "photos") as shared:
         until(lambda: not shared.status.held)

@@ -8,7 +8,7 @@ import re
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Real
-from typing import TYPE_CHECKING, Final, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Final, Literal, Self, TypeVar, cast
 
 from zyre.calls.interface import Offering
 from zyre.config import DISCOVERY_PORT, PRIVATE, NodeConfig, require_room
@@ -98,7 +98,7 @@ class BaseNode(Offering, Registering, Sends, Services):
         gossip_connect: str | Iterable[str] = (),
         extensions: Iterable[str] | None = None,
         config: NodeConfig | None = None,
-        secret: str | Iterable[str] | None = None,
+        secret: str | Iterable[str] | Literal[False] | None = None,
         certificate: Certificate | str | os.PathLike[str] | None = None,
         access: Access | str | os.PathLike[str] | None = None,
         membership: str | os.PathLike[str] | None = None,

@@ -69,6 +69,7 @@ class Node(BaseNode, Bulk, Caller):
         config: timing, limits and addresses; see NodeConfig.
         secret: text that all nodes of the network share. All traffic is encrypted, and nodes without the secret are
             refused. By default the value of ZYRE_SECRET, or the content of the file ZYRE_SECRET_FILE; ``""`` for none.
+            False means none, too, and also opens a folder or store that was used in a secured cluster.
             With several secrets, the node sends with the first and accepts all; see ``set_secret``.
         certificate: certificate, or the path of its files, that proves the identity of this node. All connections are
             then encrypted and authenticated (CURVE). See docs/security.md.

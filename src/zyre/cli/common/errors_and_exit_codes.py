@@ -42,7 +42,7 @@ EPILOG = (
 _FULL = (errno.ENOSPC, errno.EFBIG, getattr(errno, "EDQUOT", errno.ENOSPC))
 _OPTIONS = {
     "Node(interface='lo')": "--interface lo",
-    "Node(secret='')": "--open",
+    "Node(secret=False)": "--open",
     "encrypted=False": "--plain",
     "connect(endpoint, public_key=...)": "--connect 'ENDPOINT|KEY'",
 }

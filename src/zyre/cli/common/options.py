@@ -158,7 +158,7 @@ class NodeSettings:
             join=self.join or None,
             config=config,
             store=store,
-            secret="" if self.is_open and secret is None else secret,
+            secret=False if self.is_open and secret is None else secret,
             certificate=self.certificate,
             access=self.access,
             membership=self.membership,

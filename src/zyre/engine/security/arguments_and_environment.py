@@ -63,6 +63,7 @@ def protect_if_asked(
     """Create the security of a node, if its arguments or the environment ask for it; otherwise return None. Raises
     InvalidConfig, InvalidKey, OSError.
     """
+    secret = "" if secret is False else secret
     if certificate is None and access is None and membership is None:
         if secret is None:
             secret, membership = secret_of_environment(), from_environment(MEMBERSHIP_VARIABLE) or None

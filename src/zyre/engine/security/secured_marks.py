@@ -36,7 +36,8 @@ class Privacy(Enum):
 def privacy_of(protection: object, secret: object) -> Privacy:
     """Return the privacy of a real node with this protection, and this argument ``secret``."""
     if protection is None:
-        return Privacy.OPEN_ON_PURPOSE if secret == "" else Privacy.OPEN_BY_DEFAULT
+        # An empty text is often the value of a variable that was not set.
+        return Privacy.OPEN_ON_PURPOSE if secret is False else Privacy.OPEN_BY_DEFAULT
     from zyre.security.access_rules import ANYONE  # only secured nodes load this module
 
     admits_all = getattr(getattr(protection, "access", None), "certificates", None) == ANYONE
@@ -47,7 +48,7 @@ def refusal_to_open(data: str | os.PathLike[str]) -> InvalidConfig:
     """Return the error for data with a mark."""
     return InvalidConfig(
         f"{data} was used in a secured cluster, and would now be open to every computer in this network. Start it "
-        "with the same secret or keys as before ('zyre private on'), or allow this once with Node(secret='')"
+        "with the same secret or keys as before ('zyre private on'), or open it for good with Node(secret=False)"
     )
 
 
