@@ -1,6 +1,7 @@
 """A program that has just started reads what the present members have."""
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
@@ -167,3 +168,30 @@ def test_a_new_node_meets_the_receivers_of_its_files(port, tmp_path, target, mon
         with zyre.Node(port=port, interface="lo") as node:
             node.files.send(target, tmp_path / "note.txt").wait(30)
     assert [path.read_text() for path in (tmp_path / "inbox").rglob("note.txt")] == ["text"]
+
+
+@pytest.mark.parametrize("send", ["whisper", "whisper_many", "request"])
+def test_a_task_meets_the_peer_that_it_names(port, send, monkeypatch):
+    monkeypatch.setattr("zyre.core.host.DISCOVERY", 30)  # for slow machines
+
+    async def main():
+        async with zyre.AsyncNode(port=port, interface="lo") as node:
+            sending = asyncio.ensure_future(getattr(node, send)("keeper", ["a"] if send == "whisper_many" else "echo"))
+            await asyncio.sleep(0.01)
+            with keeper:
+                return bool(await sending)
+
+    keeper = zyre.Node("keeper", port=port, interface="lo")
+    keeper.service("echo")(lambda request: "text")
+    assert asyncio.run(main())
+
+
+@pytest.mark.parametrize("seconds", [0, 5])
+def test_a_first_read_after_the_stop_is_right_or_told(lan, kind, seconds, caplog):  # noqa: F811
+    kind.write(kind.open(lan.node("keeper")))
+    lan.run_for(10)
+    with lan.node("newcomer") as node:
+        shared = kind.open(node)
+        lan.run_for(seconds)
+    with suppress(zyre.Closed):
+        assert (kind.read(shared) == 23) != ("after its node had stopped" in caplog.text)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar, ov
 from zyre.calls.readable import readable
 from zyre.config import NodeConfig
 from zyre.core.host import Host, Life, identify, why_not
-from zyre.errors import InvalidType, RequestTimeout, UsageError, require_function
+from zyre.errors import InvalidPeer, InvalidType, RequestTimeout, UsageError, require_function
 from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.statistics import Statistics
@@ -289,12 +289,18 @@ class AsyncCaller(_Requesting[Coroutine[Any, Any, "Reply"]]):
             return await super().request(*arguments, **options)
 
     async def _request(self, retry: bool, *arguments: Any) -> Reply:
-        self._follow_loop()
-        target, group, service, content, seconds = self._prepare(*arguments)
         from zyre.calls.one_member import ask_any
         from zyre.calls.requests import ask_peer
-        from zyre.node.waiting import checkpoint, new_async_parker
+        from zyre.node.waiting import checkpoint, identify_in_task, new_async_parker
 
+        self._follow_loop()
+        try:
+            question = self._prepare(*arguments)
+        except InvalidPeer:  # a new node may still meet a peer with this name
+            question = None
+        if question is None:
+            question = self._prepare(await identify_in_task(self._host, arguments[0], "request"), *arguments[1:])
+        target, group, service, content, seconds = question
         try:
             if target is None:
                 return await ask_any(self._calls, group, service, content, seconds, new_async_parker)

@@ -351,6 +351,8 @@ class Host(ABC):
     _store_path: object = None
     started_at: float
     """The ``unadjusted_time`` of the start."""
+    stopped_at: float
+    """The ``unadjusted_time`` of the stop. It is infinite from the start until then."""
     doubted_at: dict[PeerId, float]
     """For present peers, the ``unadjusted_time`` at which services last heard that messages may be lost."""
     before_exit: Callable[[float], object]

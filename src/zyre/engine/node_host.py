@@ -316,6 +316,7 @@ class NodeHost(Host):
                 self._engine.release(*self._alarms)
                 raise
             self.started_at = self.unadjusted_time()
+            self.stopped_at = float("inf")
             self.sending.life = Life.RUNNING
             self.endpoint = self.machine.endpoint
         register(self)
@@ -383,7 +384,7 @@ class NodeHost(Host):
             self._known_peers.close()
         with self._lock:
             if (was := self.life) is not Life.FORKED:
-                self.sending.life = Life.STOPPED
+                self.sending.life, self.stopped_at = Life.STOPPED, self.unadjusted_time()
             overtaking = was is Life.RUNNING and self.machine.has_plain_peers
             if was is Life.RUNNING:
                 self.sending.send_batches.give_up()

@@ -20,7 +20,7 @@ import zyre.engine.factory  # noqa: F401
 from zyre.calls.async_services import new_runner
 from zyre.calls.interface import AsyncCaller
 from zyre.config import NodeConfig, require_ttl
-from zyre.core.host import Host, identify, stop_times
+from zyre.core.host import Host, stop_times
 from zyre.core.messaging.outcome import Outcome
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Event
@@ -29,7 +29,15 @@ from zyre.node.base import BaseNode
 from zyre.node.bulk import AsyncBulk
 from zyre.node.handlers import HANDLED, call_handlers
 from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
-from zyre.node.waiting import TURN, AsyncParker, call_in_thread, checkpoint, new_async_parker, send_when_free
+from zyre.node.waiting import (
+    TURN,
+    AsyncParker,
+    call_in_thread,
+    checkpoint,
+    identify_in_task,
+    new_async_parker,
+    send_when_free,
+)
 from zyre.payload import Codec, Frame
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
@@ -165,7 +173,10 @@ class AsyncNode(BaseNode, AsyncBulk, AsyncCaller):
         self._turns += 1
         if self._turns % TURN == 0:
             await checkpoint()
-        target = peer if type(peer) is PeerId else self._host.driver.recognise(peer) or identify(self._host, peer)
+        if type(peer) is PeerId:
+            target = peer
+        else:
+            target = self._host.driver.recognise(peer) or await identify_in_task(self._host, peer)
         is_ready = codec is None and len(frames) == 1 and type(frames[0]) is bytes  # true for most messages
         content = frames if is_ready else self._encode(frames, codec, target, "", mode)
         if at is not None:

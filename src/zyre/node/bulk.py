@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
+from zyre.calls.readable import readable
 from zyre.core.host import Host, identify
 from zyre.identity import PeerId
 from zyre.node.receipts import Receipt, Receipts
 from zyre.node.sending import Sends
-from zyre.node.waiting import checkpoint, new_async_parker
+from zyre.node.waiting import checkpoint, identify_in_task, new_async_parker
 from zyre.payload import encode_frames
 from zyre.valid_names import check_group
 from zyre.wire.bundle import MOST_FRAMES, Content
@@ -26,7 +27,9 @@ _BATCH_BYTES: Final = 65536
 _NEVER_BATCHED: Final = -1
 
 
-def batches(messages: Iterable[Any], largest: int = _BATCH_BYTES) -> Iterator[list[Content]]:
+def batches(
+    messages: Iterable[Any], largest: int = _BATCH_BYTES, encode: Callable[[tuple[Any, ...]], Content] = encode_frames
+) -> Iterator[list[Content]]:
     """Divide messages into batches that can be sent as one network message. The order is kept.
 
     The messages of a batch have equal numbers of frames, and its size is limited. At most one batch is read in advance.
@@ -45,7 +48,7 @@ def batches(messages: Iterable[Any], largest: int = _BATCH_BYTES) -> Iterator[li
             content: Content = (message,)
             size = len(message)
         else:
-            content = encode_frames(tuple(message) if isinstance(message, (tuple, list)) else (message,))
+            content = encode(tuple(message) if isinstance(message, (tuple, list)) else (message,))
             size = sum(map(len, content))
         if batch and (len(content) != frames or batch_size + size > most_bytes or len(batch) == _BATCH_MESSAGES):
             yield batch
@@ -55,6 +58,13 @@ def batches(messages: Iterable[Any], largest: int = _BATCH_BYTES) -> Iterator[li
         frames = len(content) if 0 < len(content) <= MOST_FRAMES else _NEVER_BATCHED
     if batch:
         yield batch
+
+
+def _encoder(host: Host, peer: PeerId | None, group: str = "") -> Callable[[tuple[Any, ...]], Content]:
+    """Return the function that encodes a message. In a cluster with guests, it checks that they can read it."""
+    if not host.machine.guests.is_used:
+        return encode_frames
+    return lambda frames: readable(host, frames, encode_frames(frames), peer, group)
 
 
 class _BatchSend:
@@ -98,11 +108,12 @@ class Bulk(Sends):
         the exceptions of ``whisper``.
         """
         target = identify(self._host, peer, waits=True)
+        encode = _encoder(self._host, target)
         if (chosen := self._mode(mode)) != "best_effort":
-            each = chain.from_iterable(batches(messages))
+            each = chain.from_iterable(batches(messages, encode=encode))
             return sum(bool(self._assured(self._sending.post, target, "", content, chosen, None)) for content in each)
         sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window):
+        for contents in batches(messages, self._modes.limits.chunk_window, encode):
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
             if settled < len(contents):
@@ -116,11 +127,12 @@ class Bulk(Sends):
         sending, counted once for each member. Raises the exceptions of ``shout``.
         """
         check_group(group)
+        encode = _encoder(self._host, None, group)
         if (chosen := self._mode(mode, group)) != "best_effort":
-            each = chain.from_iterable(batches(messages))
+            each = chain.from_iterable(batches(messages, encode=encode))
             return sum(self._assured_to_all(self._sending.post, group, content, chosen, None) for content in each)
         sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window):
+        for contents in batches(messages, self._modes.limits.chunk_window, encode):
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent
             for peer, settled in behind:
@@ -157,12 +169,13 @@ class AsyncBulk(Sends, ABC):
         Each message is a frame as in ``whisper``, or a tuple of frames. Returns how many messages were accepted for
         sending. While the peer's queue is full, only this task waits. Raises the exceptions of ``whisper``.
         """
-        target = identify(self._host, peer)
+        target = await identify_in_task(self._host, peer)
+        encode = _encoder(self._host, target)
         if (chosen := self._mode(mode)) != "best_effort":
-            each = chain.from_iterable(batches(messages))
+            each = chain.from_iterable(batches(messages, encode=encode))
             return sum([bool(await self.whisper(target, *content, mode=chosen)) for content in each])
         sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window):
+        for contents in batches(messages, self._modes.limits.chunk_window, encode):
             await checkpoint()
             settled, now_sent = self._sending.bundle_nowait(target, "", contents)
             sent += now_sent
@@ -178,11 +191,12 @@ class AsyncBulk(Sends, ABC):
         exceptions of ``shout``.
         """
         check_group(group)
+        encode = _encoder(self._host, None, group)
         if (chosen := self._mode(mode, group)) != "best_effort":
-            each = chain.from_iterable(batches(messages))
+            each = chain.from_iterable(batches(messages, encode=encode))
             return sum([await self.shout(group, *content, mode=chosen) for content in each])
         sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window):
+        for contents in batches(messages, self._modes.limits.chunk_window, encode):
             await checkpoint()
             now_sent, behind = self._sending.shout_many_nowait(group, contents)
             sent += now_sent

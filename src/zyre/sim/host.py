@@ -57,7 +57,7 @@ class SimHost(Host):
     __slots__ = (
         "_alarm_missed", "_error", "_on_events", "_scheduler", "before_exit", "box", "doubted_at", "driver",
         "endpoint", "event_queue", "event_reader", "life", "machine", "name", "profile", "ready", "resumed_at",
-        "sending", "stalled", "started_at", "stop_with_services", "store", "transport",
+        "sending", "stalled", "started_at", "stopped_at", "stop_with_services", "store", "transport",
     )  # fmt: skip
 
     life: Life
@@ -132,6 +132,7 @@ class SimHost(Host):
             raise self._error("start")
         if self.life is Life.NEW:
             self.life, self.started_at = Life.RUNNING, self.unadjusted_time()
+            self.stopped_at = float("inf")
             self.ready = not self.stalled
             try:
                 if self.store is not None:
@@ -151,7 +152,7 @@ class SimHost(Host):
         if self.life is Life.RUNNING:  # the node may have ended during the wait
             if self.store is not None:
                 self.store.flush()
-            self.life = Life.STOPPED
+            self.life, self.stopped_at = Life.STOPPED, self.unadjusted_time()
             self.driver.stop()
             self.driver.farewell()
             self.transport.close()

@@ -37,7 +37,12 @@ class FirstCopy:
         self._has_warned = self._has_waited = False
 
     def before_read(self) -> bool:
-        """Like ``wait``. In an event loop or a handler, warn if the content may be missing."""
+        """Like ``wait``. In an event loop or a handler, and after the stop, warn if the content may be missing."""
+        if not self.is_known and self._was_cut_short():
+            _log.warning(
+                "%s was first read after its node had stopped, so it may seem empty. Read it while the node runs",
+                self._subject,
+            )
         if not self.wait():
             self.warn_if_early()
         return self.is_known
@@ -71,8 +76,16 @@ class FirstCopy:
             self._has_waited = True
             await new_async_parker().park(CHECK)
 
+    def _was_cut_short(self) -> bool:
+        host = self._host
+        is_early = host.life.over and host.stopped_at < self._opened_at + DISCOVERY
+        return is_early and not host.is_hidden and not self._has_content()
+
     def _has_content(self) -> bool:
-        answers = self._answers()
+        try:
+            answers = self._answers()
+        except NodeStopped:  # or the object was closed
+            return False
         return answers.has_content and not answers.is_fetching
 
     def _is_over(self) -> bool:
