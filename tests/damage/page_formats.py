@@ -41,6 +41,13 @@ def edition(folder, is_fresh=False):
     return {"name": name} if (name := Edition(folder).name) else {}
 
 
+def lineage(folder, is_fresh=False):
+    from zyre.cli.start.web.data_folder import open_site_store
+
+    with open_site_store("quiz", "", str(folder), is_fresh) as store:
+        return {"marks": sorted(store.claim.marks)} if store.claim.marks else {}
+
+
 def site_name(folder):
     from zyre.web.site.local_name import LocalName, Naming
 
@@ -166,6 +173,7 @@ FORMATS = [
     Site(links, links, ("zyre-links.secret",), is_renewed=True),
     Site(replace_links, ended_links, ("zyre-history.secret",), touched(70), part="history"),
     Site(partial(edition, is_fresh=True), edition, ("site.edition",), part="edition"),
+    Site(partial(lineage, is_fresh=True), lineage, ("zyre-lineage.secret",), part="lineage"),
     Site(site_name, site_name, (".names/*.name",), is_renewed=True, part="name"),
     ReadyPage(camera, camera, ("camera.page/camera.secret",), is_renewed=True, part="camera"),
     ReadyPage(partial(inbox, new_guests=guests), inbox, ("inbox.page/accounts.secret",), touched(100), part="inbox"),

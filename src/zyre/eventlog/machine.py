@@ -4,6 +4,7 @@ the log of its group."""
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
@@ -53,7 +54,7 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
             group,
             self.own,
             self._name,
-            send=self.send,
+            send=partial(self.send_within, group),
             clock=self._clock,
             keep=keep,
             size=size,
@@ -65,6 +66,16 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
         replica.trim(now)
         self.add(group, replica, now)
         return replica
+
+    def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
+        """Send a message of a log, unless the node's filter shuts the peer out. Logs have no circles."""
+        if self.circles.passes_filter(name, peer):
+            self.send(peer, *frames)
+
+    def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
+        if isinstance(replica := self.groups.get(name), Replica) and group in self.peers.get(peer, ()):
+            replica.leave(peer, now)
+            replica.enter(peer, now)
 
     def close(self, group: str) -> None:
         """End the replication of the log of a group, and tell the other members."""
@@ -104,7 +115,8 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
             kind, group, start = open_message(message)
             replica = self.groups.get(group)
             if isinstance(replica, Replica):
-                replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
+                if self.circles.passes_filter(group, peer):
+                    replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
             elif replica is not None:
                 replica.receive(peer, kind, message, start, now, decode_age(frames))
         except DecodeError as error:

@@ -22,8 +22,10 @@ from zyre.eventlog.limits_file import Limits, store_limits
 from zyre.eventlog.log import EventLog
 from zyre.eventlog.machine import LogMachine
 from zyre.eventlog.reader_positions import file_name
+from zyre.identity import PeerId
 from zyre.node.node import Node
 from zyre.services.bell import Bell
+from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
@@ -56,10 +58,17 @@ class EventLogs:
         self._folder = None if folder is None else Path(folder)
         machine = LogMachine(self._own, node.name, self._clock)
         self._limit = machine.limit = GroupLimit(node, "node.eventlog")
+        self._circles = machine.circles = circles_of(node)
         self._runner = Runner(host, machine, self._after)
         node._last_messages.add(self._runner.send_rest)
         self._handover = handover_of(node)
         self._handover.sources.append(lambda: [one for log in [*self._logs.values()] for one in log._writes])
+        self._circles.listeners.append(self._on_circle)
+
+    def _on_circle(self, group: str, peer: PeerId) -> None:
+        if self._circles.filter is not None:
+            with self._runner.use() as machine:
+                machine.circle_changed(group, peer, group, self._host.unadjusted_time())
 
     def open(self, group: str, limits: Limits, order: str | None, votes: int) -> EventLog:
         """Return the log of a group, and join the group."""

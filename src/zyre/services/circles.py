@@ -22,12 +22,18 @@ class Circles:
     def __init__(self) -> None:
         self.listeners: list[Callable[[str, PeerId], object]] = []
         """Called with the name and the peer, after a peer was added to a circle or removed from it."""
+        self.filter: Callable[[str, PeerId], bool] | None = None
+        """A further condition for each name and peer, which event logs obey, too. Its owner calls ``announce``."""
         self._peers: dict[str, frozenset[PeerId]] = {}
         self._left_open: set[str] = set()
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
-        return name not in self._peers or peer in self._peers[name]
+        return (name not in self._peers or peer in self._peers[name]) and self.passes_filter(name, peer)
+
+    def passes_filter(self, name: str, peer: PeerId) -> bool:
+        """Whether ``filter`` admits a peer, whatever the circle of this name is."""
+        return self.filter is None or self.filter(name, peer)
 
     def is_decided(self, name: str) -> bool:
         """Whether a name has a circle, or is open on purpose."""
@@ -41,8 +47,12 @@ class Circles:
         """Replace a circle. The first call must come before its content is opened."""
         before, self._peers[name] = self._peers.get(name, peers), peers
         for peer in before ^ peers:
-            for listener in tuple(self.listeners):
-                listener(name, peer)
+            self.announce(name, peer)
+
+    def announce(self, name: str, peer: PeerId) -> None:
+        """Tell the listeners that a peer was admitted or shut out."""
+        for listener in tuple(self.listeners):
+            listener(name, peer)
 
 
 def circles_of(node: BaseNode) -> Circles:

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 from zyre.services.circles import Circles
 from zyre.web.access.invitation import HIDDEN, Invitation, drop_expired, link_id, steady_time
 from zyre.web.access.link_history import LinkHistory
+from zyre.web.access.own_limits import within_own
 from zyre.web.access.received_links import Right
 from zyre.web.access.served_site import ServedSite
 from zyre.web.access.ties import Ties, digest_of
@@ -126,17 +127,8 @@ class Access:
         return right
 
     def _within_own(self, right: Right) -> Right:
-        """Let the link of another computer write no more than a link of this one. Only a link for a host is compared
-        with those for this host."""
-        link, most = right.invitation, None
-        for own in tuple(self.invitations.values()):
-            if link.is_private or not own.is_private:
-                if own.rights in ("all", link.rights) or link.read_only:
-                    return right
-                most = own if most is None or most.read_only else most
-        if most is None:
-            return right
-        limited = replace(link, read_only=most.read_only, only_own=most.only_own, open_groups=most.open_groups)
+        keeps_names = right.standing.is_tied and right.offer is not None and right.offer.sender.may_add_names
+        limited = within_own(right.invitation, tuple(self.invitations.values()), steady_time(), keeps_names)
         return right._replace(invitation=limited)
 
     def token(self, grant: Grant, purpose: str) -> str:

@@ -43,6 +43,8 @@ class Neighbour:
     knows_key: bool = False
     """Whether such a node has announced the key that was chosen for this site."""
     standing: Standing = STRANGER
+    may_add_names: bool = False
+    """See ``Ties``. It is stored, because the links of a node outlast its certificate here."""
 
     @property
     def own_standing(self) -> Standing:

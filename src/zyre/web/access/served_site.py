@@ -60,7 +60,8 @@ class ServedSite:
         link, offer = right.invitation, right.offer
         found: dict[str, str] = {}
         for one in () if link.once else tuple(self.neighbours.values()):
-            if self.ties.opens(group, one.own_standing):
+            has_same_data = all(self.ties.circles.passes_filter(name, one.peer) for name in link.groups)
+            if has_same_data and self.ties.opens(group, one.own_standing):
                 for place in self.others.get(one.peer, ()):
                     found.setdefault(place, self._pass(link, offer, one) if offer is None or offer.is_left else "")
         return dict(list(found.items())[:MOST])
@@ -94,7 +95,8 @@ class ServedSite:
         return {group for group in groups if self.ties.opens(group, receiver.own_standing)}
 
     def _common(self, neighbour: Neighbour) -> set[str]:
-        return self.groups_for(neighbour) & neighbour.groups
+        groups = self.groups_for(neighbour) & neighbour.groups
+        return {group for group in groups if self.ties.circles.passes_filter(group, neighbour.peer)}
 
     def _record(self, link: Invitation, key: str) -> dict[str, Any]:
         return dict(replace(link, key=key, groups=link.groups - self.ties.private).record())
@@ -149,6 +151,7 @@ class ServedSite:
     def add(self, neighbour: Neighbour, places: tuple[str, ...], offers: list[Offer]) -> None:
         """Store the addresses and the links of a node with the same site."""
         self.others[neighbour.peer] = places
+        neighbour.may_add_names = self.ties.may_add_names(neighbour.peer)
         self.received.put(neighbour, offers)
         present = {place for places in self.others.values() for place in places}
         self.origins = dict.fromkeys(sorted(self.origins | dict.fromkeys(places), key=present.__contains__)[-MOST:])

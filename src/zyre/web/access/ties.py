@@ -16,11 +16,12 @@ from collections.abc import Callable, Collection, Mapping
 from hashlib import blake2b
 from typing import Final, NamedTuple, TypeAlias
 
+from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import Circles, circles_of
 from zyre.web.access.invitation import Invitation, stretched
 
-__all__ = ["PAGE", "STRANGER", "TIED", "Contents", "Standing", "Ties", "digest_of", "ties_of"]
+__all__ = ["PAGE", "STRANGER", "TIED", "Contents", "Standing", "Ties", "digest_of", "has_every_group", "ties_of"]
 
 #: The item that opens a page, its state and its document.
 PAGE: Final = "page"
@@ -85,6 +86,9 @@ class Ties:
         """By the group of their page. Changed with the lock of the gateway's state machine."""
         self.on_match: dict[str, Callable[[list[bytes]], None]] = {}
         """By group: called with the digests by which a stranger comes in, before it gets anything."""
+        self.may_add_names: Callable[[PeerId], bool] = lambda peer: False
+        """Whether the links of a tied computer keep groups and documents that no own link has. Sites of programs need
+        that, because ``invite`` makes a link at only one of them."""
         self.report: Callable[[str, str, str], None] = _log_notice
         """Called with "partner" or "stranger", a sentence for the host, and the name of that computer."""
 
@@ -126,6 +130,12 @@ class Ties:
 
 def _proof(secret: bytes, challenge: str) -> str:
     return blake2b(challenge.encode("utf-8", "replace"), key=secret, digest_size=12).hexdigest()
+
+
+def has_every_group(node: BaseNode, peer: PeerId) -> bool:
+    """Whether a peer is connected, and no certificate limits its groups."""
+    record = node._host.ask(lambda machine: machine.directory.by_id.get(peer))
+    return record is not None and record.permitted is None
 
 
 def ties_of(node: BaseNode, is_named: bool = False, link: Invitation | None = None) -> Ties:

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Iterable
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
@@ -26,7 +27,7 @@ from zyre.valid_names import check_collection
 from zyre.web.access.invitation import EVERY_GROUP, Invitation, Rights
 from zyre.web.access.link_history import LinkHistory
 from zyre.web.access.served_site import ServedSite
-from zyre.web.access.ties import Ties, digest_of, ties_of
+from zyre.web.access.ties import Ties, digest_of, has_every_group, ties_of
 from zyre.web.files.app_pages import app_groups, is_unbuilt
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
@@ -41,7 +42,7 @@ from zyre.web.site.local_name import LocalName, Naming
 from zyre.web.site.qr import qr_svg, qr_text
 from zyre.web.site.wifi import Wifi
 from zyre.web.stores.devices import counted_devices
-from zyre.web.stores.gateway_machine import runner_of
+from zyre.web.stores.gateway_machine import note_names, runner_of
 
 if TYPE_CHECKING:
     from zyre.web.site.household.setup import Setup
@@ -156,6 +157,8 @@ class Site(Link, Closing):
         """With ``name``: the link for bookmarks, which has a name with ``.local`` in the place of the address."""
         self._move(hosts)
         largest = max(2 * gateway.limits.frame, gateway.limits.edit)
+        for link in tuple(access.invitations.values()):
+            note_names(gateway.node, *link.groups, *link.documents, is_open=False)
         self._server = ServerThread(app, sockets[0], tls, largest, self._begin, self._end, self._follow)
         self._announce()
 
@@ -378,7 +381,7 @@ def serve(
 
     Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
     valid at all of them, and when a node dies, its pages continue at another. The link opens the ``files`` of another
-    node only if both are tied: by ``groups``, the same ``key``, a household, or a secured or named cluster.
+    node, or further groups, only if both are tied: by ``groups``, ``key``, a household, or a secured or named cluster.
 
     Raises InvalidName, InvalidConfig, NodeNotStarted, AddressInUse, NetworkError, and UsageError for a node in the
     simulator.
@@ -389,9 +392,15 @@ def serve(
     )
     naming, proxy = _naming(name, store), Proxy(proxies, public_url)
     listening = Listening(port, address, check_collection("hosts", hosts), tls, tls_key, household, naming, proxy)
-    ties, history = folder_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
+    ties, history = _program_ties(node, invitation, key is not None), LinkHistory(key is None and files is None)
     options = {"limits": limits, "latest": latest, "files": files, "store": store, "develop": develop}
     return serve_folder(node, folder, invitation, listening, ties, history, **options)
+
+
+def _program_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:
+    ties = folder_ties(node, invitation, is_chosen)
+    ties.may_add_names = partial(has_every_group, node)
+    return ties
 
 
 def folder_ties(node: BaseNode, invitation: Invitation, is_chosen: bool) -> Ties:

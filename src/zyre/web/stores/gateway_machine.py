@@ -7,28 +7,35 @@ Each message is one JSON object. Those of ``Directory`` have no field ``kind``, 
     people    whole, people: {uuid: fields or null}  all guests of the sender, or changes; see ``Person``
     ask       group, stamp, number                   the sender wants a turn; see ``Turns``
     permit    group, number, mark                    the answer to ``ask``
+    lineage   answer, marks, ended, names, data      the origin of the sender's data; see ``Lineage``
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import Any, Final
 
+from zyre.core.host import CHECK
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
+from zyre.services.circles import circles_of
 from zyre.services.machine import ANSWER_TIME, Frames
+from zyre.services.meeting.search import Search
 from zyre.services.runner import Runner
 from zyre.web.access.other_gateways import Directory
+from zyre.web.stores.lineage import Claim, Lineage
 from zyre.web.stores.people import People
 from zyre.web.stores.turns import Turns
 
-__all__ = ["GatewayMachine", "runner_of"]
+__all__ = ["GatewayMachine", "begin_lineage", "note_names", "runner_of"]
 
 #: A new gateway takes no turn for this number of seconds after it has met a peer, which may be a busy gateway. It waits
 #: like this only in its first seconds, because peers that come and go would otherwise stop all turns.
 _ANSWER: Final = 1.0
 _YOUNG: Final = 5.0
+#: Longest time in seconds for which the start of a site waits for the claims of other sites.
+_LONGEST_MEETING: Final = 2.0
 
 
 class GatewayMachine(Directory):
@@ -38,12 +45,52 @@ class GatewayMachine(Directory):
         super().__init__(me)
         self._gateways: set[PeerId] = set()
         self.people = People(me, self._gateways, self._send_record)
-        self.turns = Turns(me, self._gateways, self._send_record)
+        self.turns = Turns(me, self._gateways, self._send_turn)
         self.turns.opens_at = now + ANSWER_TIME
         self._young_until = now + _YOUNG
+        self._lineage: Lineage | None = None
+
+    def begin_lineage(self, lineage: Lineage) -> None:
+        """Compare the origin of this node's data with that of other sites from now on."""
+        self._lineage = lineage
+        for peer in self._peers:
+            lineage.enter(peer)
+            self._send_claim(peer, wants_answer=True)
+
+    def note_names(self, names: Iterable[str], is_open: bool, has_data: bool) -> None:
+        """See ``Lineage.note``."""
+        if (lineage := self._lineage) is not None:
+            before = lineage.claim
+            lineage.note(names, is_open, has_data)
+            self._settle_lineage(lineage, before)
+
+    def _send_claim(self, peer: PeerId, wants_answer: bool = False) -> None:
+        if self._lineage is not None and peer in self._lineage.others:
+            self._send_record(peer, {"kind": "lineage", "answer": wants_answer, **self._lineage.claim.record()})
+
+    def _on_claim(self, peer: PeerId, claim: Claim, wants_answer: bool) -> None:
+        if (lineage := self._lineage) is not None and peer in lineage.others:
+            lineage.others[peer] = claim
+            self._settle_lineage(lineage, lineage.claim)
+            if wants_answer:
+                self._send_claim(peer)
+
+    def _settle_lineage(self, lineage: Lineage, before: Claim) -> None:
+        if lineage.settle():
+            for site in self._sites.values():
+                if site.settle():
+                    self._tell_neighbours(site)
+        if lineage.claim != before:
+            for peer in lineage.others:
+                self._send_claim(peer)
 
     def _send_record(self, peer: PeerId, record: Any) -> None:
         self.send(peer, json.dumps(record).encode())
+
+    def _send_turn(self, peer: PeerId, record: Any) -> None:
+        if "mark" in record and self._lineage is not None and not self._lineage.admits(record["group"], peer):
+            record = record | {"mark": (0, 0)}  # the peer would wait for a write that it never gets
+        self._send_record(peer, record)
 
     @property
     def next_timeout(self) -> float:
@@ -56,6 +103,8 @@ class GatewayMachine(Directory):
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Ask a new peer whether it is a gateway."""
+        if self._lineage is not None:
+            self._lineage.enter(peer)
         super().peer_entered(peer, name, groups, now)
         self._forget(peer, now)
         self.turns.opens_at = min(now + _ANSWER, self._young_until)
@@ -64,11 +113,14 @@ class GatewayMachine(Directory):
         """Begin the exchange with a peer again."""
         super().messages_lost(peer, now)
         self._send_record(peer, {"kind": "gateway", "answer": True})
+        self._send_claim(peer, wants_answer=True)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """Forget a peer that has left."""
         super().peer_exited(peer, now)
         self._forget(peer, now)
+        if (lineage := self._lineage) is not None and lineage.others.pop(peer, None) is not None:
+            self._settle_lineage(lineage, lineage.claim)
 
     def _forget(self, peer: PeerId, now: float) -> None:
         self._gateways.discard(peer)
@@ -96,6 +148,8 @@ class GatewayMachine(Directory):
                 self.turns.on_question(peer, group, stamp, number)
             case {"kind": "permit", "group": str(group), "number": int(number), "mark": [int(life), int(time)]}:
                 self.turns.on_permission(peer, group, number, (life, time))
+            case {"kind": "lineage", "answer": bool(wants_answer)} if isinstance(record, dict):
+                self._on_claim(peer, Claim.from_record(record), wants_answer)
             case _:
                 return False
         return True
@@ -105,3 +159,26 @@ def runner_of(node: BaseNode) -> Runner[GatewayMachine]:
     """Return the state machine of a node, which all its sites share. The first call starts it."""
     host = node._host
     return node._service(GatewayMachine, lambda node: Runner(host, GatewayMachine(node.uuid, host.unadjusted_time())))
+
+
+def begin_lineage(node: BaseNode, lineage: Lineage) -> None:
+    """Let a lineage decide about the data of a node, before any is opened. A site with stored data waits for the
+    present sites, because it would otherwise give that data to the programs of a newer one."""
+    host, search = node._host, Search(node._host)
+    circles_of(node).filter = lineage.admits
+    with runner_of(node).use() as machine:
+        machine.begin_lineage(lineage)
+    deadline = host.unadjusted_time() + _LONGEST_MEETING
+    while lineage.claim.has_data and (now := host.unadjusted_time()) < deadline:
+        if not search.may_meet(ANSWER_TIME, now):
+            with runner_of(node).use():
+                if None not in lineage.others.values():
+                    return
+        host.new_parker().park(CHECK)
+
+
+def note_names(node: BaseNode, *names: str, is_open: bool = True, has_data: bool = False) -> None:
+    """Tell the lineage of a node, if it has one, of groups or documents; see ``Lineage.note``."""
+    if circles_of(node).filter is not None:
+        with runner_of(node).use() as machine:
+            machine.note_names(names, is_open, has_data)

@@ -24,6 +24,7 @@ from zyre.state.values import encode_value
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import WebLimits
+from zyre.web.stores.gateway_machine import note_names
 from zyre.web.stores.record_ids import AgedRecords, record_id
 from zyre.web.stores.store import Follower, Store, Writer
 from zyre.web.stores.write_frames import read_batch
@@ -61,6 +62,7 @@ class LogStore(Store):
 
     async def serve(self) -> None:
         """Pass the records of the log to the pages."""
+        note_names(self._node, self._group)
         log = await asyncio.to_thread(lambda: self._node.eventlog(self._group, keep_seconds=self._keep))
         await log.wait_complete_async(_PATIENCE)
         reading = log.read()
@@ -92,6 +94,8 @@ class LogStore(Store):
         self._unread.discard(item["id"])
         if item["id"] in self.index:  # two gateways have appended it, because the first one has died
             return
+        if not len(self.index):
+            note_names(self._node, self._group, has_data=True)
         self._edition.check_age(self._group, record.time, self._node)
         rank = _rank_of(record)
         if rank < self._node.clock.now() + _SETBACK:

@@ -18,7 +18,7 @@ from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Room
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import WebLimits
-from zyre.web.stores.gateway_machine import runner_of
+from zyre.web.stores.gateway_machine import note_names, runner_of
 from zyre.web.stores.store import Follower, Store, Writer
 from zyre.web.stores.write_frames import read_batch, read_refused, read_write
 
@@ -107,6 +107,7 @@ class StateStore(Store):
                 machine.turns.end(self._group)
 
     def _open(self) -> State:
+        note_names(self._node, self._group)
         try:
             return self._node.state(self._group, store=self._path)
         except InvalidConfig:  # the program keeps the state in a file of its own
@@ -155,6 +156,8 @@ class StateStore(Store):
             access.remind()
 
     def _note(self, entry: Entry) -> None:
+        if not len(self.index):
+            note_names(self._node, self._group, has_data=True)
         section, key, value = entry[:3]
         flags = _UNSEEN * entry.was_unseen
         if isinstance(value, bytes):

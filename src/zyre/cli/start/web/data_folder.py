@@ -2,6 +2,7 @@
 
 FOLDER/zyre-links.secret     the keys of the links for guests and for the host
 FOLDER/zyre-history.secret   the links of earlier starts
+FOLDER/zyre-lineage.secret   the fresh starts from which the data descends
 FOLDER/zyre-data/            the store of the node with its event logs, and one file for each shared state; and
                              NAME.page/ for the program of each page; site.edition for --fresh
 """
@@ -25,11 +26,13 @@ from zyre.support.disk.textfiles import user_path
 from zyre.web.access.link_history import last_key
 from zyre.web.access.new_links import new_key
 from zyre.web.edition import Edition
+from zyre.web.stores.lineage import Claim, read_claim, write_claim
 
 __all__ = ["SiteStore", "open_site_store"]
 
 _HOME: Final = "~/.zyre-pages"
 _HISTORY: Final = "zyre-history.secret"
+_LINEAGE: Final = "zyre-lineage.secret"
 _TITLE: Final = "zyre links 1"
 
 
@@ -41,6 +44,12 @@ class SiteStore(NamedTuple):
     host_key: str
     replaced: tuple[str, ...] = ()
     """The keys that this start has replaced."""
+    claim: Claim = Claim()
+
+    @property
+    def lineage(self) -> Path | None:
+        """The file for ``Lineage``."""
+        return self.data and self.data.with_name(_LINEAGE)
 
     @property
     def history(self) -> Path | None:
@@ -69,18 +78,24 @@ def open_site_store(
         try:
             folder = _lock_default(name, content, stack, has_new_keys) if given is None else _lock(Path(given), stack)
             data = folder / "zyre-data"
+            claim = read_claim(folder / _LINEAGE)._replace(has_data=_has_data(data))
             if is_fresh:
                 _empty(data)
+                write_claim(folder / _LINEAGE, claim := claim.renewed())
             has_new_keys |= key is not None and last_key(folder / _HISTORY) not in (None, key)
-            store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys))
+            store = SiteStore(data, *_keys(folder / "zyre-links.secret", has_new_keys), claim)
         except BlockingIOError:
             raise StoreError(f"the store {given} is in use by another 'zyre web'") from None
         except OSError as error:
             if given is not None:
                 raise StoreError(f"the store {given} cannot be used: {error.strerror}") from None
             warn(f"zyre: {_HOME} cannot be used ({error.strerror}), so the shared state is not stored")
-            store = SiteStore(None, new_key(), new_key())
+            store = SiteStore(None, new_key(), new_key(), claim=Claim().renewed() if is_fresh else Claim())
         yield store
+
+
+def _has_data(data: Path) -> bool:
+    return any(data.glob("*.state")) or any(data.glob("*.eventlogs/*"))
 
 
 def _empty(data: Path) -> None:

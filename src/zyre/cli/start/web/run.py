@@ -33,6 +33,8 @@ from zyre.web.site.page_loading import own_page, ready_page, start_program
 from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Link, Site, folder_ties, serve_folder
 from zyre.web.site.wifi import Wifi
+from zyre.web.stores.gateway_machine import begin_lineage
+from zyre.web.stores.lineage import HEADER, Lineage
 
 __all__ = ["run_folder", "run_pages"]
 
@@ -175,12 +177,13 @@ def run_folder(
         host_key = kept.host_key if settings.seconds is None or is_kept else new_key()
         history = stack.enter_context(_links(settings, kept, (key, host_key), files is not None))
         wifi = stack.enter_context(settings.network())
-        node = stack.enter_context(
-            settings.node("web", groups, None if kept.data is None else str(kept.data / "node.db"))
-        )
+        node = settings.node("web", groups, None if kept.data is None else str(kept.data / "node.db"))
+        node.set_header(HEADER, "1")
+        stack.enter_context(node)
         invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
         ties = folder_ties(node, invitation, settings.key is not None)
         ties.report = screen.notice
+        begin_lineage(node, Lineage(kept.claim, kept.lineage, ties.circles, lambda: node._host.roster, screen.notice))
         more = {"files": files, "store": kept.data, "develop": develop}
         title = next(iter(app_groups(path)), path.stem)  # the folder of most apps is "dist"
         naming = Naming(title, "" if store else "\0".join([str(path), *sorted(groups)]), store)

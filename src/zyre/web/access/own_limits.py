@@ -1,0 +1,49 @@
+"""Limits the link of another computer to the groups, documents and rights that the links of this one have."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from typing import Final
+
+from zyre.web.access.invitation import EVERY_DOCUMENT, EVERY_GROUP, Invitation, Rights
+
+__all__ = ["within_own"]
+
+_RANK: Final = ("nothing", "own", "all").index
+
+
+def within_own(link: Invitation, invitations: Collection[Invitation], now: float, keeps_names: bool) -> Invitation:
+    """Return ``link`` without anything that the own ``invitations`` lack. With ``keeps_names``, it keeps its groups
+    and documents. Only a link for a host is compared with those for this host."""
+    own = [one for one in invitations if not one.once and (link.is_private or not one.is_private)]
+    # Pages of other computers may continue here after the last own link has expired.
+    own = [one for one in own if one.expires > now] or own
+    groups = _common(link.groups, (one.groups for one in own), EVERY_GROUP)
+    documents = _common(link.documents, (one.documents for one in own), EVERY_DOCUMENT)
+    if keeps_names:
+        groups, documents = groups | link.groups, documents | link.documents
+    rights = {group: min(link.rights_in(group), _most_in(group, own), key=_RANK) for group in groups}
+    general = min(link.rights, _most(one.rights for one in own), *rights.values(), key=_RANK)
+    # A link cannot be read-only for a part of its names, so one such name decides for all.
+    read_only = general == "nothing" or not all(_is_editable(name, own) for name in documents)
+    only_own = general == "own"
+    free = frozenset(group for group in groups if only_own and rights[group] == "all")
+    return replace(link, groups=groups, documents=documents, read_only=read_only, only_own=only_own, open_groups=free)
+
+
+def _common(wanted: frozenset[str], own: Iterable[frozenset[str]], every: str) -> frozenset[str]:
+    allowed = frozenset[str]().union(*own)
+    return frozenset(name for name in wanted | allowed if {name, every} & wanted and {name, every} & allowed)
+
+
+def _most(rights: Iterable[Rights]) -> Rights:
+    return max(rights, key=_RANK, default="nothing")
+
+
+def _most_in(group: str, own: list[Invitation]) -> Rights:
+    return _most(one.rights_in(group) for one in [one for one in own if one.permits(group)] or own)
+
+
+def _is_editable(document: str, own: list[Invitation]) -> bool:
+    return not all(one.read_only for one in [one for one in own if one.permits_document(document)] or own)

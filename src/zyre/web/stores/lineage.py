@@ -1,0 +1,194 @@
+"""Keeps the data from before ``zyre web --fresh`` on other computers apart from the new data. Nothing is deleted.
+
+Each fresh start makes a random *mark*, and ends the marks that the site had. Sites that meet take each other's marks,
+and then share their data. A site is *superseded* by one that has ended one of its marks, or has marks while it has
+none. Without data, it takes the newer marks in place of its own. With data, it stays apart. No clock takes part.
+
+Programs have no marks, and could carry data across. So a site that stays apart admits no further programs.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import secrets
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from zyre.identity import PeerId
+from zyre.roster import Roster
+from zyre.services.circles import Circles
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
+
+__all__ = ["HEADER", "Claim", "Lineage", "read_claim", "write_claim"]
+
+#: The header of a node with a lineage. It arrives before any data, which a message of another service may not.
+HEADER: Final = "X-WEB-LINEAGE"
+_TITLE: Final = "zyre lineage 1"
+#: Largest number of marks, ended marks, names, and remembered sites. It is the number of stores that a site can have.
+_MOST: Final = 1000
+#: Characters of a mark.
+_MARK: Final = 16
+
+_log = logging.getLogger("zyre")
+
+
+class Claim(NamedTuple):
+    """The origin of a site's data. ``names`` are its groups and documents. The latest ``ended`` mark is the last."""
+
+    marks: frozenset[str] = frozenset()
+    ended: tuple[str, ...] = ()
+    names: frozenset[str] = frozenset()
+    has_data: bool = False
+
+    def renewed(self) -> Claim:
+        """Return the claim after a fresh start."""
+        return Claim(frozenset({secrets.token_hex(_MARK // 2)}), (*self.ended, *sorted(self.marks))[-_MOST:])
+
+    def supersedes(self, other: Claim) -> bool:
+        """Whether the data of the other site is from before a fresh start of this one."""
+        return not other.marks.isdisjoint(self.ended) if other.marks else bool(self.marks)
+
+    def agrees(self, other: Claim) -> bool:
+        """Whether both sites share their data."""
+        is_related = self.marks == other.marks or not self.marks.isdisjoint(other.marks)
+        return is_related and not self.supersedes(other) and not other.supersedes(self)
+
+    def joined(self, other: Claim) -> Claim:
+        """Return this claim with the marks of another site."""
+        marks = frozenset(sorted(other.marks if other.supersedes(self) else self.marks | other.marks)[:_MOST])
+        ended = tuple(dict.fromkeys((*other.ended, *self.ended)))[-_MOST:]
+        return self if marks == self.marks else self._replace(marks=marks, ended=ended)
+
+    def record(self) -> dict[str, Any]:
+        """Return the claim as a JSON object."""
+        return {"marks": sorted(self.marks), "ended": self.ended, "names": sorted(self.names), "data": self.has_data}
+
+    @classmethod
+    def from_record(cls, record: Mapping[str, Any]) -> Claim:
+        """Decode the result of ``record``. Raises TypeError."""
+        marks, ended = ([str(mark)[:_MARK] for mark in record.get(field, ())] for field in ("marks", "ended"))
+        names = [str(name) for name in record.get("names", ())]
+        return cls(frozenset(marks[:_MOST]), tuple(ended[-_MOST:]), frozenset(names[:_MOST]), bool(record.get("data")))
+
+
+def read_claim(path: Path) -> Claim:
+    """Return the stored marks. A site that has never met a fresh start has no file. Raises OSError."""
+    loss, remedy = "this site counts as older than every --fresh", "To share again, start it with --fresh"
+    return Claim.from_record(json.loads(read_or_give_up(path, _TITLE, loss=loss, remedy=remedy) or "{}"))
+
+
+def write_claim(path: Path, claim: Claim) -> None:
+    """Store the marks of a claim. Raises OSError."""
+    write_checked(path, _TITLE, json.dumps({"marks": sorted(claim.marks), "ended": claim.ended}))
+
+
+class Lineage:
+    """Decides with which peers a site shares its data, and stores its marks in ``path``. ``report`` is that of
+    ``Ties``. Any thread may call ``admits``; all other methods need the lock of the gateway's state machine."""
+
+    def __init__(
+        self,
+        claim: Claim,
+        path: Path | None,
+        circles: Circles,
+        roster: Callable[[], Roster],
+        report: Callable[[str, str, str], None],
+    ) -> None:
+        self.claim = claim
+        self.others: dict[PeerId, Claim | None] = {}
+        """The present sites; None until a site has sent its claim."""
+        self._path, self._circles, self._roster, self._report = path, circles, roster, report
+        self._stored = claim.marks
+        self._is_in_use = False
+        self._verdicts: dict[PeerId, bool] = {}
+        """Whether a site is admitted. An entry outlasts its peer, because other services may still have messages."""
+        self._programs: dict[str, frozenset[PeerId]] = {}
+        """For each name that a newer site uses, the programs that may have the data of this one already. An entry
+        lasts for the whole run, because the newer site may only be restarting."""
+        self._reported: set[str] = set()
+
+    def admits(self, name: str, peer: PeerId) -> bool:
+        """Whether this node may exchange the content of a group or a document with a peer."""
+        if (verdict := self._verdicts.get(peer)) is not None:
+            return verdict
+        return not self._is_site(peer) and (name not in self._programs or peer in self._programs[name])
+
+    def _is_site(self, peer: PeerId) -> bool:
+        known = self._roster().get(peer)
+        return known is not None and HEADER in known.headers
+
+    def enter(self, peer: PeerId) -> None:
+        """Note a new peer. A site stays outside until its claim has arrived."""
+        if self._is_site(peer):
+            self.others[peer] = None
+            self._decide(peer, is_admitted=False)
+        if len(self._verdicts) > _MOST + len(self.others):
+            self._verdicts = {peer: verdict for peer, verdict in self._verdicts.items() if peer in self.others}
+
+    def note(self, names: Iterable[str], is_open: bool, has_data: bool) -> None:
+        """Add groups or documents of the site. Call it with ``is_open`` before their content is opened."""
+        self._is_in_use |= is_open
+        self.claim = self.claim._replace(names=self.claim.names.union(names), has_data=self.claim.has_data or has_data)
+
+    def settle(self) -> bool:
+        """Take the marks of other sites, and decide about each of them. Returns whether a decision has changed."""
+        before = self._verdicts.copy()
+        claims = {peer: claim for peer, claim in self.others.items() if claim is not None}
+        related = {peer: claim for peer, claim in claims.items() if claim.names & self.claim.names}
+        if self._is_in_use and any(claim.has_data and self._verdicts[peer] for peer, claim in related.items()):
+            self.claim = self.claim._replace(has_data=True)  # it may be on its way
+        self._join(list(related.values()))
+        self._store()
+        for peer, claim in claims.items():
+            if self.claim.has_data and claim.supersedes(self.claim):
+                self._withhold(claim.names)
+            self._decide(peer, self.claim.agrees(claim))
+            if peer in related:
+                self._explain(peer, claim)
+        return self._verdicts != before
+
+    def _join(self, claims: list[Claim]) -> None:
+        if self.claim.has_data and any(claim.supersedes(self.claim) for claim in claims):
+            return
+        for claim in claims:
+            if not claim.marks <= self.claim.marks and not any(one.supersedes(claim) for one in (self.claim, *claims)):
+                self.claim = self.claim.joined(claim)
+
+    def _store(self) -> None:
+        # A site that only stands by stores no newer marks, so its own --fresh a moment later does not end them.
+        is_involved = self._is_in_use or self.claim.has_data or bool(self._stored & self.claim.marks)
+        if self._path is None or self.claim.marks == self._stored or not is_involved:
+            return
+        self._stored = self.claim.marks
+        try:
+            write_claim(self._path, self.claim)
+        except OSError as error:
+            _log.warning("%s cannot be written (%s): a restart may part this site", self._path, error.strerror)
+
+    def _withhold(self, names: frozenset[str]) -> None:
+        present = frozenset(peer.uuid for peer in self._roster() if self._is_in_use)
+        for name in names:
+            if name in self.claim.names or len(self._programs) < _MOST:
+                self._programs.setdefault(name, present)
+
+    def _decide(self, peer: PeerId, is_admitted: bool) -> None:
+        before, self._verdicts[peer] = self._verdicts.get(peer, False), is_admitted
+        if before != is_admitted:
+            for name in self.claim.names:
+                self._circles.announce(name, peer)
+
+    def _explain(self, peer: PeerId, claim: Claim) -> None:
+        known = self._roster().get(peer)
+        name = peer.short if known is None else known.name
+        if claim.has_data and self.claim.supersedes(claim):
+            sentence = f"{name} has data from before --fresh, and stays apart until it starts with --fresh, too."
+        elif self.claim.has_data and claim.supersedes(self.claim):
+            sentence = f"{name} has begun again, so this site keeps its data from it and from new programs."
+            sentence += " To delete that data and join, start with --fresh."
+        else:
+            return
+        if sentence not in self._reported and len(self._reported) < _MOST:
+            self._reported.add(sentence)
+            self._report("apart", sentence, name)
