@@ -34,3 +34,19 @@ def test_both_directions(browser, node, tmp_path):
         )
         page.run("room.shout(got), 1")
         assert expect(node, zyre.Shout).json() == page.run("got")
+
+
+def test_a_rounded_integer_is_named(browser, node, tmp_path, caplog):
+    (tmp_path / "index.html").write_text(PAGE)
+    node.service("count", codec="json")(lambda request: 2**53 + 1)
+    with serve(node, tmp_path, groups=["G"]) as site:
+        page = browser.open(site.url)
+        page.until("window.room")
+        mia = node.wait_for("Mia", timeout=PATIENCE)
+        node.whisper(mia, {"t": 2**53 + 1})
+        node.whisper(mia, b'{"unchecked": 9007199254740993}')  # as from an earlier version, or from another site
+        page.until("window.got?.unchecked === 2 ** 53")
+        page.run(f"room.request('{node.uuid}', 'count', {{}}).then(() => (window.done = true)), 1")
+        page.until("window.done")
+    named = [message.split(" in ")[0] for message in caplog.messages if "pages round" in message]
+    assert named == [f"pages round the integer{at}" for at in (" at ['t']", " at ['unchecked']", "")]

@@ -450,7 +450,7 @@ class Calls:
 
     def answer(self, job: Job, result: Any) -> tuple[bytes, ...]:
         """The reply with the result of a service. Raises InvalidFrame, InvalidPayload."""
-        values = result if isinstance(result, (tuple, list)) else (result,)
+        values = result if job.service.codec is None and isinstance(result, (tuple, list)) else (result,)
         return encode_answer(job.id), *readable(
             self.host, values, _encode_result(job.service, result), job.request.peer
         )

@@ -8,6 +8,7 @@ from functools import lru_cache, partial
 from math import inf, isfinite
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from zyre.arrays.large_integers import has_long_number, message_place, warn_of_message, warn_of_value
 from zyre.arrays.layout import MARK
 from zyre.arrays.plain import plain_number
 from zyre.arrays.sources import elements_of
@@ -39,7 +40,13 @@ def require_readable(
 ) -> None:
     """Check the dicts in a message to ``group`` or, without one, to ``peer``. Raises InvalidPayload if no receiver can
     read one. Other receivers must get it, and a page may decode bytes and arrays itself: then this only warns."""
-    if all(frame[: len(MARK)] != MARK for frame in content):
+    if not any(map(_needs_check, frames, content)):
+        return
+    if host.machine.guests.table.has_page(peer, group):
+        _warn_of_integers(host, frames, content, group)
+    if not any(
+        isinstance(value, Mapping) and frame[: len(MARK)] == MARK for value, frame in zip(frames, content, strict=False)
+    ):
         return
     reader, has_others = host.ask(partial(_receivers, peer, group))
     for index, frame in enumerate(frames):
@@ -50,6 +57,19 @@ def require_readable(
             if not (warned := _warned(host.machine.identity, group or peer)):
                 warned.append(why)
                 _log.warning("a receiver cannot read a message: %s", why)
+
+
+def _needs_check(value: object, frame: bytes) -> bool:
+    return frame[: len(MARK)] == MARK or type(value) is int or has_long_number(frame)
+
+
+def _warn_of_integers(host: Host, frames: Sequence[object], content: Sequence[bytes], group: str) -> None:
+    sender, name = host.machine.identity, host.machine.name
+    warn_of_message(content, sender, name, group)
+    for value, frame in zip(frames, content, strict=False):
+        # The frame does not show NumPy's numbers, nor whether bare digits are a number or a text.
+        if frame[: len(MARK)] == MARK or (type(value) is int and bytes(frame).removeprefix(b"-").isdigit()):
+            warn_of_value(value, sender, message_place(sender, name, group))
 
 
 @lru_cache(_MOST_WARNINGS)

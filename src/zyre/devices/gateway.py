@@ -85,7 +85,7 @@ class Gateway:
     def _enter(self, hello: Hello, rights: Rights) -> Session:
         groups = hello.groups if rights.groups is None else hello.groups & rights.groups
         hear = partial(self._hear, rights.uuid)
-        guest = self._node.guests._add(hello.name, rights.uuid, hello.headers, groups, hear)
+        guest = self._node.guests._add(hello.name, rights.uuid, hello.headers, groups, hear, is_device=True)
         return Session(guest, hello, rights, self._states, partial(self._problems.report, hello.name))
 
     def _follow_groups(self) -> None:

@@ -49,7 +49,7 @@ class Session:
     ) -> None:
         self.guest, self.hello, self._rights, self._states, self._warn = guest, hello, rights, states, warn
         self.mailbox = Mailbox(hello.longest, lambda reason: warn(f"a message is lost: {reason}"))
-        self.calls = PeerCalls(guest.whisper, self.mailbox, _MOST_REQUESTS, first_number())
+        self.calls = PeerCalls(guest.whisper, self.mailbox, _MOST_REQUESTS, first_number(), is_device=True)
         self.has_news = asyncio.Event()
         self.got = 0
         """Number of the last record of the device that was processed."""

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import Final, NamedTuple, Protocol
 
+from zyre.arrays.large_integers import warn_of_message
 from zyre.arrays.plain import plain_frames
 from zyre.calls.wire import MAGIC, Answer, Ask, Cancel, Fault, Reason, decode, encode_answer, encode_ask, encode_fault
 from zyre.errors import DecodeError, UsageError
@@ -81,7 +82,10 @@ class PeerCalls:
     """The unanswered requests of one guest: those that it has sent to peers, and those that peers have sent to it.
     There are at most ``most`` of each. Requests to the guest get the numbers above ``number``."""
 
-    def __init__(self, whisper: Callable[..., bool], outbox: CallOutbox, most: int, number: int = 0) -> None:
+    def __init__(
+        self, whisper: Callable[..., bool], outbox: CallOutbox, most: int, number: int = 0, *, is_device: bool = False
+    ) -> None:
+        self._is_device = is_device
         self._whisper = whisper
         self._outbox = outbox
         self._most = most
@@ -171,7 +175,7 @@ class PeerCalls:
         del self._asked[id]
         if isinstance(message, Answer):
             try:
-                self._outbox.put_call({"type": "answer", "id": id}, plain_frames(event.content[1:]))
+                self._outbox.put_call({"type": "answer", "id": id}, self._content_of(event))
             except UsageError as error:
                 self.fail(id, str(error))
         else:
@@ -186,9 +190,15 @@ class PeerCalls:
         self._asking[self._number] = _Asking(event.peer, ask.id, ask.left)
         record: Record = {"type": "request", "id": self._number, "peer": event.peer, "name": event.name}
         try:
-            self._outbox.put_call({**record, "service": ask.service}, plain_frames(event.content[1:]))
+            self._outbox.put_call({**record, "service": ask.service}, self._content_of(event))
         except UsageError as error:
             self.answer({"id": self._number, "error": str(error)}, ())
+
+    def _content_of(self, event: Whisper | Shout) -> Sequence[bytes]:
+        content = plain_frames(event.content[1:])
+        if not self._is_device:
+            warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
+        return content
 
     def is_awaited(self, number: int) -> bool:
         """Whether a peer still waits for the guest's answer to this request."""

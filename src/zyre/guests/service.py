@@ -35,7 +35,7 @@ from zyre.roster import Peer, Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 from zyre.wire.extensions import application_headers
-from zyre.wire.guests import JSON_HEADER
+from zyre.wire.guests import DEVICE, JSON_HEADER
 
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
@@ -57,7 +57,7 @@ class Guests:
     def __init__(self, node: BaseNode) -> None:
         self._host = node._host
         self.limits = node._limits
-        self._json_mark = ""
+        self._json_mark = DEVICE
         """The value of ``JSON_HEADER`` for pages and devices."""
         self._feed = EventFeed(self._host)
         self._here: dict[PeerId, Guest] = {}
@@ -100,6 +100,7 @@ class Guests:
         on_event: Callable[[Event], object] | None,
         *,
         reads_only_json: bool = True,
+        is_device: bool = False,
     ) -> Guest:
         """Like ``add``, by default for a page or a device."""
         identity = PeerId.parse(secrets.token_bytes(16) if uuid is None else uuid)
@@ -112,7 +113,8 @@ class Guests:
             time.time_ns(),
             on_event,
         )
-        guest._json_mark = self._json_mark if reads_only_json else None
+        if reads_only_json:
+            guest._json_mark = self._json_mark if is_device else ""
         require_started(self._host, "guests.add")
         with self._host.calling("guests.add") as driver:
             _put(driver, guest, guest.headers, guest.groups)

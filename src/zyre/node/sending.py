@@ -56,7 +56,7 @@ class Sends:
         """Encode a message to ``group`` or, without one, to ``peer``. Arrays are copied once, if possible into shared
         memory. Reliable and durable messages would keep that for too long."""
         if codec is not None:
-            return encode_objects(codec, frames)
+            return readable(self._host, frames, encode_objects(codec, frames), peer, group)
         for frame in frames:
             if type(frame) is not str and type(frame) is not bytes:
                 is_best_effort = self._mode(mode, group) == "best_effort"

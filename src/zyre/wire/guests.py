@@ -15,9 +15,10 @@ from zyre.wire.fields import Cursor
 from zyre.wire.services import MARK, RELAY
 
 __all__ = [
-    "ALONE", "BROKER", "CHANGE", "CODEC", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK", "MOVED",
-    "NO_NODE_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message", "Noted",
-    "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content", "is_far",
+    "ALONE", "BROKER", "CHANGE", "CODEC", "DEVICE", "FIRST", "GUEST", "JSON_HEADER", "LAST", "LOST", "MESSAGE_MARK",
+    "MOVED", "NO_NODE_HEADER", "ROUTE_HEADER", "SENDER", "WANTS_ALL", "Gone", "GuestState", "Guests", "Message",
+    "Noted", "RelayedShout", "RelayedWhisper", "SiteNews", "decode", "decode_guest", "encode", "frames_before_content",
+    "is_far",
 ]  # fmt: skip
 
 MESSAGE_MARK: Final = MARK + bytes((RELAY,))
@@ -36,8 +37,10 @@ BROKER: Final = "broker"
 
 #: Header that marks a page or a device, which cannot read the format for arrays. Programs do not see it.
 JSON_HEADER: Final = "X-ZYRE-JSON"
-#: Value of that header if no program on the gateway reads the messages of the guest's groups. Otherwise it is empty.
+#: Values of that header for a device: ALONE if no program on the gateway reads the messages of its groups. For a page,
+#: the value is empty.
 ALONE: Final = "alone"
+DEVICE: Final = "device"
 
 #: Flags of the message GUESTS, with which a node describes the guests that it represents: the message has the first
 #: part of the list, its last part, or a single change.

@@ -112,6 +112,16 @@ class GuestTable(Component):
         for guests in self.by_group.get(group, _NO_GATEWAYS).values():
             yield from guests.values()
 
+    def has_page(self, peer: PeerId | None, group: str) -> bool:
+        """Whether a page gets a message to ``group`` or, without one, to ``peer``. Needs no lock."""
+        if not group:
+            return peer is not None and (guest := self.by_id.get(peer)) is not None and guest.json_mark == ""
+        for guests in tuple(self.gateways(group).values()):
+            for guest in tuple(guests.values()):
+                if guest.json_mark == "":
+                    return True
+        return False
+
     def gateways(self, group: str) -> Mapping[PeerId, Mapping[PeerId, GuestRecord]]:
         """The nodes that represent guests in a group, and these guests."""
         return self.by_group.get(group, _NO_GATEWAYS)

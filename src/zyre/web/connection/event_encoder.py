@@ -6,6 +6,7 @@ from collections import OrderedDict
 from collections.abc import Hashable
 from typing import Final
 
+from zyre.arrays.large_integers import warn_of_message
 from zyre.arrays.plain import plain_frames
 from zyre.events import Enter, Event, Shout, Whisper
 from zyre.roster import Peer
@@ -60,7 +61,10 @@ def _encode(event: Event) -> Frame:
     record["type"] = "shout" if isinstance(event, Shout) else "whisper"  # also if it is reliable, durable or late
     record.pop("content", None)
     record.pop("content_base64", None)
-    return encode_frame(record, plain_frames(event.content))
+    content = plain_frames(event.content)
+    # Senders of earlier versions and in other sites do not check their messages.
+    warn_of_message(content, event.peer, event.name, event.group if isinstance(event, Shout) else "")
+    return encode_frame(record, content)
 
 
 def _encode_peer(peer: Peer | Enter, groups: list[str]) -> Frame:

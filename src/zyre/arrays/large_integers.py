@@ -1,0 +1,97 @@
+"""Names the integers that a page rounds, because JavaScript has only floats.
+
+This is a warning and never an error: the page can read the message, and a rounded ``time.time_ns()`` is often enough.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import lru_cache
+from numbers import Integral
+from typing import Final
+
+from zyre.identity import PeerId
+
+__all__ = ["has_long_number", "message_place", "warn_of_message", "warn_of_value"]
+
+_LARGEST_EXACT: Final = 1 << 53
+#: JavaScript writes numbers from this size on with an exponent, so they return as floats.
+_EXPONENT_FROM: Final = 10**21
+#: Warnings for one place. A dict whose keys are ids has ever new names.
+_MOST_NAMES: Final = 20
+#: Places for which the warnings are remembered, so that each is logged once.
+_MOST_PLACES: Final = 1024
+#: Characters of a name in a warning. Keys can come from a peer.
+_LONGEST_NAME: Final = 200
+
+#: Turns digits into 0, and the characters that can precede an integer into a space.
+_SHAPES: Final = bytes.maketrans(b"123456789:,[-\t\n\r", b"000000000       ")
+_DIGITS: Final = b"0" * len(str(_LARGEST_EXACT))
+_CONTAINER: Final = re.compile(rb'\s*(\{\s*"|\[)')
+
+_log = logging.getLogger("zyre")
+
+
+def has_long_number(frame: bytes) -> bool:
+    """Whether a frame may be a list or dict in JSON with an integer above 2**53. Much faster than decoding it."""
+    return bool(_CONTAINER.match(frame)) and b" " + _DIGITS in bytes(frame).translate(_SHAPES)
+
+
+def warn_of_message(frames: Iterable[bytes], sender: PeerId, name: str, group: str = "") -> None:
+    """Check the JSON in a message for pages."""
+    for frame in filter(has_long_number, frames):
+        with suppress(ValueError, RecursionError):
+            warn_of_value(json.loads(bytes(frame)), sender.via or sender, message_place(sender, name, group))
+
+
+def message_place(sender: PeerId, name: str, group: str) -> str:
+    """Describe a message. The guests of a node share one place, so that new guests cannot fill the log."""
+    source = "a guest" if sender.via else repr(name)
+    return f"a message of {source} to {group!r}" if group else f"a message of {source}"
+
+
+def warn_of_value(value: object, node: PeerId, place: str) -> None:
+    """Log one warning for each name under which a rounded integer appears at this ``place`` of a node."""
+    for path in _rounded(value):
+        named = _named(node, place)
+        if len(named) >= _MOST_NAMES:
+            return
+        if path not in named:
+            named.add(path)
+            _log.warning(
+                "pages round the integer%s in %s, because it is beyond 2**53. Use str() if each digit counts, and "
+                "float() if not%s",
+                path and f" at {path}",
+                place,
+                "; no more such integers are named" if len(named) == _MOST_NAMES else "",
+            )
+
+
+@lru_cache(_MOST_PLACES)
+def _named(node: PeerId, place: str) -> set[str]:
+    return set()
+
+
+def _rounded(whole: object) -> Iterator[str]:
+    """Yield the paths of rounded integers. All elements of a list have one path."""
+    parts = [("", whole)]
+    for path, value in parts:
+        if isinstance(value, dict):
+            parts += [(f"{path}[{key!r}]"[:_LONGEST_NAME], item) for key, item in value.items()]
+        elif isinstance(value, (list, tuple)):
+            within = f"{path}[...]"[:_LONGEST_NAME]
+            parts += [(within, item) for item in value]
+        elif isinstance(value, (int, Integral)) and not _keeps_digits(abs(int(value))):
+            yield path
+
+
+def _keeps_digits(number: int) -> bool:
+    """Whether a page shows and returns this very number. That is so for all integers that a page has written."""
+    if not _LARGEST_EXACT < number < _EXPONENT_FROM:
+        return number <= _LARGEST_EXACT
+    shortest = repr(float(number)).partition("e")[0].replace(".", "")
+    return shortest.rstrip("0") == str(number).rstrip("0")
