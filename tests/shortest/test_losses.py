@@ -165,3 +165,60 @@ def test_after_a_pause_a_simulated_program_runs_before_or_after_the_timers(lan):
         lan.run_for(2.5)
     assert other.peers
     assert set(map(bool, beacons)) == {False, True}
+
+
+def shout_through_a_cut(lan, sender, reader, seconds):
+    lan.partition(sender, reader)
+    for _ in range(seconds):
+        sender.shout("G", "text")
+        sender.shout("others", "text")
+        lan.run_for(1)
+    lan.heal()
+    lan.run_for(40)
+
+
+@pytest.mark.parametrize("before", [0, 3])
+def test_nodes_that_have_given_each_other_up_get_a_gap(lan, before):
+    sender, reader = lan.node("sender"), lan.node("reader", groups=["G"])
+    lan.run_for(3)
+    for seconds in (45, 100, 20):
+        for _ in range(before):
+            sender.whisper("reader", "text")
+        lan.run_for(1)
+        shout_through_a_cut(lan, sender, reader, seconds)
+        events = drain(reader)
+        assert [type(event) for event in events[-3:]] == [zyre.Exit, zyre.Enter, zyre.Gap]
+        assert told_of(events) == (before, seconds)
+    lan.unplug(reader, 45)
+    lan.run_for(90)
+    assert told_of(drain(reader)) == told_of(drain(sender)) == (0, 0)
+
+
+def test_a_reader_that_has_forgotten_the_sender_gets_no_gap_for_messages_that_it_had(lan):
+    sender, reader = lan.node("sender"), lan.node("reader", config=zyre.NodeConfig(limits=zyre.Limits(peers=2)))
+    lan.run_for(3)
+    sender.whisper("reader", "text")
+    lan.run_for(1)
+    lan.unplug(sender, 100)
+    lan.run_for(20)
+    for name in "abc":
+        visitor = lan.node(name)
+        lan.run_for(3)
+        lan.unplug(visitor, 1000)
+        lan.run_for(20)
+    lan.run_for(40)
+    assert "sender" in reader.peers
+    assert told_of(drain(reader)) == (1, 0)
+
+
+def test_durable_shouts_are_no_gap_when_a_reliable_whisper_has_expired(lan):
+    sender, reader = lan.node("sender", store=True), lan.node("reader", groups=["G"], store=True)
+    lan.run_for(3)
+    lan.unplug(reader, 100)
+    sender.whisper("reader", "text", mode="reliable")
+    lan.run_for(40)
+    sender.shout("G", "text", mode="durable")
+    lan.run_for(100)
+    events = drain(reader)
+    assert sum(isinstance(event, zyre.Shout) for event in events) == 1
+    assert told_of(events) == (0, 0)

@@ -95,6 +95,7 @@ class Replay:
 
     def _new_driver(self, machine: NodeMachine) -> Driver:
         host, direct = self._host, self._direct_links
+        machine.gaps.counts_across_exits = "gaps_across_exits" in self.about
         return Driver(
             machine, links=host, transport=host, clock=host, alarm=host, deliver=host.deliver, direct_links=direct
         )

@@ -29,7 +29,7 @@ from zyre.sim.checks.checkers import (
     check_no_events,
 )
 from zyre.sim.checks.delivery_checkers import check_durable_messages, check_receipts
-from zyre.sim.checks.loss_checker import check_losses
+from zyre.sim.checks.loss_checker import ReportedLosses, check_losses
 from zyre.sim.checks.message_accounts import MessageAccounts
 from zyre.sim.checks.relay_checker import check_paths
 from zyre.sim.conditions import LAN
@@ -75,6 +75,9 @@ def run(seed: int, generate: Callable[[int], History] = random_history) -> Outco
 def examine(history: History, checkers: Iterable[Checker] | None = None) -> Outcome:
     """Simulate a scenario. Failures do not raise exceptions; they are part of the outcome."""
     world = begin(history, all_checkers() if checkers is None else checkers)
+    for checker in world.checkers:
+        if isinstance(checker, ReportedLosses):
+            checker.follows_returns = True
     rule = what = ""
     try:
         run_phases(history, world, forgiving=True)

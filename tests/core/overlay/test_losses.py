@@ -9,6 +9,7 @@ import pytest
 from tests.sim.recorded import record
 from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.core.journal.checkpoint import freeze
+from zyre.core.journal.journal import encode_profile
 from zyre.core.messaging.absences import Absences
 from zyre.core.messaging.send_queue import MessagesLost
 from zyre.events import Exit, Gap, Shout
@@ -218,3 +219,37 @@ def test_a_journal_without_contents_has_no_relayed_shout(tmp_path):
     assert "private" not in repr(replayed)
     stored = re.findall(r'\["bytes", "(.*?)"', json.dumps(freeze(node.machine, contents=False)))
     assert b"private" not in b"".join(map(base64.b64decode, stored))
+
+
+@pytest.mark.parametrize("size", [2, 14])
+def test_shouts_during_a_long_cut_arrive_or_are_counted_once(size):
+    cluster = sparse(size)
+    sender, receiver = cluster.nodes[:2]
+    receiver.join("few")
+    cluster.world.run_for(1.0)
+    cluster.world.partition([sender], cluster.nodes[1:])
+    shout_slowly(cluster, sender, 40 * ["text"], 1.0, "few")
+    cluster.world.heal()
+    cluster.world.run_for(30.0)
+    assert has_removed(receiver, sender)
+    assert missed(receiver, sender) + len(events(receiver, Shout)) == 40
+
+
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_the_journal_of_a_long_cut_is_replayed_as_its_version_told_it(is_earlier, tmp_path, monkeypatch):
+    if is_earlier:
+        monkeypatch.setattr(
+            "zyre.engine.storage.journal_file.encode_profile",
+            lambda *profile, **about: encode_profile(*profile, **about).replace(b"gaps_across_exits", b"unknown"),
+        )
+    cluster = Cluster(1)
+    sender, receiver = cluster.nodes[0], record(cluster.world, "recorded", tmp_path / "journal", groups=["all"])
+    receiver.machine.gaps.counts_across_exits = not is_earlier
+    cluster.world.run_for(3.0)
+    cluster.world.partition([sender], [receiver])
+    shout_slowly(cluster, sender, 40 * ["text"], 1.0)
+    cluster.world.heal()
+    cluster.world.run_for(30.0)
+    receiver.recorder.close()
+    replayed = [event for moment in Replay(tmp_path / "journal") for event in moment.events]
+    assert [event.missed for event in replayed if isinstance(event, Gap)] == ([] if is_earlier else [40])

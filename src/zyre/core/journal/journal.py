@@ -118,6 +118,7 @@ def encode_profile(profile: NodeProfile, **about: object) -> bytes:
         "public_key": profile.public_key,
         "proven": profile.proven,
         "certificate": profile.certificate,
+        "gaps_across_exits": True,
     }
     return json.dumps(about, ensure_ascii=False).encode()
 

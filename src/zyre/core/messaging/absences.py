@@ -27,7 +27,7 @@ class Absence(NamedTuple):
 
 
 class CutOff:
-    """A peer that fell silent at the time ``since``, and has ``kept`` shouts that wait for its return."""
+    """A peer that fell silent at the time ``since``, and has ``kept`` reliable shouts that wait for its return."""
 
     __slots__ = ("kept", "modes", "since")  # a checkpoint restores only slots of objects that a new node lacks
 
@@ -64,9 +64,9 @@ class Absences:
         absence = self.peers[peer.uuid]
         missed = sum(self.groups[name].shouts - before for name, before in absence.shouts if name in peer.groups)
         if peer.uuid in self.cut_off:
-            missed = max(0, missed - self.cut_off[peer.uuid].kept)
+            missed -= self.cut_off[peer.uuid].kept
         self._remove(peer.uuid)
-        return missed if absence.incarnation == incarnation else None
+        return max(0, missed) if absence.incarnation == incarnation else None
 
     def _remove(self, peer: PeerId) -> None:
         self.cut_off.pop(peer, None)
@@ -84,6 +84,12 @@ class Absences:
         """The members of a group that support a mode, and fell silent after the time ``since``."""
         recent = (peer for peer, one in self.cut_off.items() if one.since > since and mode in one.modes)
         return [peer for peer in recent if any(name == group for name, _ in self.peers[peer].shouts)]
+
+    def on_stored(self, peer: PeerId, group: str) -> None:
+        """Take a durable shout out of a peer's count. It still waits when the reliable ones have expired."""
+        if (absence := self.peers.get(peer)) is not None:
+            shouts = tuple((name, before + (name == group)) for name, before in absence.shouts)
+            self.peers[peer] = absence._replace(shouts=shouts)
 
     def miss(self, group: str, shouts: int) -> None:
         """Count shouts that only the present members of a group get."""

@@ -162,8 +162,8 @@ class DurableSender(Part):
         octets = sum(map(len, content))
         if self._is_full(octets):
             return Outcome.BLOCKED
-        if group and (cut_off := self._reliable.absences.cut_off.get(peer)) is not None:
-            cut_off.kept += 1
+        if group and record is None:
+            self._reliable.absences.on_stored(peer, group)
         self._accept(peer, ticket, group, content, ttl, now)
         return Outcome.SENT
 

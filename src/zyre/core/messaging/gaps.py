@@ -1,11 +1,13 @@
 """Reports lost best-effort messages that sequence numbers cannot show (protocol extension ``gaps``).
 
 Sequence numbers begin again on each connection. So they miss the last messages on a connection that has ended, the
-messages in its queue, and the shouts of a node that has removed a peer which has not removed it in turn.
+messages in its queue, and the shouts of a node to a peer that it has removed.
 
 So two processes count their messages over all connections. Whenever some may be lost, the sender tells its total, in
 order with its messages, until the receiver confirms it. The difference to the receiver's count is a Gap event. In a
 large cluster, the total for a peer without a connection travels with the relayed shouts.
+
+The counts outlast an Exit event for as long as ``Absences`` remembers the peer.
 """
 
 from __future__ import annotations
@@ -61,6 +63,8 @@ class Gaps(Part, LossCounter):
         self._await_entries = await_entries
         self._recover = recover
         self.absences = Absences(shared.profile.config.limits.peers)
+        self.counts_across_exits = True
+        """False only in the replay of a journal whose version told no losses after an Exit event."""
         self._pairs: dict[PeerId, Pair] = {}
         self._serial = 0
         self._unconfirmed: dict[PeerId, int] = {}
@@ -106,7 +110,9 @@ class Gaps(Part, LossCounter):
             self._skip_unconnected(peer.uuid, incarnation, missed)
 
     def entered(self, record: PeerRecord, now: float) -> None:
-        if record.peer in self.absences.peers:
+        if (absence := self.absences.peers.get(record.peer)) is not None:
+            if absence.incarnation == record.incarnation and self.counts_across_exits:
+                record.is_first_link = False
             self.on_return(record.to_public(), record.incarnation)
         self.doubt(record)
         self.tell_total(record)
@@ -222,7 +228,7 @@ class Gaps(Part, LossCounter):
         self._delivery.send_past(record, TOTAL_OK, encode_extension(TotalOk(total.serial)))
         if not _counts(record) or not self._is_news(total, pair := self._pair_of(record)):
             return
-        if record.is_first_link and not _heard(record):  # all these losses are older than the peer's Enter event
+        if record.is_first_link and not _heard(record):  # this node may have had these messages, and forgotten them
             pair.settled, pair.skipped_by_peer = total.sent, total.skipped
         record.is_first_link = False
         self._compare(record.peer, record.name, total)

@@ -58,7 +58,7 @@ class _RareAttributes:
     """Last sequence number on the peer's previous connection, if the same process of the peer has connected again;
     otherwise -1."""
     is_first_link = True
-    """Whether the peer's connection is the one that has caused its Enter event, and has brought no total yet."""
+    """Whether this node remembers no earlier connection of the peer's process, and has got no total on this one."""
     owes_total = False
     """Whether the peer is told the total of this node's messages as soon as its connection has room."""
     replacements = 0

@@ -82,11 +82,15 @@ class ReportedLosses(Checker):
 
     def __init__(self, extension: str = EXTENSION) -> None:
         self._extension = extension
+        self.follows_returns = False
+        """Whether an Exit event excuses losses only until the sender returns. This needs messages that all differ."""
         self._sent: dict[SimNode, list[_Sent]] = defaultdict(list)
         self._ways: dict[SimNode, dict[SimNode, _Way]] = defaultdict(dict)
         """By sender and receiver, since the receiver's first Enter event at the sender."""
         self._present: dict[SimNode, dict[PeerId, SimNode]] = defaultdict(dict)
         """For each node, the process of each present peer."""
+        self._met: dict[SimNode, dict[SimNode, None]] = defaultdict(dict)
+        """For each node, the processes that are present, or whose return is followed."""
         self._processes: dict[tuple[PeerId, int], SimNode] = {}
         self._troubled_at = 0.0
 
@@ -102,7 +106,7 @@ class ReportedLosses(Checker):
         elif what == "start" and self._extension in node.host.profile.extensions:
             self._processes[node.uuid, node.host.profile.incarnation] = node
         elif what == "leave":
-            for sender in self._present[node].values():
+            for sender in self._met[node]:
                 way, sent = self._way(sender, node), self._sent[sender]
                 way.owed = {position: None for position in way.owed if sent[position].group != arguments[0]}
 
@@ -118,7 +122,7 @@ class ReportedLosses(Checker):
         for receiver, way in ways.items():
             way.latest = position
             is_member = not group or (group in way.groups and group in receiver.machine.own_groups)
-            is_known = self._present[receiver].get(node.uuid) is node
+            is_known = node in self._met[receiver]
             if receiver.uuid in node.machine.outgoing.paced.get(group, ()):
                 way.paced.add(group)
             elif is_member and is_known and receiver.alive and not _may_refuse(node, receiver, contents[0]):
@@ -147,7 +151,8 @@ class ReportedLosses(Checker):
         if known is not None and (other := self._processes.get((peer, known.incarnation))) is not None:
             self._present[node][peer] = other
             self._way(node, other).groups.clear()
-            if self._present[other].get(node.uuid) is not node:  # each has removed the other, so they begin again
+            self._met[node][other] = None
+            if node not in self._met[other]:  # each has forgotten the other, so they begin again
                 self._way(other, node).groups.clear()
 
     def _on_event(self, world: World, node: SimNode, other: SimNode, event: Event) -> None:
@@ -156,9 +161,11 @@ class ReportedLosses(Checker):
                 self._way(node, other).groups.add(group)
             case Leave(group=group):
                 self._way(node, other).groups.discard(group)
-            case Exit():
+            case Exit(reason=reason):
                 del self._present[node][event.peer]
-                self._way(other, node).owed.clear()
+                if reason == "left" or not self.follows_returns:
+                    del self._met[node][other]
+                    self._way(other, node).owed.clear()
             case Gap(missed=missed):
                 self._way(other, node).gaps.append((len(self._sent[other]), missed))
             case Whisper() | Shout() if not isinstance(event, KEPT):
@@ -193,7 +200,8 @@ class ReportedLosses(Checker):
         """Check the messages that were sent until the time ``due``."""
         for sender, sent in self._sent.items():
             for receiver, way in self._ways[sender].items():
-                position = way.first_unreported() if way.owed and receiver.alive else None
+                is_due = receiver.alive and self._present[receiver].get(sender.uuid) is sender
+                position = way.first_unreported() if way.owed and is_due else None
                 if position is not None and (lost := sent[position]).at <= due:
                     what = f"shout to {lost.group}" if lost.group else "whisper"
                     self.fail(world, f"{receiver.name} lacks the {what} that {sender.name} sent at {lost.at:.3f} s")
