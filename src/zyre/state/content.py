@@ -72,6 +72,8 @@ class Watch(Generic[T]):
                 if len(latest) == len(updates):
                     self._waiting = latest
                     return
+            if self._is_counter:  # each conversion adds up all parts, and only the last result is kept
+                updates = list(updates)[-1:]
             for update in updates:
                 key = "" if self._is_counter else update.slot[1]
                 waiting.pop(key, None)
@@ -295,8 +297,12 @@ class Content:
 
     def _check_room(self, replica: Replica, values: dict[Slot, bytes | None]) -> None:
         added = [slot for slot, value in values.items() if value is not None and replica.get(slot) is None]
-        if added and replica.size + len(added) > _MOST_KEYS and count_values(replica) + len(added) > _MOST_KEYS:
-            raise StateError(added[0][1], f"the state of {self.group!r} has {_MOST_KEYS:,} keys, which is the limit")
+        if added and replica.size + len(added) > _MOST_KEYS:
+            keys = count_values(replica) - counters.count_further_parts(replica)  # no program can delete these parts
+            if keys + len(added) > _MOST_KEYS:
+                raise StateError(
+                    added[0][1], f"the state of {self.group!r} has {_MOST_KEYS:,} keys, which is the limit"
+                )
         if replica.bytes + sum(len(value or b"") for value in values.values()) > _MOST_BYTES and any(values.values()):
             raise StateError(
                 next(iter(values))[1],

@@ -1,6 +1,9 @@
 """Counters. Each node stores the sum of its own increments in an item of its own, so no increment replaces another one.
 After a restart, a node begins a new item. Each page in a browser has an item, too.
 
+Items are never combined or used again. A member that was cut off can bring a later sum of a departed node, which would
+then count twice or not at all. A node that continued its item from a restored store would replace later increments.
+
 The value of an item is the number of increments in eight bytes, and the sum as JSON.
 """
 
@@ -16,7 +19,7 @@ from zyre.arrays.plain import plain_number
 from zyre.state.replica import COUNTER, Replica, Slot
 from zyre.state.values import StateError
 
-__all__ = ["add", "check_amount", "decode_part", "encode_part", "total"]
+__all__ = ["add", "check_amount", "count_further_parts", "decode_part", "encode_part", "total"]
 
 _NUMBER: Final = struct.Struct(">Q")
 
@@ -50,10 +53,16 @@ def encode_part(name: str, part: object) -> bytes:
 
 def total(replica: Replica, name: str) -> float:
     """Return the value of a counter: the sum of the items of all nodes."""
-    parts = list(replica.sections.get(COUNTER + name, {}).values())
-    sums = [decode_part(item.value)[1] for item in parts if item.value is not None]
+    parts = [item.value for item in list(replica.sections.get(COUNTER + name, {}).values()) if item.value is not None]
+    decoded = {part: decode_part(part)[1] for part in set(parts)}  # short runs of a program leave many equal parts
+    sums = map(decoded.__getitem__, parts)
     # For floats, the result of sum() depends on their order, which differs between nodes.
-    return sum(sums) if all(isinstance(part, int) for part in sums) else math.fsum(sums)
+    return sum(sums) if all(isinstance(part, int) for part in decoded.values()) else math.fsum(sums)
+
+
+def count_further_parts(replica: Replica) -> int:
+    """Return the number of items that counters have beyond their first one."""
+    return sum(len(items) - 1 for section, items in replica.sections.items() if section.startswith(COUNTER))
 
 
 def decode_part(value: bytes) -> tuple[int, float]:

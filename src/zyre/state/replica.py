@@ -79,6 +79,8 @@ class Replica:
         self.time_sums: dict[str, int] = {}
         """For each section, the sum of the times of its items, which changes with each write to it."""
         self._digest = 0
+        self._forget_above = 0
+        """Number of writers above which the next search for silent ones is due. A search reads all items."""
         self._defaults: dict[bool, int] = {}
         """The writers of this node's defaults: one for new keys, and one for deleted keys."""
 
@@ -243,7 +245,7 @@ class Replica:
             self.known[life] = max(upto, self.known.get(life, 0))
             self.latest = max(self.latest, upto)
             self.heard.add(life)
-        if len(self.known) > _MOST_SILENT:
+        if len(self.known) > max(_MOST_SILENT, self._forget_above):
             self._forget_writers()
         return True
 
@@ -273,6 +275,7 @@ class Replica:
         for _, life in silent[: max(0, len(silent) - _MOST_SILENT * 9 // 10)]:
             del self.known[life]
             self.names.pop(life, None)
+        self._forget_above = len(self.known) + _MOST_SILENT // 10 - 1
 
     def lacks(self, known: Mapping[int, int]) -> bool:
         """Whether a peer has writes that this replica lacks. For each writer, ``known`` has the time up to which the
