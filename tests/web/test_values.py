@@ -3,8 +3,10 @@
 import pytest
 
 import zyre
+from tests.pages.host import Host
 from tests.support.nodes import expect
 from tests.support.patience import PATIENCE
+from tests.web import phones
 from zyre.web import serve
 
 pytestmark = pytest.mark.slow
@@ -34,6 +36,18 @@ def test_both_directions(browser, node, tmp_path):
         )
         page.run("room.shout(got), 1")
         assert expect(node, zyre.Shout).json() == page.run("got")
+
+
+@pytest.mark.full
+def test_a_rounded_integer_in_the_result_of_a_call_is_named(browser, port, tmp_path):
+    (folder := tmp_path / "ids").mkdir()
+    (folder / "index.html").write_text(phones.PAGE)
+    (folder / "program.py").write_text(
+        "def start(page):\n    @page.call\n    def draw(guest):\n        return {'id': 2**53 + 1}\n"
+    )
+    with Host("--add", folder, "--only", "none", port=port) as host:
+        phones.open_phone(browser, host.url).run("room.call('draw')")
+        assert "at ['id'] in the result of the call 'draw'" in host.stop()
 
 
 def test_a_rounded_integer_is_named(browser, node, tmp_path, caplog):

@@ -22,6 +22,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
 
+from zyre.arrays.large_integers import has_long_number, warn_of_value
 from zyre.web.access.gate import entry_of
 from zyre.web.access.link_validity import Grant, NotAdmitted
 from zyre.web.access.received_links import Right
@@ -93,7 +94,13 @@ class ProgramCalls:
             return PlainTextResponse(f"The computer cannot use the file: {error.strerror}.", 507)
         if isinstance(result, Response):
             return result
-        return Response(json_text(result), media_type="application/json", headers={"Cache-Control": "no-store"})
+        return self._json_answer(name, result)
+
+    def _json_answer(self, name: str, result: object) -> Response:
+        body = json_text(result).encode()
+        if isinstance(result, int) or has_long_number(body):
+            warn_of_value(result, self._page.node.uuid, f"the result of the call {name!r}")
+        return Response(body, media_type="application/json", headers={"Cache-Control": "no-store"})
 
 
 async def _arguments(request: Request) -> dict[str, Any]:
