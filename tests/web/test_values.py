@@ -64,3 +64,16 @@ def test_a_rounded_integer_is_named(browser, node, tmp_path, caplog):
         page.until("window.done")
     named = [message.split(" in ")[0] for message in caplog.messages if "pages round" in message]
     assert named == [f"pages round the integer{at}" for at in (" at ['t']", " at ['unchecked']", "")]
+
+
+def test_a_rounded_integer_in_shared_data_is_named(browser, node, tmp_path, caplog):
+    (tmp_path / "index.html").write_text(PAGE)
+    with serve(node, tmp_path, groups=["G"]) as site:
+        node.state("G")["started"] = 2**53 + 1
+        node.eventlog("G").append({"t": 2**53 + 1})
+        page = browser.open(site.url)
+        page.until("window.room")
+        page.run("Promise.all([room.state('G'), room.log('G')]).then(() => (window.done = true)), 1")
+        page.until("window.done")
+    assert "at ['started'] in the state of 'G'" in caplog.text
+    assert "at ['t'] in the event log of 'G'" in caplog.text

@@ -9,6 +9,7 @@ from collections import OrderedDict
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from zyre.arrays.large_integers import warn_of_value
 from zyre.errors import DecodeError, InvalidConfig
 from zyre.node.base import BaseNode
 from zyre.services.machine import ANSWER_TIME
@@ -172,6 +173,9 @@ class StateStore(Store):
             text = json_text([*item, None])
         self._edition.check_age(self._group, entry.time / 1e6, self._node)
         self.index.put((section, key), text)
+        if not entry.guest:
+            named = {section[1:]: {key: value}} if section else {key: value}
+            warn_of_value(named, self._node.uuid, f"the state of {self._group!r}")
         if entry.guest:
             self.authors[entry.guest] = entry.name
             if len(self.authors) > _MOST_AUTHORS:
