@@ -41,6 +41,9 @@ def _is_read_by_people() -> bool:
     """Whether standard error is a terminal, or a log that has all output. A script may take any other text there for a
     failure."""
     try:
-        return sys.stderr.isatty() or os.path.sameopenfile(sys.stdout.fileno(), sys.stderr.fileno())
+        if sys.stderr.isatty():
+            return True
+        output, errors = os.fstat(sys.stdout.fileno()), os.fstat(sys.stderr.fileno())
+        return errors.st_ino != 0 and os.path.samestat(output, errors)  # on Windows, all pipes have the inode 0
     except OSError:  # they are no files
         return False
