@@ -7,6 +7,7 @@ import pickle
 import signal
 import sys
 import threading
+import time
 from contextlib import suppress
 
 import numpy as np
@@ -452,14 +453,18 @@ def test_a_loop_may_wait_for_jobs_that_another_worker_does(pair, monkeypatch):
     assert film.result(PATIENCE).name == "worker"
 
 
-def test_jobs_of_two_groups_may_wait_for_each_other():
-    """With one worker for each group, both waited without end."""
+@pytest.mark.parametrize("pause", [0, 0.05])
+def test_jobs_of_two_groups_may_wait_for_each_other(pause):
+    """With one worker for each group, both waited without end. A pause lets the offer leave before the wait begins."""
     with meeting("ann", "ben") as (ann, ben):
 
         def tell(own, other):
             def function(job):
-                depth = int(job.text)
-                return f"{depth} {other.put(str(depth - 1)).result(PATIENCE).text}" if depth else "0"
+                if not (depth := int(job.text)):
+                    return "0"
+                ticket = other.put(str(depth - 1))
+                time.sleep(pause)
+                return f"{depth} {ticket.result(PATIENCE).text}"
 
             in_background(own.work, function)
 

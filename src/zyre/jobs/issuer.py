@@ -443,6 +443,18 @@ class Issuer:
         self._turn += 1
         self._send(peer, (wire.begin(wire.AUDIT, self.group, self._turn.to_bytes(4, "big")),))
 
+    def add_wait(self, wait: object) -> None:
+        """Note that a job waits for one in this list. Workers that have got an offer without that flag get another."""
+        is_first = not self.waits
+        self.waits.add(wait)
+        if is_first and self._book.counts[self.group, State.WAITING]:
+            for peer in [peer for peer, member in self._members.items() if member.is_told]:
+                self._offer(peer)
+
+    def _offer(self, peer: PeerId) -> None:
+        flags = bytes((wire.Flag.AWAITED,)) if self.waits else b""
+        self._send(peer, (wire.begin(wire.OFFER, self.group, flags),))
+
     def _announce(self, now: float, to_all: bool = False) -> None:
         """Answer open requests. Then tell other workers that jobs wait, but at first no more workers than there are
         jobs. If a failed job waits, tell all of them, because it should go to another worker than before."""
@@ -464,8 +476,7 @@ class Issuer:
         for peer, member in others[:left]:
             member.is_told = True
             self._members[peer] = self._members.pop(peer)  # move it to the end, so that others are told first next time
-            flags = bytes((wire.Flag.AWAITED,)) if self.waits else b""
-            self._send(peer, (wire.begin(wire.OFFER, self.group, flags),))
+            self._offer(peer)
 
     # -- the book ----------------------------------------------------------------------------------------------------
 

@@ -319,6 +319,11 @@ class GroupJobs:
         with self._use() as machine:
             return machine.begin(self.group, number, self._host.unadjusted_time())
 
+    def add_wait(self, wait: object) -> None:
+        """Add to ``waits``, and tell the workers."""
+        with self._runner.use():
+            self._section.issuer.add_wait(wait)
+
     def poll_awaited(self) -> Task | None:
         """Return a job for which other jobs wait, if one is here."""
         with self._use():

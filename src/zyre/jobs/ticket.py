@@ -90,7 +90,7 @@ class Ticket:
     def awaited_by(self, job: Job) -> Iterator[None]:
         """Note that ``job`` waits for this one, during a ``with`` block."""
         wait = object()
-        self._group.waits.add(wait)
+        self._group.add_wait(wait)
         job.group.blocked.add(wait)
         try:
             yield
