@@ -24,7 +24,7 @@ help:
 	@echo "make lowest  the quick tests with the lowest versions of all packages"
 	@echo "make program-check  builds dist/zyre, and tests it"
 	@echo "make check   lint and types, of Python and JavaScript (needs Node.js and npm)"
-	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq (BENCH=--quick)"
+	@echo "make bench   how fast, beside libzyre, pyre, zenoh and pyzmq; then on a model of Wi-Fi (BENCH=--quick)"
 	@echo "make scale   a thousand simulated nodes for a minute, and a hundred for an hour"
 	@echo "make swarm   ten thousand simulated networks with random faults (SEEDS=0:10000)"
 	@echo "make presence  fifty nodes on a bad network: no running node may be reported as gone (LIVES=0:20)"
@@ -116,6 +116,7 @@ check: lint types
 BENCH ?=
 bench: $(VENV)/.bench
 	$(BIN)/python -m bench $(BENCH)
+	$(BIN)/python -m bench.air $(filter --quick,$(BENCH))
 
 scale: $(VENV)/.run
 	$(BIN)/python -m bench.sim --nodes 1000 --seconds 60

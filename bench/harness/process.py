@@ -11,6 +11,8 @@ import time
 from pathlib import Path
 from typing import Any, Self
 
+from tests.support.releases import LAST, released
+
 from bench.peers import Contestant
 
 __all__ = ["Failed", "PeerProcess"]
@@ -31,7 +33,8 @@ class PeerProcess:
     def __init__(self, one: Contestant) -> None:
         self.name = one.name
         self.me: dict[str, Any] = {}
-        paths = [str(ROOT / "src"), str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])]
+        code = released(LAST) if one.is_released else ROOT
+        paths = [str(code / "src"), str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])]
         self._process = subprocess.Popen(
             [sys.executable, "-m", f"bench.peers.{one.module}", json.dumps(dict(one.options)), one.face],
             stdin=subprocess.PIPE,

@@ -8,6 +8,7 @@ from __future__ import annotations
 import importlib.util
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from tests.peers.libzyre import find_library
@@ -39,6 +40,8 @@ class Contestant:
     reliable: bool = False
     receiver: str = ""
     """The contestant that receives, if it is another one."""
+    is_released: bool = False
+    """Whether it runs the last release of zyre, from git."""
 
 
 PLAIN: Mapping[str, Any] = {"extensions": ()}
@@ -57,6 +60,7 @@ CONTESTANTS = (
     Contestant("zyre asyncio", "zyre_async", PLAIN, face="asyncio", skips=_TRAFFIC_ONLY, largest_group=10),
     Contestant("zyre trio", "zyre_async", PLAIN, face="trio", skips=_TRAFFIC_ONLY, largest_group=10),
     Contestant("zyre own kind", "zyre_threads", pace=5.0, skips=_TRAFFIC_ONLY),
+    Contestant("zyre released", "zyre_threads", pace=5.0, skips=_TRAFFIC_ONLY, largest_group=10, is_released=True),
     Contestant("zyre own kind, TCP", "zyre_threads", {"tcp": True}, pace=5.0, skips=_TRAFFIC_ONLY | {"shout"}),
     Contestant("zyre own kind, asyncio", "zyre_async", face="asyncio", **_ROUND_TRIPS),
     Contestant("zyre own kind, trio", "zyre_async", face="trio", **_ROUND_TRIPS),
@@ -111,6 +115,8 @@ def missing(one: Contestant) -> str:
     """Return the reason why a contestant cannot run here, or an empty string."""
     if "libzyre" in (one.module, one.receiver) and find_library() is None:
         return "libzyre comes with the wheel ingescape, which is not installed."
+    if one.is_released and not Path(__file__).parents[2].joinpath(".git").exists():
+        return "the release comes with git's history, which is missing."
     needed, package = ("trio", "trio") if one.face == "trio" else _NEEDS.get(one.module, ("zmq", "pyzmq"))
     if importlib.util.find_spec(needed) is None:
         return f"{needed} comes with the package {package}, which is not installed."

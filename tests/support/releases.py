@@ -7,8 +7,6 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-import pytest
-
 from tests.support.conda import CACHE
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,6 +27,8 @@ def released(commit):
     command = ["git", "-c", "safe.directory=*", "archive", "--format=zip", "-0", commit]
     archive = shutil.which("git") and subprocess.run(command, cwd=ROOT, capture_output=True, check=False).stdout
     if not archive:
+        import pytest  # the benchmarks use this module without pytest
+
         pytest.skip(f"needs git, and a clone whose history has {commit}", allow_module_level=True)
     folder.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder.parent) as temporary:

@@ -1,0 +1,1 @@
+"""Benchmarks on a model of Wi-Fi; see docs/topics/speed-on-wifi.md."""
