@@ -85,6 +85,7 @@ PEER_PORTS: Final = 64
 #: ``probe``        a node asks other peers about a peer that has become silent
 #: ``reliable``     messages are kept and sent again until the peer's node confirms them
 #: ``renewal``      connections are replaced when keys change, without losing messages
+#: ``roll``         a new node can ask for the members of a group, and so knows when it has met them all
 #: ``roster``       in a large cluster, nodes tell each other about all members, and connect only to a few
 #: ``services``     messages of built-in services never reach a program whose node does not run the service
 #: ``tally``        peers report how many messages arrived, for the sender's delivery statistics
@@ -93,7 +94,7 @@ SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest"),
+        *("memory", "newest", "roll"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

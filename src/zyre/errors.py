@@ -461,16 +461,19 @@ class PeerTimeout(Timeout, TimeoutError):
 
 
 class GroupTimeout(Timeout, TimeoutError):
-    """At the end of the timeout, ``group`` had only ``members`` members instead of ``wanted``."""
+    """At the end of the timeout, ``group`` had only ``members`` members instead of ``wanted``. ``missing`` has the
+    names and addresses of the others, if these are known."""
 
-    def __init__(self, group: str, wanted: int, members: int) -> None:
+    def __init__(self, group: str, wanted: int, members: int, missing: tuple[str, ...] = ()) -> None:
         super().__init__(group, wanted, members)
         self.group = group
         self.wanted = wanted
         self.members = members
+        self.missing = missing
 
     def __str__(self) -> str:
-        return f"timeout: the group {self.group!r} has {self.members} of {self.wanted} members"
+        names = f"; not reached: {', '.join(self.missing)}" if self.missing else ""
+        return f"timeout: the group {self.group!r} has {self.members} of {self.wanted} members{names}"
 
 
 class BarrierBroken(Timeout, TimeoutError):

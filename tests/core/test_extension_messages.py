@@ -37,6 +37,7 @@ FIELDS = {
     state_sync.ASK: "", state_sync.TELL: "81ld", incarnations.TWIN: "s", incarnations.COLLISION: "8ss",
     leases.CLAIM: "ss844", leases.VOTE: "ss8418", leases.HELD: "ss844", leases.RELEASE: "ss8",
     terms.TERM: "s8", terms.SEEN: "s8", indirect_probe.ENQUIRE: "u", indirect_probe.SEEN: "u4",
+    introductions.ROLL_CALL: "s", introductions.ROLL: "s2uss",
     introductions.ASK: "", introductions.INTRODUCE: "2us", reliable.OPEN: "888", reliable.ACK: "188888",
     batch.BATCH: "1884", delivery_reports.TALLY: "48", delivery_reports.TALLIED: "4888", chunk.CHUNK: "88",
     chunk.CHUNKED: "188", durable.OFFER: "1888", durable.LETTERS: "1884", durable.HAVE: "188848",

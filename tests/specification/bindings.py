@@ -268,6 +268,8 @@ BINDINGS = {
     "ENQUIRE": extension(indirect_probe.ENQUIRE, indirect_probe.Enquire),
     "SEEN": extension(indirect_probe.SEEN, indirect_probe.Seen),
     "ASK-PEERS": bare(introductions.ASK),
+    "ROLL-CALL": extension(introductions.ROLL_CALL, introductions.RollCall),
+    "ROLL": extension(introductions.ROLL, introductions.Roll),
     "INTRODUCE": extension(introductions.INTRODUCE, introductions.Introduce),
     "TERM": extension(terms.TERM, terms.GroupTerm),
     "TERM-SEEN": extension(terms.SEEN, terms.GroupTerm),

@@ -396,6 +396,12 @@ class Driver:
         self.machine.reliable.refuse(messages)
         self._settle()
 
+    def call_roll(self, group: str) -> None:
+        """Ask peers for the members of a group; see ``RollCalls``."""
+        self._record("change", "call_roll", (group,))
+        self.machine.roll_calls.ask(group)
+        self._settle()
+
     def ask_for_reports(self, peers: Sequence[PeerId]) -> dict[PeerId, tuple[int, int]]:
         """Ask peers at once which messages have arrived; see ``DeliveryReports.ask_now``."""
         self._record("change", "ask_for_reports", (tuple(peers),))

@@ -20,6 +20,7 @@ from zyre.core.discovery.gossip import GossipDiscovery
 from zyre.core.discovery.introductions import Introductions
 from zyre.core.discovery.lost_peers import LostPeers
 from zyre.core.discovery.network_change import NetworkChange
+from zyre.core.discovery.roll_call import RollCalls
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
@@ -91,6 +92,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
+        "roll_calls",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -170,6 +172,7 @@ class NodeMachine:
         )
         self.circuits = Circuits(shared, membership, key_rotation, self._is_large)
         self.introductions = Introductions(shared, membership)
+        self.roll_calls = RollCalls(shared)
         self._gossip = GossipDiscovery(shared, membership)
         self.lost_peers = LostPeers(shared, membership)
         return (
@@ -197,6 +200,7 @@ class NodeMachine:
             self.guests,
             self.overlay,
             self.gaps,
+            self.roll_calls,
         )
 
     def _is_large(self) -> bool:

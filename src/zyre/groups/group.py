@@ -22,6 +22,7 @@ from zyre.valid_names import check_group
 if TYPE_CHECKING:
     from zyre.calls.async_requests import AsyncAnswers
     from zyre.calls.requests import Answers
+    from zyre.groups.gathering import Gathering
     from zyre.node import BaseNode, Node
     from zyre.node.async_node import AsyncNode
     from zyre.payload import Codec
@@ -89,6 +90,22 @@ class BaseGroup:
             headers = dict(node.headers)
             peers[node.uuid] = Peer(node.uuid, node.name, node.endpoint, headers, node.groups, "self")
         return node._last_messages.seen(Roster(peers))
+
+    def _gathering(self, deadline: float | None) -> Gathering:
+        from zyre.groups.gathering import Gathering
+
+        return Gathering(self._node, self.name, seconds_until(self._node._host.now, deadline))
+
+    @property
+    def _with_one_other(self) -> int:
+        """The number of ``members`` if there is one besides this node."""
+        return 1 + (self.include_self and self.name in self._node.groups)
+
+    def _all_members(self, missing: list[str]) -> Roster:
+        members = self.members
+        if missing:
+            raise GroupTimeout(self.name, len(members) + len(missing), len(members), tuple(missing))
+        return members
 
     @property
     def leader_now(self) -> PeerId | None:
@@ -189,6 +206,13 @@ class Group(BaseGroup):
                     raise GroupTimeout(self.name, members, len(changes.members)) from None
         return self.members
 
+    def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
+        """Wait for another member, and then for all members that the peers know. Returns the members. Raises
+        GroupTimeout, which names the missing ones, and NodeStopped."""
+        deadline = deadline_of(self._node._host.now, timeout)
+        self.wait_for(self._with_one_other, timeout)
+        return self._all_members(self._gathering(deadline).wait())
+
     def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes, including this one, have called this method with the same ``name``. Returns a
         start time, which is equal on all nodes: half a second after the last call, by ``node.clock``.
@@ -261,6 +285,12 @@ class AsyncGroup(BaseGroup):
                 except RecvTimeout:
                     raise GroupTimeout(self.name, members, len(changes.members)) from None
         return self.members
+
+    async def wait_for_all(self, timeout: float | None = 10.0) -> Roster:
+        """Wait for all members that the peers know; see ``Group.wait_for_all``."""
+        deadline = deadline_of(self._node._host.now, timeout)
+        await self.wait_for(self._with_one_other, timeout)
+        return self._all_members(await self._gathering(deadline).wait_async())
 
     async def barrier(self, name: str, size: int, timeout: float | None = None) -> float:
         """Wait until ``size`` nodes have called this method with the same ``name``. Returns their common start time.

@@ -293,6 +293,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "stop_connecting": Driver.stop_connecting,
     "recall": Driver.connect_earlier_peers,
     "gossiped": Driver.on_gossip,
+    "call_roll": Driver.call_roll,
     "miss_shouts": Driver.miss_shouts,
     "ask_for_reports": Driver.ask_for_reports,
     "want_newest": Driver.want_newest,

@@ -8,11 +8,11 @@ import zyre
 from zyre.cli.common.input_lines import input_lines
 from zyre.cli.common.waiting import skip_events
 
-__all__ = ["TURN", "forget_events", "let_it_leave", "messages", "send_all", "sending_config"]
+__all__ = ["FAREWELL_DELAY", "TURN", "forget_events", "let_it_leave", "messages", "send_all", "sending_config"]
 
 #: Seconds between the last message of a command and its goodbye. The goodbye is sent by UDP and could arrive first.
 #: Some implementations of the protocol drop messages from a node that has already left.
-_FAREWELL_DELAY = 0.25
+FAREWELL_DELAY = 0.25
 #: Largest number of messages that are queued for one receiver. It is small, so that little is left to send when the
 #: input ends.
 _WAITING = 64
@@ -58,4 +58,4 @@ def forget_events(node: zyre.Node) -> None:
 
 def let_it_leave(node: zyre.Node) -> None:
     """Wait until the node's last messages have left, before it says goodbye."""
-    skip_events(node, _FAREWELL_DELAY)
+    skip_events(node, FAREWELL_DELAY)

@@ -11,6 +11,7 @@ from typing import TypeVar
 
 import zyre
 from zyre.cli.common.terminal import warn
+from zyre.groups.gathering import SETTLE, Gathering
 from zyre.support.signals import ShieldedLock
 
 __all__ = [
@@ -20,6 +21,8 @@ __all__ = [
     "events_until",
     "handled_events",
     "let_others_answer",
+    "meet_members",
+    "not_reached",
     "skip_events",
     "sleep_until",
     "wait_for",
@@ -28,9 +31,8 @@ __all__ = [
 
 Found = TypeVar("Found")
 
-#: Seconds to wait for more members after some members of a group were found. All nodes of a network answer the first
-#: broadcast at about the same time.
-_SETTLE = 0.3
+#: Seconds for which a command without a timeout waits for nodes that others have named.
+_NAMED = 5.0
 #: Seconds between two checks whether the output of a command is still read.
 _LOOK = 0.5
 #: Seconds for which ``handled_events`` lets Ctrl-C wait if no event arrives.
@@ -116,6 +118,7 @@ def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) 
 def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
     """Call ``wait(seconds)`` while peers behind relays are expected, and in a large cluster until no more appear."""
     _wait_for_far_peers(node, wait)
+    let_others_answer(node, settle=0)
     if not any(peer.link == "on demand" for peer in node.peers):
         return
     for _ in range(round(_LONGEST_GROWTH / _COMPLETE)):
@@ -145,7 +148,20 @@ def sleep_until(deadline: float | None) -> None:
         time.sleep(1.0 if deadline is None else min(1.0, max(0.0, deadline - time.monotonic())))
 
 
-def let_others_answer(node: zyre.Node) -> None:
-    """Wait for more members of a group, after some were found."""
-    skip_events(node, _SETTLE)
-    _wait_for_far_peers(node, partial(skip_events, node))
+def meet_members(node: zyre.Node, group: str, timeout: float, settle: float = SETTLE) -> list[str]:
+    """Wait for the other members of a group, after some were found. Returns those that this node has not reached."""
+    missing = Gathering(node, group, timeout + settle, settle).wait()
+    if not missing:  # a chain of relays may need longer than the timeout
+        _wait_for_far_peers(node, partial(skip_events, node))
+    return missing
+
+
+def let_others_answer(node: zyre.Node, group: str = "", timeout: float = _NAMED, settle: float = SETTLE) -> None:
+    """Like ``meet_members``, by default for all nodes, but warn of those that were not reached."""
+    if missing := meet_members(node, group, timeout, settle):
+        warn(f"zyre: {not_reached(missing)}")
+
+
+def not_reached(names: list[str]) -> str:
+    """Return the sentence about nodes that a command has missed."""
+    return f"no answer from {', '.join(names)}; `zyre doctor NAME` finds out why"

@@ -28,6 +28,7 @@ from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.refused_nodes import refusals_reported, with_refusal
 from zyre.cli.common.sending import TURN, forget_events
 from zyre.cli.common.terminal import warn
+from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.data_and_work.job_results import ResultFiles
 from zyre.jobs import JobFailed, JobInfo, Jobs
 from zyre.jobs.values import STATES, parse_id
@@ -410,6 +411,10 @@ def _find_members(node: zyre.Node, queue: Jobs, timeout: float, store: str | Non
     if not queue.wait_for_members(timeout if store is None else min(timeout, TURN), settle=_SETTLE) and store is None:
         why = f"no program with jobs is in the group {queue.group!r}; waited {timeout:g} s"
         raise NoResult(with_refusal(node, why))
+    known = len(node.peers_in(queue.group))
+    let_others_answer(node, queue.group, timeout, settle=0)
+    if len(node.peers_in(queue.group)) > known:  # their service greets a moment after their node
+        queue.wait_for_members(0, settle=_SETTLE)
 
 
 # -- work --------------------------------------------------------------------------------------------------------------

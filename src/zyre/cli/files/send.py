@@ -15,7 +15,7 @@ from zyre.cli.common.privacy import tell_privacy
 from zyre.cli.common.progress import follow
 from zyre.cli.common.refused_nodes import with_refusal
 from zyre.cli.common.terminal import warn
-from zyre.cli.common.waiting import let_others_answer, wait_for
+from zyre.cli.common.waiting import meet_members, wait_for
 from zyre.cli.files.paths import existing
 from zyre.files.values import RECEIVES_NO_FILES
 from zyre.support.system.command_lines import quote
@@ -47,8 +47,7 @@ def send(
             here = ", ".join(sorted({peer.name for peer in node.peers})) or "no other nodes"
             why = f"no node and no group {target!r} was found within {timeout:g} s; available: {here}"
             raise NoResult(with_refusal(node, why))
-        if isinstance(receiver, str):
-            let_others_answer(node)
+        missed = meet_members(node, receiver, timeout) if isinstance(receiver, str) else []
         transfer = node.files.send(receiver, *paths, links=links)
         if not links and any("/.zyre-" not in name for name in transfer.left_out):
             output.hint("--links sends symbolic links")
@@ -57,21 +56,23 @@ def send(
         except (KeyboardInterrupt, SystemExit):  # otherwise the receivers would wait for an hour
             transfer.cancel()
             raise
-    failed = {name: status for name, status in transfer.results.items() if status != "done"}
-    arrived = [name for name in transfer.results if name not in failed]
+    results = transfer.results | dict.fromkeys(missed, "failed")
+    reasons = transfer.reasons | dict.fromkeys(missed, "other nodes know it, but it does not answer this one")
+    failed = {name: status for name, status in results.items() if status != "done"}
+    arrived = [name for name in results if name not in failed]
     if arrived:  # other programs, such as 'zyre listen GROUP', may be members without receiving files
-        without = [name for name in failed if RECEIVES_NO_FILES in transfer.reasons.get(name, "")]
+        without = [name for name in failed if RECEIVES_NO_FILES in reasons.get(name, "")]
         failed = {name: status for name, status in failed.items() if name not in without}
         for name in without:
             warn(f"{name} receives no files")
     names = ", ".join(arrived)
     if not failed:
-        output.result("sent", f"sent {last.total:,} bytes to {names}", bytes=last.total, results=transfer.results)
+        output.result("sent", f"sent {last.total:,} bytes to {names}", bytes=last.total, results=results)
         return
     if as_json:
-        output.result("sent", "", bytes=last.bytes, results=transfer.results, reasons=transfer.reasons)
-    why = "; ".join(f"{name}: {_reason(status, transfer.reasons.get(name, ''))}" for name, status in failed.items())
-    raise NoResult(f"not sent to {len(failed)} of {len(transfer.results)} receivers: {why}")
+        output.result("sent", "", bytes=last.bytes, results=results, reasons=reasons)
+    why = "; ".join(f"{name}: {_reason(status, reasons.get(name, ''))}" for name, status in failed.items())
+    raise NoResult(f"not sent to {len(failed)} of {len(results)} receivers: {why}")
 
 
 def _reason(status: str, why: str) -> str:

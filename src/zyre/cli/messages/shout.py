@@ -7,12 +7,13 @@ from functools import partial
 import click
 
 import zyre
+from zyre.cli.common.confirmations import wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
-from zyre.cli.common.output import make_output
+from zyre.cli.common.output import counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.sending import let_it_leave, send_all, sending_config
-from zyre.cli.common.waiting import let_others_answer, wait_for
+from zyre.cli.common.sending import send_all, sending_config
+from zyre.cli.common.waiting import meet_members, not_reached, wait_for
 from zyre.valid_names import check_group
 
 __all__ = ["shout"]
@@ -37,22 +38,30 @@ def shout(
 ) -> None:
     """Send a message to all members of GROUP. Each TEXT is one frame of it.
 
-    Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if the group has no members.
+    Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if the group has no members,
+    or if one was missed.
     """
     output = make_output(as_json)
     check_group(group)
     with settings.node("shout", config=sending_config(timeout)) as node, refusals_explained(node):
         if wait_for(node, lambda: len(node.peers_in(group)) >= wanted or None, timeout) is None:
             raise NoResult(_missing(node, group, wanted, timeout))
-        let_others_answer(node)
-        members = len(node.peers_in(group))
+        unmet = meet_members(node, group, timeout)
+        members = node.peers_in(group)
         sent, complete = send_all(node, texts, partial(node.shout, group))
-        let_it_leave(node)
+        # Members come and go during a stream, so only those that have stayed must have its end.
+        stayed = [peer for peer in members if sent == 1 or peer in node.peers_in(group)]
+        receivers = wait_for_confirmations(node, stayed, min(sent, 1), timeout)
     if not complete:
         raise NoResult(f"all members left {group!r} after {sent} messages")
-    what = "1 message" if sent == 1 else f"{sent} messages"
-    receivers = "1 node" if members == 1 else f"{members} nodes"
-    output.result("sent", f"{what} to {receivers} in {group}", verb="shout", group=group, messages=sent, peers=members)
+    reached, missed = len(members) - len(receivers.missed), unmet + receivers.missed
+    sentence = f"{sent} message{'s' * (sent != 1)} to {counted(reached, 'node')} in {group}"
+    more = {"missed": missed} if missed else {}
+    output.result("sent", sentence, verb="shout", group=group, messages=sent, peers=reached, **more)
+    if receivers.unable:
+        output.hint(f"{receivers.unable} of them cannot confirm messages")
+    if missed:
+        raise NoResult(not_reached(missed))
 
 
 def _missing(node: zyre.Node, group: str, wanted: int, timeout: float) -> str:

@@ -6,13 +6,14 @@ from functools import partial
 
 import click
 
+from zyre.cli.common.confirmations import wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import make_output
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.sending import let_it_leave, send_all, sending_config
-from zyre.cli.common.waiting import wait_for
+from zyre.cli.common.sending import send_all, sending_config
+from zyre.cli.common.waiting import not_reached, wait_for
 
 __all__ = ["whisper"]
 
@@ -26,7 +27,8 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
     """Send a message to PEER, given by its name, its uuid, or at least the first six digits of the uuid. Each TEXT is
     one frame.
 
-    Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if PEER is not found.
+    Without TEXT, or with `-`, every line of standard input is a message. Exit code 1 if PEER is not found, or
+    does not confirm.
     """
     output = make_output(as_json)
     with settings.node("whisper", config=sending_config(timeout)) as node, refusals_explained(node):
@@ -36,9 +38,11 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
             others = f"available: {here}" if here else "no other node is connected"
             raise NoResult(f"no node {peer!r} was found within {timeout:g} s; {others}")
         sent, complete = send_all(node, texts, partial(node.whisper, target))
-        let_it_leave(node)
+        missed = wait_for_confirmations(node, [target], min(sent, 1), timeout if complete else 0).missed
     if not complete:
         raise NoResult(f"{peer!r} left or stopped reading after {sent} messages")
+    if missed:
+        raise NoResult(not_reached(missed))
     what = "1 message" if sent == 1 else f"{sent} messages"
     output.result(
         "sent",

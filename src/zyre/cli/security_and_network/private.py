@@ -13,7 +13,7 @@ import zyre
 from zyre.cli.common.options import json_option, seconds_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.terminal import warn
-from zyre.cli.common.waiting import skip_events
+from zyre.cli.common.waiting import let_others_answer
 from zyre.cli.security_and_network.authority import default_name
 from zyre.cli.security_and_network.invite_and_enroll import place_of, port_option, show_and_wait, typed_code
 from zyre.engine.network.interfaces import choose_interfaces
@@ -202,7 +202,7 @@ def _require_first(computer: PrivateComputer, verb: str) -> Member:
 def _meet(computer: PrivateComputer, interface: str | None, port: int) -> set[str]:
     """Return the names of the computers with a running node. They exchange the list of removed ones with this one."""
     with zyre.Node("private", membership=computer.directory, interface=interface, port=port) as node:
-        skip_events(node, _LOOK)
+        let_others_answer(node, settle=_LOOK)
         protection = node._protection
         assert isinstance(protection, MemberProtection)
         records = [protection.member_records.of(protection.key_of(peer)) for peer in node.peers.nodes]

@@ -10,7 +10,7 @@ from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import Output, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
-from zyre.cli.common.waiting import skip_events, wait_for
+from zyre.cli.common.waiting import let_others_answer, wait_for
 from zyre.recording import Collected
 from zyre.recording import collect as collect_all
 from zyre.recording.wire import LONGEST
@@ -56,7 +56,7 @@ def collect(
     with settings.node("collect") as node, refusals_explained(node):
         if wait_for(node, lambda: node.peers or None, timeout) is None:
             raise NoResult(f"no nodes found on UDP port {settings.port} within {timeout:g} s")
-        skip_events(node, min(_LOOK, timeout))
+        let_others_answer(node, timeout=timeout, settle=min(_LOOK, timeout))
         count = len(node.peers)
         output.hint(f"asking {count} nodes for the last {last:g} s and the next {following:g} s")
         found = collect_all(node, path, last=last, following=following, timeout=timeout, include_self=False)

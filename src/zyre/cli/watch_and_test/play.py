@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import click
 
@@ -20,16 +20,13 @@ from zyre.cli.common.options import NodeSettings, node_options, seconds_option, 
 from zyre.cli.common.output import Output, counted, make_output
 from zyre.cli.common.refused_nodes import refusals_explained
 from zyre.cli.common.sending import forget_events, let_it_leave, sending_config
-from zyre.cli.common.waiting import events_until, skip_events, wait_for
+from zyre.cli.common.waiting import events_until, let_others_answer, wait_for
 from zyre.recording.playing import REPLAYED, Due, schedule
 from zyre.recording.reading import Reader, damage_of, in_order_of_begin
 from zyre.recording.writing import free_path
 from zyre.support.plain_text import safe
 
 __all__ = ["play"]
-
-#: Seconds to wait for more receivers after the first one, because all nodes are found at about the same time.
-_SETTLE: Final = 0.3
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
@@ -122,7 +119,7 @@ def _meet(node: zyre.Node, first: Due, to: str | None, timeout: float) -> zyre.P
         raise NoResult(f"there is no node {to!r}; waited {timeout:g} s, and sent nothing")
     if first.group and wait_for(node, lambda: node.peers_in(first.group) or None, timeout) is None:
         raise NoResult(f"{first.group!r} has no members; waited {timeout:g} s, and sent nothing")
-    skip_events(node, min(_SETTLE, timeout))
+    let_others_answer(node, timeout=timeout)
     return None if to is None else find()
 
 

@@ -14,7 +14,7 @@ from zyre.services.machine import ANSWER_TIME
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
 
-__all__ = ["HELD_UP", "Search"]
+__all__ = ["HELD_UP", "Search", "is_connecting"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
@@ -54,7 +54,7 @@ class Search:
     def may_meet(self, discovery: float, now: float) -> bool:
         """Whether the node may meet further peers: it is connecting to one, or is not ``discovery`` seconds old."""
         is_young = now < self._host.started_at + discovery and not self._host.is_hidden
-        return is_young or self._host.ask(_is_connecting)
+        return is_young or self._host.ask(is_connecting)
 
     def has_veteran(self, peers: Sequence[PeerId]) -> bool:
         """Whether one of the peers had run for ``HELD_UP`` seconds when this node started, by their two clocks."""
@@ -66,6 +66,6 @@ def _has_veteran(peers: Sequence[PeerId], machine: NodeMachine) -> bool:
     return any(record.incarnation < latest for record in filter(None, map(machine.directory.by_id.get, peers)))
 
 
-def _is_connecting(machine: NodeMachine) -> bool:
+def is_connecting(machine: NodeMachine) -> bool:
     """Only a beacon proves that a peer exists. A given or remembered address may lead nowhere."""
     return any(record.state is PENDING and record.found_by == "beacon" for record in machine.directory)

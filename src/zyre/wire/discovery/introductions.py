@@ -1,4 +1,5 @@
-"""Messages to ask a peer for the addresses of other peers (extension ``introduce``).
+"""Messages to ask a peer for the addresses of other peers (extension ``introduce``), and for the members of a group
+(extension ``roll``).
 
 Specified in docs/topics/wire-membership.md.
 """
@@ -9,15 +10,34 @@ from typing import Annotated, Final, NamedTuple
 
 from zyre.wire.codec import Count, ShortStr, raw
 
-__all__ = ["ASK", "INTRODUCE", "LONGEST_ENDPOINT", "MESSAGE_NAMES", "MOST", "Introduce", "Introduced"]
+__all__ = [
+    "ASK",
+    "INTRODUCE",
+    "LONGEST_ENDPOINT",
+    "MESSAGE_NAMES",
+    "MOST",
+    "Introduce",
+    "Introduced",
+    "MOST_MEMBERS",
+    "ROLL",
+    "ROLL_CALL",
+    "Member",
+    "Roll",
+    "RollCall",
+]
 
 ASK: Final = 56
 INTRODUCE: Final = 57
+ROLL_CALL: Final = 58
+ROLL: Final = 59
 
-MESSAGE_NAMES: Final = {ASK: "ASK", INTRODUCE: "INTRODUCE"}
+MESSAGE_NAMES: Final = {ASK: "ASK", INTRODUCE: "INTRODUCE", ROLL_CALL: "ROLL-CALL", ROLL: "ROLL"}
 
 #: Maximum number of peers in one answer, so that it has only a few kilobytes. A node can ask repeatedly to get more.
 MOST: Final = 64
+
+#: Maximum number of members in a roll. Larger groups are in large clusters, which have a roster.
+MOST_MEMBERS: Final = 512
 
 #: Size in bytes of the longest endpoint in an answer.
 LONGEST_ENDPOINT: Final = 255
@@ -34,3 +54,24 @@ class Introduce(NamedTuple):
     """The answer to a request for addresses."""
 
     peers: Annotated[list[Introduced], Count("H", MOST)]
+
+
+class RollCall(NamedTuple):
+    """Asks for the members of a group, or for all peers if that is empty."""
+
+    group: ShortStr
+
+
+class Member(NamedTuple):
+    """A member of a group, as another peer knows it."""
+
+    uuid: Annotated[bytes, raw(16)]
+    name: ShortStr
+    host: ShortStr
+
+
+class Roll(NamedTuple):
+    """The answer to a roll call."""
+
+    group: ShortStr
+    members: Annotated[list[Member], Count("H", MOST_MEMBERS)]

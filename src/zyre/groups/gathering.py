@@ -1,0 +1,76 @@
+"""Lets a new node wait until it has met all members of a group. On Wi-Fi, one lost packet delays a member by a second,
+so no fixed pause is enough."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from zyre.core.host import require_started
+from zyre.node.waiting import new_async_parker
+from zyre.services.meeting.search import is_connecting
+from zyre.support.deadline import deadline_of
+
+if TYPE_CHECKING:
+    from zyre.identity import PeerId
+    from zyre.node import BaseNode
+
+__all__ = ["SETTLE", "Gathering"]
+
+#: Seconds for which a new node waits in any case, because its first peer may have just started, too.
+SETTLE: Final = 0.3
+#: Seconds between two questions, because a missing member may have left.
+_REPEAT: Final = 0.5
+#: Seconds to wait for an answer or a handshake while no member is known to be missing. TCP repeats its first packet
+#: after one second, and after three.
+_DOUBT: Final = 3.5
+#: Seconds between two looks at the peers.
+_STEP: Final = 0.02
+
+
+class Gathering:
+    """One wait for the members of ``group``, or for all peers if that is empty. It takes at least ``settle`` seconds.
+
+    The result has the name and address of each member that is still missing at the ``timeout``.
+    """
+
+    def __init__(self, node: BaseNode, group: str, timeout: float | None, settle: float = SETTLE) -> None:
+        require_started(node._host, "wait_for_all")
+        self._host, self._group, self._settle = node._host, group, settle
+        self._began = self._host.now()
+        self._deadline = deadline_of(self._host.now, timeout)
+        self._since = self._host.ask(lambda machine: machine.roll_calls.count)
+        self._asked: list[PeerId] = []
+        self._asked_at = -math.inf
+        self._missing: list[str] = []
+        # A node with its own list of peers may lack members on purpose.
+        self._admits_all = getattr(node._protection, "access", None) is None
+
+    def wait(self) -> list[str]:
+        """Wait in this thread. Raises NodeStopped."""
+        while not self._is_over():
+            self._host.new_parker().park(_STEP)
+        return self._missing
+
+    async def wait_async(self) -> list[str]:
+        """Like ``wait``, for a task of asyncio or trio."""
+        while not self._is_over():
+            await new_async_parker().park(_STEP)
+        return self._missing
+
+    def _is_over(self) -> bool:
+        now = self._host.now()
+        with self._host.calling("wait_for_all") as driver:
+            machine = driver.machine
+            witnesses = machine.roll_calls.witnesses()
+            if witnesses != self._asked or (self._missing and now >= self._asked_at + _REPEAT):
+                self._asked, self._asked_at = witnesses, now
+                driver.call_roll(self._group)
+            answers = [machine.roll_calls.unmet(peer, self._group, self._since) for peer in witnesses]
+            is_in_doubt = answers[0] is None if answers else is_connecting(machine)
+            expects_far_peers = machine.circuits.expects_peers
+        unmet = {one.uuid: one for answer in answers for one in answer or () if self._admits_all}
+        self._missing = sorted(f"{one.name} at {one.host}" for one in unmet.values())
+        if self._deadline is not None and now >= self._deadline:
+            return True
+        return not (unmet or expects_far_peers) and now >= self._began + (_DOUBT if is_in_doubt else self._settle)
