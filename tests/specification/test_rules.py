@@ -122,7 +122,8 @@ def test_a_reliable_message_is_sent_again_until_it_is_acknowledged(meet):
     ack = {"stream": raw.expect("OPEN", base=0, bytes=0).stream, "life": 9, "allowed": 64, "bytes": 65536}
     raw.expect("BATCH", first=0, content=[b"hi"])
     raw.expect("OPEN", base=0)
-    raw.send("ACK", **ack, flags=flags("ACK", "ANSWER"), expected=0)
+    for _ in range(2):  # each OPEN gets an answer, and only the second one was behind the message
+        raw.send("ACK", **ack, flags=flags("ACK", "ANSWER"), expected=0)
     raw.expect("BATCH", first=0, content=[b"hi"])
     raw.send("ACK", **ack, flags=0, expected=1)
     assert receipt.wait(timeout=PATIENCE) == zyre.Fate.DELIVERED

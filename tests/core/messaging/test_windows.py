@@ -136,11 +136,18 @@ def test_chunks_fill_their_window_and_a_refused_one_is_sent_again(rig, peer):
     assert offsets(rig) == [3000]
 
 
-def test_chunks_are_repeated_after_a_whole_check_without_progress(rig, peer):
+@pytest.mark.parametrize("is_lost", [True, False])
+def test_chunks_are_repeated_once_if_a_probe_is_answered_before_them(rig, peer, is_lost):
     whisper(peer, bytes(10_000))
-    for expected in ([0, 3000], [], [0, 3000]):
+    for expected in ([0, 3000], [], [1]):
         assert offsets(rig) == expected
         rig.machine.transfers.look(rig.now)
+    ((probe, _),) = map(chunk.transfer_of, rig.frames(chunk.CHUNK))
+    if not is_lost:
+        peer.send(chunk.CHUNKED, chunk.encode_chunked(chunk.Chunked(0, 1, 3000)))
+    for _ in range(2):
+        peer.send(chunk.CHUNKED, chunk.encode_chunked(chunk.Chunked(chunk.GAP, probe, 0)))
+    assert offsets(rig) == ([0, 3000] if is_lost else [6000])
 
 
 def test_a_refused_transfer_is_no_longer_waited_for(rig, peer):

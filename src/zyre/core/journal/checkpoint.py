@@ -35,6 +35,7 @@ from typing import Any, Final, TypeAlias
 from zyre.core.journal.checkpoint_fields import FIRST_FIELDS
 from zyre.core.journal.checkpoint_names import MOVED, RENAMED, RENAMED_MEMBERS
 from zyre.core.messaging.link_speed import LinkSpeed
+from zyre.core.messaging.reliable_stream import OpenQuestions
 from zyre.core.node import NodeMachine
 from zyre.errors import DecodeError
 from zyre.identity import GuestId, PeerId
@@ -57,6 +58,9 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.messaging.chunks.TransferQueue.is_paused": lambda stored: False,
     "zyre.core.messaging.chunks.TransferQueue.whole": lambda stored: 0,
     "zyre.core.messaging.chunks.TransferQueue.speed": lambda stored: LinkSpeed(),
+    "zyre.core.messaging.chunks.TransferQueue.probe": lambda stored: 0,
+    "zyre.core.messaging.reliable_stream.OutgoingStream.questions": lambda stored: OpenQuestions(),
+    "zyre.core.messaging.durable_stream.DurableOutbox.questions": lambda stored: OpenQuestions(),
     "zyre.core.messaging.durable_stream.DurableOutbox.later": lambda stored: deque(),
     "zyre.core.messaging.durable_stream.DurableOutbox.own_stream": lambda stored: 0,
     "zyre.core.messaging.durable_stream.DurableOutbox.is_agreed": lambda stored: False,

@@ -1,8 +1,12 @@
 """Sends large messages in pieces (chunks), so that other messages to the same peer need not wait for them.
 
 A message of more than ``Limits.chunk_window`` bytes is sent in pieces. At most that many bytes are sent before the
-receiver acknowledges some. Other messages go between the pieces. After a timeout or a broken connection, the sender
-continues after the last acknowledged byte. Only peers with the extension ``chunk`` get messages in pieces.
+receiver acknowledges some. Other messages go between the pieces. Only peers with the extension ``chunk`` get messages
+in pieces.
+
+If acknowledgements stop, the link may only be slow. The sender then puts a *probe* behind its pieces: one byte of a
+transfer that does not exist, which every version answers with GAP. If this answer comes before any progress, pieces or
+their acknowledgements are lost, and the sender continues after the last acknowledged byte.
 
 Pieces cost copies and acknowledgements. So a message goes whole if it cannot delay others for long: through shared
 memory, or on a direct connection that has just proven to be fast. It stays in the same queue, and is acknowledged in
@@ -109,6 +113,15 @@ class ChunkedTransfers(Part):
         """The peers to which a large message is being sent."""
         return [peer for peer, transfer_queue in self._queues.items() if transfer_queue.queue]
 
+    def is_busy(self, peer: PeerId) -> bool:
+        """Whether a large message from or to a peer is unfinished."""
+        return peer in self._incoming or (peer in self._queues and bool(self._queues[peer].queue))
+
+    def unconfirmed(self, peer: PeerId) -> int:
+        """Number of bytes of large messages that are on their way to a peer."""
+        transfer_queue = self._queues.get(peer)
+        return transfer_queue.unconfirmed if transfer_queue is not None and transfer_queue.queue else 0
+
     # -- sending a large message in pieces -----------------------------------------------------------------------
 
     def _start_transfer(
@@ -178,8 +191,7 @@ class ChunkedTransfers(Part):
             self._delivery.transmit_whole(record, chunk.CHUNK, fields, (octets,))
 
     def look(self, now: float) -> bool:
-        """If a peer has acknowledged nothing since the last call, send the message to this peer again from the last
-        acknowledged byte on.
+        """If a peer has acknowledged nothing since the last call, find out whether something is lost.
 
         This also begins messages of which nothing was sent yet, for example because their connection was full and has
         been replaced since. Returns whether any message is unfinished.
@@ -197,6 +209,17 @@ class ChunkedTransfers(Part):
         return any(transfer_queue.queue for transfer_queue in self._queues.values())
 
     def _on_stalled(self, record: PeerRecord, transfer_queue: TransferQueue) -> None:
+        if transfer_queue.whole or not transfer_queue.unconfirmed:
+            self._repeat(record, transfer_queue)
+        elif not record.blocked:
+            if not transfer_queue.probe:
+                self._numbers = transfer_queue.probe = self._numbers + 1
+            fields, octets = chunk.encode_chunk(Chunk(transfer_queue.probe, 1, b"\0"))
+            self._delivery.transmit_whole(record, chunk.CHUNK, fields, (octets,))
+
+    def _repeat(self, record: PeerRecord, transfer_queue: TransferQueue) -> None:
+        """Continue after the last acknowledged byte."""
+        transfer_queue.probe = 0
         if transfer_queue.whole and record.direct is not None and not record.direct.shares:
             # The link may have become slow. Heartbeats could then wait behind a whole message for minutes.
             self._delivery.break_direct(record)
@@ -219,6 +242,7 @@ class ChunkedTransfers(Part):
         transfer_queue = self._queues.get(record.peer)
         if transfer_queue is not None and transfer_queue.queue and transfer_queue.queue[0].number == number:
             transfer_queue.queue[0].sent = min(transfer_queue.queue[0].sent, offset)
+            transfer_queue.probe = 0
 
     def _on_whole_refused(self, record: PeerRecord, frames: Sequence[bytes]) -> None:
         """Handle a whole message that a full or broken connection has returned. It is sent again, maybe in pieces."""
@@ -230,6 +254,10 @@ class ChunkedTransfers(Part):
         progress = chunk.decode_chunked(frames[1])
         transfer_queue = self._queues.get(record.peer)
         if transfer_queue is None:
+            return
+        if progress.flags & GAP and transfer_queue.find(progress.transfer) is None:
+            if transfer_queue.probe and progress.transfer == transfer_queue.probe:
+                self._repeat(record, transfer_queue)
             return
         if transfer_queue.is_paused != bool(progress.flags & WAIT):
             transfer_queue.is_paused, transfer_queue.seen = not transfer_queue.is_paused, (0, 0)
@@ -251,6 +279,7 @@ class ChunkedTransfers(Part):
     def _on_progress(self, record: PeerRecord, transfer_queue: TransferQueue, progress: Chunked, now: float) -> None:
         """Apply the peer's report about the first message of the queue."""
         outgoing_transfer = transfer_queue.queue[0]
+        transfer_queue.probe = 0
         if progress.flags & GAP:
             outgoing_transfer.acked = outgoing_transfer.sent = progress.octets
         else:
@@ -364,7 +393,8 @@ class ChunkedTransfers(Part):
         if self._confirm_again(record, piece.transfer):
             return None
         if piece.offset:
-            self._report_progress(record, Chunked(GAP, piece.transfer, 0))
+            if not record.blocked:  # in the backlog, this answer would replace an acknowledgement
+                self._report_progress(record, Chunked(GAP, piece.transfer, 0))
             return None
         self._discard(record.peer)
         incoming = IncomingTransfer(piece)
@@ -477,7 +507,7 @@ class OutgoingTransfer:
 class TransferQueue:
     """The large messages to one peer that it has not confirmed, in their order."""
 
-    __slots__ = ("delivered", "is_paused", "octets", "offered", "queue", "refused", "seen", "speed", "whole")
+    __slots__ = ("delivered", "is_paused", "octets", "offered", "probe", "queue", "refused", "seen", "speed", "whole")
 
     def __init__(self) -> None:
         self.queue: deque[OutgoingTransfer] = deque()
@@ -487,6 +517,8 @@ class TransferQueue:
         self.seen = (0, 0)
         """State of the first message at the last check: its number, and how many of its bytes were acknowledged. If
         both are unchanged at the next check, sending has stalled."""
+        self.probe = 0
+        """Transfer number of the probes that were sent since the last acknowledgement; 0 if there are none."""
         self.whole = 0
         """Number of messages at the front that are on their way in one piece. Pieces are sent only while it is 0."""
         self.speed = LinkSpeed()

@@ -264,6 +264,8 @@ class DurableSender(Part):
         outbox.probe_wait = longer_wait(outbox.probe_wait, self._timing.resend)
         outbox.probe_at = now + outbox.probe_wait
         first = next(iter(outbox.letters), outbox.sent + 1)  # ``outbox.next`` may be too low after a restart
+        if not record.blocked:
+            outbox.questions.add(max(outbox.sent, first - 1))
         self._offer(record, Offer(ASK | NEW if outbox.is_new else ASK, outbox.stream, 0, first))
         self._schedule_check(now)
 
@@ -342,12 +344,17 @@ class DurableSender(Part):
             self._disk.discard(record.peer, min(have.taken, outbox.last) + 1)
             outbox.probe_wait = 0.0
             outbox.probe_at = now + self._timing.resend
-        if have.flags & ANSWER and outbox.probed is not None:
-            if (not outbox.open or have.arrived < outbox.probed) and not record.carrying:
-                outbox.rewind(have.arrived)
-            outbox.probed, outbox.open = None, True
-        elif have.flags & GAP and have.arrived < outbox.sent and not record.carrying:
+        must_repeat = bool(have.flags & GAP) and have.arrived < outbox.sent
+        if have.flags & ANSWER and outbox.open:
+            must_repeat, outbox.probed = outbox.questions.shows_loss(have.arrived), None
+            if have.arrived < outbox.sent and not (must_repeat or record.carrying):
+                outbox.probe_at = now  # the question at this position may be lost, and this answer be a later one's
+        elif have.flags & ANSWER and outbox.probed is not None:
+            outbox.questions.on_opening(have.arrived)
+            must_repeat, outbox.probed, outbox.open = True, None, True
+        if must_repeat and not record.carrying:
             outbox.rewind(have.arrived)
+            outbox.questions.on_rewind(have.arrived)
         self._flush(outbox, now)
 
     def _renumber(self, record: PeerRecord, outbox: DurableOutbox, highest: int, now: float) -> None:
@@ -376,6 +383,7 @@ class DurableSender(Part):
         outbox = self._outboxes.get(record.peer)
         if outbox is not None:
             outbox.open, outbox.probed = False, None
+            outbox.questions.clear()
 
     def stop(self) -> None:
         """Report all undelivered messages as kept, because they stay on disk when the node stops. They are sent after

@@ -19,6 +19,7 @@ from collections import OrderedDict, deque
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from zyre.core.messaging.reliable_stream import OpenQuestions
 from zyre.fates import Fates
 from zyre.identity import PeerId
 from zyre.wire.batch import Parcel
@@ -68,6 +69,7 @@ class DurableOutbox:
         "probe_at",
         "probe_wait",
         "probed",
+        "questions",
         "refused",
         "renumbered",
         "saved",
@@ -111,6 +113,7 @@ class DurableOutbox:
         self.probe_wait = 0.0
         self.probed: int | None = None
         """Value of ``sent`` when the peer was asked which messages have arrived; None if it has answered."""
+        self.questions = OpenQuestions()
         self.offered = self.delivered = self.expired = self.refused = 0
 
     @property
@@ -131,6 +134,7 @@ class DurableOutbox:
             self.sent = first - 1
             self.in_flight = self.in_flight_octets = 0
             self.open, self.probed, is_new = False, None, True
+            self.questions.clear()
         return is_new
 
     @property

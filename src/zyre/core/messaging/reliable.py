@@ -191,7 +191,8 @@ class Reliable(Part):
 
     def _ask_position(self, record: PeerRecord, flow: OutgoingStream, now: float) -> None:
         """Ask a peer which of this node's messages it has received."""
-        flow.probed = flow.sent
+        if not record.blocked:
+            flow.questions.add(flow.sent)
         flow.probe_wait = longer_wait(flow.probe_wait, self._timing.resend)
         flow.probe_at = now + flow.probe_wait
         fields = reliable.encode_open(flow.stream, flow.base, flow.base_end)
@@ -258,12 +259,15 @@ class Reliable(Part):
         if flow.base == flow.never_accepted:
             self._restart(record, flow, 1, Fate.REFUSED, now, flow.base)
             return
-        if ack.flags & ANSWER and flow.probed is not None:
-            if (ack.expected < flow.probed or not flow.open) and not record.carrying:
-                flow.rewind(ack.expected)
-            flow.probed, flow.open = None, True
-        elif ack.flags & GAP and not record.carrying:
+        must_repeat = bool(ack.flags & GAP)
+        if ack.flags & ANSWER:
+            must_repeat = flow.questions.shows_loss(ack.expected) or not flow.open
+            if ack.expected < flow.sent and not (must_repeat or record.carrying):
+                flow.probe_at = now  # the question at this position may be lost, and this answer be a later one's
+            flow.open = True
+        if must_repeat and not record.carrying:
             flow.rewind(ack.expected)
+            flow.questions.on_rewind(ack.expected)
         self._flush(record, flow)
 
     def _restart(
@@ -386,6 +390,7 @@ class Reliable(Part):
             self._end(flow, Fate.UNKNOWN)
             return
         flow.open = False
+        flow.questions.clear()
         flow.absent_since = None
         flow.probe_wait = 0.0
         self._ask_position(record, flow, now)

@@ -20,7 +20,7 @@ from zyre.identity import PeerId
 from zyre.wire.batch import Batch, Parcel
 from zyre.wire.reliable import FIRST_MESSAGES, FIRST_OCTETS, Ack
 
-__all__ = ["UnackedMessage", "OutgoingStream", "longer_wait", "IncomingStream"]
+__all__ = ["UnackedMessage", "OutgoingStream", "longer_wait", "IncomingStream", "OpenQuestions"]
 
 #: Maximum number of messages in one frame. After 64 KiB no further message is added.
 _BATCH_MESSAGES: Final = 512
@@ -28,12 +28,50 @@ _BATCH_OCTETS: Final = 65536
 #: Longest interval between questions to a receiver that does not answer, in units of ``Timing.resend``. The interval
 #: starts at one and doubles.
 _PATIENCE: Final = 8
+#: Number of unanswered questions that are remembered: those of a minute at the shortest default interval.
+_MOST_QUESTIONS: Final = 256
 
 
 def longer_wait(wait: float, resend: float) -> float:
     """The next interval in seconds before a question is repeated; ``wait`` is the previous one. The first interval is
     ``resend``, and each is twice as long as the one before, up to a limit."""
     return min(max(2 * wait, resend), _PATIENCE * resend)
+
+
+class OpenQuestions:
+    """The positions of a stream at which the sender has asked what has arrived.
+
+    On a slow link several questions are on their way, and an answer does not name its question. But unless messages
+    are lost, it names the position of that question."""
+
+    __slots__ = ("_positions",)
+
+    def __init__(self) -> None:
+        self._positions: list[int] = []
+
+    def add(self, position: int) -> None:
+        if len(self._positions) < _MOST_QUESTIONS:
+            self._positions.append(position)
+
+    def shows_loss(self, position: int) -> bool:
+        """Take an answer. Returns whether messages that were sent before its question are missing."""
+        self._positions = [asked for asked in self._positions if asked >= position]
+        if position in self._positions:
+            self._positions.remove(position)
+            return False
+        return bool(self._positions) and self._positions.pop(0) > position
+
+    def on_rewind(self, position: int) -> None:
+        """Expect the remaining answers to name ``position``, so that one loss causes one repetition."""
+        self._positions = [position] * len(self._positions)
+
+    def on_opening(self, position: int) -> None:
+        """Take the first answer on a connection."""
+        del self._positions[:1]
+        self.on_rewind(position)
+
+    def clear(self) -> None:
+        self._positions.clear()
 
 
 class UnackedMessage(NamedTuple):
@@ -69,7 +107,7 @@ class OutgoingStream:
         "posted_at",
         "probe_at",
         "probe_wait",
-        "probed",
+        "questions",
         "sent",
         "stream",
         "never_accepted",
@@ -103,8 +141,7 @@ class OutgoingStream:
         """Whether new messages wait for others, to be sent together. They wait for at most a millisecond."""
         self.probe_at = 0.0
         self.probe_wait = 0.0
-        self.probed: int | None = None
-        """Value of ``sent`` when the peer was asked which messages have arrived; None if it has answered."""
+        self.questions = OpenQuestions()
 
     @property
     def octets(self) -> int:
