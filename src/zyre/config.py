@@ -202,7 +202,7 @@ class Timing:
 
     tally: float = 1.0
     """Interval at which the node asks its peers how many of its messages have arrived. Only peers that use this package
-    answer.
+    answer. For small messages of services, it may wait up to 0.8 times ``prove``.
     """
     request: float = 5.0
     """Default timeout of a request."""

@@ -6,8 +6,10 @@ import pytest
 
 from tests.eventlog.network import AgreedNetwork
 from zyre import NodeConfig
+from zyre.core.peers.account import Account
 from zyre.eventlog.agreed.consensus import Role
 from zyre.services.runner import Runner
+from zyre.sim.links import Route
 from zyre.wire.services import CLOCK
 
 #: Seconds of virtual time.
@@ -169,3 +171,44 @@ def test_sync_includes_members_that_are_no_peers(lan, shape):
         near["ours"] = number
         near.sync()
         assert far["ours"] == number
+
+
+def write_each_second(lan, copies, numbers):
+    for number in numbers:
+        copies[0][0](number)
+        lan.run_for(1)
+
+
+@pytest.mark.slow
+def test_steady_changes_share_their_delivery_reports(lan, monkeypatch):
+    writer, reader, *_ = nodes = build(lan, 9)
+    copies = list(map(state, nodes))
+    lan.run_for(10)
+    reports, settle = [], Account.settle
+    monkeypatch.setattr(Account, "settle", lambda account, answer: reports.append(account) or settle(account, answer))
+    account = writer._host.machine.directory.by_id[reader.uuid].account
+    write_each_second(lan, copies, range(24))
+    assert 2 <= reports.count(account) <= 4
+    for _ in range(3):  # the program's messages do not wait
+        writer.whisper(reader.uuid, "own")
+        sent = account.offered
+        lan.run_for(1.3)
+        assert account.tallied >= sent
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("service", [state, eventlog])
+@pytest.mark.parametrize("beacons", [False, True])
+def test_steady_changes_pass_a_broken_link(lan, monkeypatch, service, beacons):
+    nodes = build(lan, 9)
+    copies = list(map(service, nodes))
+    lan.run_for(10)
+    write_each_second(lan, copies, range(1, 4))
+    if beacons:
+        ends, passes = {node.box for node in lan.sims(nodes[:2])}, Route._passes
+        monkeypatch.setattr(Route, "_passes", lambda *way: {way[1], way[2].box} != ends and passes(*way))
+    else:
+        lan.out_of_range(*nodes[:2])
+    copies[0][0](4)
+    lan.run_for((10 if beacons else SOON) + (service is eventlog))
+    assert copies[1][1]() == 4

@@ -51,6 +51,7 @@ from zyre.core.messaging.bundles import expand
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.newest.wish import Wish
 from zyre.core.node import NodeMachine
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.subscriptions import Subscriber, Subscriptions
 from zyre.core.timers import NEVER
 from zyre.core.traffic import Traffic
@@ -409,6 +410,17 @@ class Driver:
         self._settle()
         return asked
 
+    def probe_link(self, peer: PeerId) -> None:
+        """Ask a peer for a delivery report, even if it owes none."""
+        self._record("change", "probe_link", (peer,))
+        self.machine.delivery_reports.probe(peer)
+        self._settle()
+
+    def is_silent(self, record: PeerRecord, seconds: float | None) -> bool:
+        """Whether a peer has shown no sign of life for ``seconds``. With None, whether it is evasive."""
+        earlier = 0.0 if seconds is None else self.machine.timing.evasive - seconds
+        return self._clock.now() + earlier >= record.quiet_at
+
     def subscribe(self, subscriber: Subscriber[T], question: Callable[[NodeMachine], T]) -> None:
         """Add a subscriber. It first gets the result of ``question``, a function of the state machine, and then all
         later events."""
@@ -493,6 +505,9 @@ class Driver:
         if self._tap is not None and len(peers) > 1:  # a replay needs the results of each message before the next one
             each = [self.tell((peer,), content) for peer in peers]
             return sum(connected for connected, _ in each), [peer for _, blocked in each for peer in blocked]
+        if self._tap is not None and peers:
+            self._record("change", "count_unhurried", (tuple(peers),))
+        self.machine.delivery_reports.count_unhurried(peers)
         if self._tap is not None and peers:
             self._record("whisper", peers[0], content)
         connected_and_blocked = self._outgoing.tell(peers, content)

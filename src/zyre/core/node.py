@@ -11,6 +11,7 @@ import struct
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from zyre.config import Timing
 from zyre.core.admission.access import AccessControl
 from zyre.core.admission.own_hello import OwnHello
 from zyre.core.beacon import OwnEcho, Source
@@ -397,6 +398,11 @@ class NodeMachine:
     def headers(self) -> Mapping[str, str]:
         """The headers that this node shows to its peers."""
         return self._own_hello.headers
+
+    @property
+    def timing(self) -> Timing:
+        """The timeouts and intervals of this node."""
+        return self._timing
 
     @property
     def delivery_reports(self) -> DeliveryReports:

@@ -23,6 +23,7 @@ from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.group_limit import CLUSTER
 from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import Frames
+from zyre.services.meeting.transit import Transit
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import DOCUMENT
 
@@ -70,8 +71,10 @@ class DocPartner(Partner):
 class Exchange(DigestExchange[DocPartner]):
     """The protocol for one document. ``send`` sends the frames of a message to a peer."""
 
-    def __init__(self, name: str, own: PeerId, replica: Replica, send: Callable[..., object], now: float) -> None:
-        super().__init__(own, DocPartner, now, blank=replica.digest())
+    def __init__(
+        self, name: str, own: PeerId, replica: Replica, send: Callable[..., object], now: float, transit: Transit
+    ) -> None:
+        super().__init__(own, DocPartner, now, blank=replica.digest(), transit=transit)
         self._name, self._replica, self._send_frames = name, replica, send
         self._edits = 0
         self._passed_on: dict[PeerId, float] = {}
@@ -163,7 +166,8 @@ class DocumentMachine(GroupMachine[Exchange]):
 
     def open(self, name: str, replica: Replica, now: float) -> None:
         """Begin to synchronise a document with the other nodes."""
-        self.add(CLUSTER, Exchange(name, self._own, replica, partial(self.send_within, name), now), now, name)
+        exchange = Exchange(name, self._own, replica, partial(self.send_within, name), now, self.transit)
+        self.add(CLUSTER, exchange, now, name)
 
     def close(self, name: str) -> None:
         """End the exchange of a document, and tell all peers."""

@@ -60,10 +60,12 @@ class _Relay(ServiceMachine):
     """Passes the events and messages of the node to the thread that runs the protocol of documents."""
 
     service = DOCUMENT
+    sends_bursts = True
 
     def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None]) -> None:
         super().__init__()
         self._machine, self._plan = machine, plan
+        self.transit = machine.transit
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         self._plan(partial(self._machine.peer_entered, peer, name, groups, now))

@@ -61,6 +61,7 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
             age=age,
             now=now,
             on_added=on_added,
+            transit=self.transit,
         )
         restore(replica.history)
         replica.trim(now)

@@ -21,6 +21,7 @@ from zyre.eventlog.wire import MOST_RECORDS, Batch, Content, Span, StreamKey
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME, Frames
 from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict, slowest_time
 from zyre.services.passing_on import PassingOn
 from zyre.wire.fields import Cursor
 
@@ -38,6 +39,7 @@ _ACK_DELAY: Final = 0.25
 _FEW_BYTES: Final = 16 * 1024
 #: If a member that was asked for records has sent no missing records of any stream for this number of seconds, the
 #: request is repeated, to another member if possible: the first one may be busy, or may not have the records any more.
+#: A slow link prolongs the wait.
 _RETRY: Final = 1.0
 #: After this number of requests without an answer, the records do not count as missing any more. A defective member can
 #: claim to have records that do not exist, and readers would wait for them.
@@ -79,6 +81,11 @@ class _Member:
         """Number of the last record of this node that the member has confirmed."""
         self.answered_at = -NEVER
         """The time at which the member has sent the latest records that this node lacked."""
+        self.overdue: Overdue | None = None
+        """The wait for its next records, from the timeout on. All streams share it, and its latest verdict."""
+        self.verdict, self.judged_at = Verdict.UNANSWERED, -NEVER
+        self.latest = -NEVER, 0
+        """The time and the size in bytes of its last message with records."""
         self.owed = 0
         """Bytes that were received from the member, and must still be confirmed."""
         self.compared: tuple[int | None, int] | None = None
@@ -119,7 +126,9 @@ class Replica:
         age: float,
         now: float,
         on_added: Callable[[Batch], object] | None = None,
+        transit: Transit | None = None,
     ) -> None:
+        self._transit = transit or Transit()
         self.group = group
         self.own = own
         self.history = History(own, keep, size)
@@ -484,7 +493,9 @@ class Replica:
             self._settle_at = NEVER
             key = (peer, heads.life)
             search = self._search(key)
-            if search.asked != peer or not heads.sends:
+            # A second request would bring all records twice. ``_settle`` turns to the writer when they are here.
+            is_fetching = search.asked in search.sources and (search.asked != peer or not heads.asks)
+            if not is_fetching and (search.asked != peer or not heads.sends):
                 self._seek(key, search, now)
 
     def _ask_for_lost(self, peer: PeerId, spans: Sequence[Span]) -> None:
@@ -527,6 +538,7 @@ class Replica:
         """Note that ``size`` bytes from a member must be confirmed. Many bytes are confirmed at once, few bytes after a
         short delay."""
         member.owed += size
+        member.latest = now, size
         if member.owed >= _ACK_BYTES:
             self._confirm(member)
         elif self._confirm_at == NEVER and self._expects_ack(member):
@@ -565,7 +577,7 @@ class Replica:
             self._add(batch if batch.first > last else wire.tail_of(batch, last + 1), born, now)
             self._owe(member, len(batch.frame), now)
             if key in self._lacking:
-                member.answered_at = now
+                member.answered_at, member.overdue = now, None
                 self._settle(key, now)
             elif key not in self._searches:
                 self._settle(key, now)
@@ -664,11 +676,23 @@ class Replica:
             search.seen = last
             search.failures = 0
             self._plan_retry(key, search, now + _RETRY)
+        elif asked is not None and self._may_answer(asked, search, now):
+            self._plan_retry(key, search, now + RECHECK)
         else:
             search.failures += 1
             if search.failures >= _MOST_REQUESTS:
                 self._give_up(search, now)
             self._seek(key, search, now, silent=search.asked)
+
+    def _may_answer(self, member: _Member, search: _Search, now: float) -> bool:
+        """Whether to go on waiting for the records of a member, because they may be on their way."""
+        if member.peer not in search.sources:  # only others have told of them, so its link may be broken
+            arrived_at, size = member.latest
+            return now < arrived_at + slowest_time(size)
+        if now >= member.judged_at + RECHECK / 2:
+            member.overdue = member.overdue or Overdue(self._transit, member.peer, now)
+            member.verdict, member.judged_at = member.overdue.judge(now), now
+        return member.verdict is Verdict.SLOW or (member.verdict is Verdict.SILENT and len(search.sources) == 1)
 
     def _give_up(self, search: _Search, now: float) -> None:
         """Forget which members claim to have records of a stream, until the next comparison with one of them."""
@@ -683,6 +707,8 @@ class Replica:
         """Send the requests that were collected: one message for each member."""
         wanted, self._wanted = self._wanted, {}
         for peer, places in wanted.items():
+            if peer in self._members:
+                self._members[peer].overdue = None
             for message in wire.encode_fetch(self.group, places):
                 self._send(peer, message)
 

@@ -142,6 +142,7 @@ class EventLogs:
                 new_member=lambda: os.urandom(16),
                 keep=keep,
                 now=now,
+                transit=machine.transit,
             )
             machine.add(group, replica, now)
             if votes and replica.chosen and votes != replica.chosen:

@@ -113,7 +113,7 @@ class JobsMachine(GroupMachine[Section]):
         if section is None:
             self.admit(group, now)
             issuer = self.read(lambda: Issuer(group, self._book, self._send, self._clock, now), now)
-            worker = Worker(group, self._book.queue, self._send)
+            worker = Worker(group, self._book.queue, self._send, self.transit)
             survey = Survey(group, self._book, issuer, self._send)
             section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys())
             worker.member_here(self._own, self._name, now, takes_final=True)

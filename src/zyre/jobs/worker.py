@@ -19,6 +19,7 @@ from zyre.identity import PeerId
 from zyre.jobs import wire
 from zyre.jobs.wire import Assignment, Outcome, Report
 from zyre.services.machine import Frames
+from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
 
 __all__ = ["Task", "Worker"]
 
@@ -28,6 +29,7 @@ _MOST_AHEAD: Final = 256
 #: After this number of seconds, jobs that wait behind a longer one are returned to their issuers.
 _PATIENCE: Final = 0.1
 #: Seconds to wait for the answer to a request. After that, the worker asks another issuer: this one is too busy.
+#: A slow link prolongs the wait, because a second job would only be returned, and be sent again.
 _ANSWER: Final = 2.0
 #: A program that asks for a job without waiting counts as a waiting one for this number of seconds, because it will
 #: probably ask again.
@@ -57,12 +59,16 @@ class _Request(NamedTuple):
     number: int
     peer: PeerId
     until: float
+    overdue: Overdue | None = None
 
 
 class Worker:
     """The work of this node for one group. ``send`` takes a peer and the frames of a message."""
 
-    def __init__(self, group: str, queue: bytes, send: Callable[[PeerId, Frames], None]) -> None:
+    def __init__(
+        self, group: str, queue: bytes, send: Callable[[PeerId, Frames], None], transit: Transit | None = None
+    ) -> None:
+        self._transit = transit or Transit()
         self.group = group
         self.works = False
         """Whether the program has ever asked for a job."""
@@ -365,9 +371,16 @@ class Worker:
         if len(self._queue) > self.readers and self._taken + _PATIENCE <= now:
             self._return_jobs()
         if self._request is not None and self._request.until <= now:
-            self._offers.pop(self._request.peer, None)  # its late answer tells whether it still has jobs
-            self._request = None
+            self._on_overdue(self._request, now)
         self.ask(now)
+
+    def _on_overdue(self, request: _Request, now: float) -> None:
+        overdue = request.overdue or Overdue(self._transit, request.peer, now)
+        if overdue.judge(now) is Verdict.SLOW:
+            self._request = request._replace(until=now + RECHECK, overdue=overdue)
+        else:
+            self._offers.pop(request.peer, None)  # its late answer tells whether it still has jobs
+            self._request = None
 
     def _return_jobs(self) -> None:
         """Return the jobs that have not begun, except for those that waiting threads and tasks are about to take."""

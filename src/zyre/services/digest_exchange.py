@@ -15,11 +15,12 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
 from zyre.services.passing_on import PassingOn
 
 __all__ = ["DigestExchange", "Partner"]
 
-#: If a peer does not answer within this many seconds, another one is asked.
+#: If a peer does not answer within this many seconds, another one is asked, unless the link is only slow.
 _PATIENCE: Final = 5.0
 
 
@@ -35,6 +36,8 @@ class Partner:
         """Whether this node knows if the partner has something new."""
         self.is_served = False
         """Whether the partner has what this node wrote before they met. Later writes are sent to it at once."""
+        self.overdue: Overdue | None = None
+        """The wait for its answer, from the timeout on."""
 
     def has_more(self) -> None:
         """Note that the partner has something that this node lacks."""
@@ -49,7 +52,10 @@ class DigestExchange(ABC, Generic[P]):
     """The exchange of one copy with those of other members. Implements ``GroupProtocol``. ``new_partner`` creates the
     record of a partner. ``blank`` is the digest of a copy that has nothing new for this node."""
 
-    def __init__(self, own: PeerId, new_partner: Callable[[], P], now: float, blank: int = 0) -> None:
+    def __init__(
+        self, own: PeerId, new_partner: Callable[[], P], now: float, blank: int = 0, transit: Transit | None = None
+    ) -> None:
+        self._transit = transit or Transit()
         self._blank = blank
         self.partners: dict[PeerId, P] = {}
         self.members: dict[PeerId, None] = {}
@@ -91,12 +97,21 @@ class DigestExchange(ABC, Generic[P]):
         """Tell partners of received changes, and ask another one if the last one has not answered in time."""
         for peer in self.passing_on.take_due(now):
             self.greet(peer, now)
-        if now >= self._asked_until:
-            silent = self._asked
-            self._forget_question()
-            if silent in self.partners:  # ask the others first
-                self.partners[silent] = self.partners.pop(silent)
-            self.ask_next(now)
+        if now >= self._asked_until and self._asked is not None:
+            self._on_overdue(self._asked, now)
+
+    def _on_overdue(self, peer: PeerId, now: float) -> None:
+        if (partner := self.partners.get(peer)) is not None:
+            partner.overdue = partner.overdue or Overdue(self._transit, peer, now)
+            verdict = partner.overdue.judge(now)
+            if verdict is Verdict.SLOW:
+                self._asked_until = now + RECHECK
+                return
+            if verdict is Verdict.UNANSWERED:
+                partner.overdue = None
+            self.partners[peer] = self.partners.pop(peer)  # ask the others first
+        self._forget_question()
+        self.ask_next(now)
 
     def has_undelivered(self, now: float) -> bool:
         """Whether some writes of this node were not sent to all members yet. For ``ANSWER_TIME`` seconds, this includes
@@ -179,6 +194,7 @@ class DigestExchange(ABC, Generic[P]):
         """Process that a partner has sent what this node lacked. Other partners with the same digest need not be asked
         any more."""
         asked = self.partners[peer]
+        asked.overdue = None
         if is_complete:
             for partner in self.partners.values():
                 if partner is asked or (partner.digest is not None and partner.digest == asked.digest):
@@ -191,8 +207,9 @@ class DigestExchange(ABC, Generic[P]):
         if self._asked is None:
             for peer, partner in self.partners.items():
                 if partner.is_different:
-                    self._asked, self._asked_until = peer, now + _PATIENCE
-                    self.ask(peer)
+                    self._asked, self._asked_until = peer, now + (RECHECK if partner.overdue else _PATIENCE)
+                    if partner.overdue is None:  # otherwise its connection still has the earlier question
+                        self.ask(peer)
                     return
 
     @property

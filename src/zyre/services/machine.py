@@ -7,6 +7,7 @@ from typing import ClassVar, Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.services.meeting.transit import Transit
 
 __all__ = ["ANSWER_TIME", "Frames", "ServiceMachine"]
 
@@ -27,10 +28,13 @@ class ServiceMachine:
 
     service: ClassVar[int]
     """Number of the service in zyre.wire.services."""
+    sends_bursts: ClassVar[bool] = False
+    """Whether it may send megabytes that get no answer. The ``Runner`` then asks for delivery reports in between."""
 
     def __init__(self) -> None:
         self.outbox: list[tuple[PeerId, Frames]] = []
         """Messages to send. After each call of the state machine, the ``Runner`` takes them from this list."""
+        self.transit = Transit()
         self.refused = 0
         """Number of messages that could not be used."""
         self.complaints: dict[PeerId, str] = {}
@@ -78,8 +82,8 @@ class ServiceMachine:
         self.peer_exited(peer, now)
 
     def peer_is_late(self, peer: PeerId, now: float) -> None:
-        """Called about once a second while a peer does not answer: from one or two seconds after a message that it has
-        not confirmed, or after four seconds of silence. The link may be broken, or the peer only busy."""
+        """Called about once a second while a peer does not answer: from one to nine seconds after a small message that
+        it has not confirmed, or after four seconds of silence. The link may be broken, or the peer only busy."""
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
         """Called when a peer has joined a group."""

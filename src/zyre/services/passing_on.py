@@ -38,6 +38,8 @@ _PAUSE: Final = 0.05
 _PATIENCE: Final = 1.0
 #: Seconds after a change in which a late partner is a sign. Longer trouble ends with an exit or a reported loss.
 _RECENT: Final = 10.0
+#: Seconds by which the node may put off its question whether a change has arrived, with the default ``Timing``.
+_UNASKED: Final = 8.0
 #: Seconds for which a partner counts as late. The node repeats its report each second.
 _LATE: Final = 1.5
 #: Seconds after which both ends of a broken link have given it up: the default of ``Timing.unreachable``.
@@ -175,7 +177,7 @@ class PassingOn:
         if partner is None:
             return
         partner.late_until = now + _LATE
-        if now < max(self._wrote_at, partner.told_at) + _RECENT:
+        if now < max(self._wrote_at, partner.told_at) + _UNASKED + _RECENT:
             self._unreached[peer] = None
             self.due_at = min(self.due_at, now + _PAUSE)  # reports of other peers follow, which are no helpers then
         if now < partner.relied_at + _RECENT:

@@ -86,6 +86,7 @@ class Runner(Generic[M]):
     def __init__(self, host: Host, machine: M, after: Callable[[float], None] | None = None) -> None:
         self._host = host
         self._machine = machine
+        machine.transit.attach(host)
         self._after = after
         self._mark = MARK + bytes([machine.service])
         self._lock = ShieldedLock()
@@ -321,6 +322,8 @@ class Runner(Generic[M]):
         """Pass a message to the state machine. A message that makes the machine fail is ignored, because otherwise one
         defective peer would end the threads of all others."""
         machine = self._machine
+        if machine.sends_bursts:
+            machine.transit.on_received(peer, sum(map(len, frames)), now)
         try:
             machine.receive(peer, frames, now)
         except Exception as error:
@@ -341,13 +344,15 @@ class Runner(Generic[M]):
         if isinstance(event, Exit):
             self._backlogs.pop(event.peer, None)
             self._defective.discard(event.peer)
+            machine.transit.forget(event.peer)
             if members.pop(event.peer, None) is not None:
                 if event.reason != "left":
                     machine.peer_broke_off(event.peer)
                 is_silent = event.reason in ("expired", "unreachable")
                 (machine.peer_fell_silent if is_silent else machine.peer_exited)(event.peer, now)
         elif isinstance(event, (MessagesLost, PeerLate)):
-            if event.peer in members:
+            is_excused = isinstance(event, PeerLate) and machine.transit.is_in_burst(event.peer, now)
+            if event.peer in members and not is_excused:
                 (machine.peer_is_late if isinstance(event, PeerLate) else machine.messages_lost)(event.peer, now)
         elif isinstance(event, (Join, Leave)):
             groups = members.get(event.peer)
@@ -391,6 +396,8 @@ class Runner(Generic[M]):
             peers = [peer for peer in peers if peer not in backlogs]
         for peer in send_to_all(self._host, peers, content):
             backlogs.setdefault(peer, _Backlog()).add(content)
+        if self._machine.sends_bursts:
+            self._machine.transit.on_sent(peers, sum(map(len, content)))
 
     def _retry(self) -> None:
         for peer, backlog in list(self._backlogs.items()):

@@ -296,6 +296,8 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "call_roll": Driver.call_roll,
     "miss_shouts": Driver.miss_shouts,
     "ask_for_reports": Driver.ask_for_reports,
+    "count_unhurried": lambda driver, peers: driver.machine.delivery_reports.count_unhurried(peers),
+    "probe_link": Driver.probe_link,
     "want_newest": Driver.want_newest,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,

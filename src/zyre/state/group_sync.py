@@ -11,6 +11,7 @@ from typing import Final
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
+from zyre.services.meeting.transit import Transit
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
 from zyre.state.wire import Body, Changes, Check, Closed, Flag, Have, Head, Listing, encode_body, encode_head
@@ -55,8 +56,9 @@ class GroupSync(DigestExchange[StatePartner]):
         send: Callable[..., object],
         time: Callable[[], int],
         now: float,
+        transit: Transit | None = None,
     ) -> None:
-        super().__init__(own, StatePartner, now)
+        super().__init__(own, StatePartner, now, transit=transit)
         self.group = group
         self.replica = replica
         self.wants_reports = False

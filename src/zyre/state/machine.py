@@ -30,6 +30,7 @@ class StateMachine(GroupMachine[GroupSync]):
     identifies this run of the node."""
 
     service = STATE
+    sends_bursts = True
 
     def __init__(self, own: PeerId, name: str, life: int, clock: Callable[[], float]) -> None:
         super().__init__()
@@ -48,7 +49,7 @@ class StateMachine(GroupMachine[GroupSync]):
         sync = self.groups.get(group)
         if sync is None:
             send = partial(self.send_within, group)
-            sync = GroupSync(group, self._own, Replica(self._life, self._name), send, self._time, now)
+            sync = GroupSync(group, self._own, Replica(self._life, self._name), send, self._time, now, self.transit)
             # Members with an earlier version ignore the message that this node has closed the state. So they do not
             # treat it as a new member now, and answer only if it requests a report.
             sync.wants_reports = self._has_closed

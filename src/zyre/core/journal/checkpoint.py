@@ -72,6 +72,9 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.overlay.stream.Stream.marks": lambda stored: (),
     "zyre.core.overlay.stream.Stream.older": lambda stored: 0,
     "zyre.core.overlay.stream.Stream.shown": lambda stored: 0,
+    "zyre.core.peers.account.Account.asked_at": lambda stored: None,
+    "zyre.core.peers.account.Account.reports": lambda stored: 0,
+    "zyre.core.peers.account.Account.unhurried": lambda stored: 0,
 }
 
 Frozen: TypeAlias = Any

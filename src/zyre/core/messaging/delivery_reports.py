@@ -5,6 +5,9 @@ While messages are unconfirmed, the sender asks again every ``Timing.tally`` sec
 messages that were sent before the question. An idle node needs no timer for this: it looks for unconfirmed messages
 when it sends a beacon.
 
+A question and its answer need more airtime than a change of shared data. So small messages of services on a direct
+connection, which loses none unnoticed, are asked for less often: the more peers there are, the longer is the pause.
+
 If the receiving application reads too slowly, its node delays the answers. The senders then reach their limit of
 unconfirmed messages, and keep further ones in their own queues, where messages of the protocol can overtake them.
 """
@@ -13,11 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from zyre.core.discovery.announcer import Announcer
 from zyre.core.effects import Dropped, Pressure
 from zyre.core.messaging.chunks import ChunkedTransfers
+from zyre.core.messaging.link_speed import SLOWEST_RATE
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import PeerLate
 from zyre.core.own_addresses import Locality
@@ -33,10 +37,30 @@ __all__ = ["DeliveryReports"]
 #: Longest beacon interval, in units of ``Timing.tally``, at which an idle node checks for unconfirmed messages whenever
 #: it sends a beacon. With longer intervals, a timer is used.
 _LONGEST_REST: Final = 1.25
+#: Longest pause between questions about messages of services, as a share of ``Timing.prove``. It is below 1, so that
+#: the questions replace the PINGs of an idle link.
+_LONGEST_PAUSE: Final = 0.8
+#: Assumed size in bytes of a small message, because their sizes are not counted.
+_SMALL_SIZE: Final = 256
 
 
 class _Question(Enum):
     DUE = "due"
+
+
+class _Awaited(NamedTuple):
+    """A question after ``sent`` messages, of which earlier reports had ``covered`` some."""
+
+    sent: int
+    covered: int
+    late_at: float
+    """The time by which even a slow link has brought another report."""
+    heard: int
+    """Number of the peer's messages. While it grows on a direct connection, the report may be behind them."""
+
+
+def _is_direct(record: PeerRecord) -> bool:
+    return record.direct is not None and record.direct.sends
 
 
 class DeliveryReports(Part):
@@ -52,6 +76,7 @@ class DeliveryReports(Part):
     ) -> None:
         super().__init__(shared)
         self._interval = shared.profile.config.timing.tally
+        self._longest_pause = _LONGEST_PAUSE * shared.profile.config.timing.prove
         self._waits = shared.profile.config.when_full == "block"
         """Whether peers must wait while the local application reads too slowly."""
         self._pressed = False
@@ -67,8 +92,8 @@ class DeliveryReports(Part):
         announcer.companions.append(self._on_beat)
         self._sent = 0
         """Number of application messages sent until the last check; -1 if some were unconfirmed."""
-        self._asked: dict[int, int] = {}
-        """For each link with a question at the last check, the number of messages that were sent before it."""
+        self._awaited: dict[int, _Awaited] = {}
+        """The questions of the last check, by link."""
 
     def handlers(self) -> Mapping[int, Handler]:
         return {delivery_reports.TALLY: self._on_tally, delivery_reports.TALLIED: self._on_tallied}
@@ -109,18 +134,50 @@ class DeliveryReports(Part):
         sent = self._counters.sent - self._delivery.not_data
         if self._sent == sent:  # nothing was sent since the last check, so skip the loop over all peers
             return busy
-        before, self._asked = self._asked, {}
+        before, self._awaited, self._sent = self._awaited, {}, sent
         for record in self._directory.ready():
             account = record.books
             if account is not None and account.tallied != account.offered and "tally" in record.extensions:
-                if account.tallied < before.get(record.link, 0):
-                    self._delivery.asides.append(PeerLate(record.peer))
-                self._asked[record.link] = account.offered
-                self._delivery.send(
-                    record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, account.offered)
-                )
-        self._sent = -1 if self._asked else sent
+                self._sent = -1
+                self._ask_if_due(record, before.get(record.link), now)
         return True
+
+    def _ask_if_due(self, record: PeerRecord, awaited: _Awaited | None, now: float) -> None:
+        account = record.account
+        if awaited is None or awaited.covered != account.tallied:
+            if (awaited is None or account.tallied >= awaited.sent) and self._can_wait(record, now):
+                return
+            ahead = account.unsettled_weight + account.unsettled * _SMALL_SIZE
+            ahead += self._transfers.unconfirmed(record.peer)
+            awaited = _Awaited(account.offered, account.tallied, now + ahead / SLOWEST_RATE, account.heard)
+        elif now >= awaited.late_at and not (_is_direct(record) and account.heard > awaited.heard):
+            self._delivery.asides.append(PeerLate(record.peer))
+        self._awaited[record.link] = awaited._replace(sent=account.offered, heard=account.heard)
+        account.asked_at, account.unhurried = now, account.offered
+        self.probe(record.peer)
+
+    def _can_wait(self, record: PeerRecord, now: float) -> bool:
+        """Whether the last question is recent, and only small messages of services have followed it."""
+        account = record.account
+        if account.asked_at is None or account.unhurried != account.offered or account.unsettled_weight:
+            return False
+        if not _is_direct(record) or record.overlay is not None or record.congested:
+            return False
+        pause = min(self._interval * len(self._directory.by_id), self._longest_pause)
+        return now + self._interval / 2 < account.asked_at + pause
+
+    def count_unhurried(self, peers: Iterable[PeerId]) -> None:
+        """Note that the next message to each of these peers belongs to a service."""
+        for peer in peers:
+            record = self._directory.by_id.get(peer)
+            if record is not None and record.books is not None:
+                record.books.unhurried += 1
+
+    def probe(self, peer: PeerId) -> None:
+        """Ask a peer for a report, even if it owes none."""
+        if (record := self._directory.by_id.get(peer)) is not None:
+            fields = delivery_reports.encode_tally(record.link, record.account.offered)
+            self._delivery.send(record, delivery_reports.TALLY, fields)
 
     def ask_now(self, peers: Iterable[PeerId]) -> dict[PeerId, tuple[int, int]]:
         """Ask peers for a report at once. Returns, for each peer that owes one, the arguments for ``has_reported``."""

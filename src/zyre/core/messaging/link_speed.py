@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["LinkSpeed"]
+__all__ = ["SLOWEST_RATE", "LinkSpeed"]
 
+#: Rate in bytes per second of the slowest healthy link. At a lower one, a single piece makes its sender evasive.
+SLOWEST_RATE: Final = 16_000
 #: A link is fast if it carries ``Limits.chunk_window`` bytes in this number of seconds: 2 Gbit/s by default. Slower
 #: links are kept full by pieces, too.
 _FAST_WINDOW: Final = 0.004

@@ -20,6 +20,7 @@ class Account:
     __slots__ = (
         "_marks",
         "_settled_weight",
+        "asked_at",
         "base",
         "delivered",
         "got",
@@ -30,7 +31,9 @@ class Account:
         "offered",
         "opened",
         "questioned",
+        "reports",
         "tallied",
+        "unhurried",
         "unknown",
         "weight",
     )
@@ -53,6 +56,12 @@ class Account:
         """Whether the peer was asked for a delivery report. It counts messages only after the first request."""
         self.tallied = 0
         """Number of sent messages that the peer's reports cover."""
+        self.reports = 0
+        """Number of these reports."""
+        self.asked_at: float | None = None
+        """Time of the last periodic request for a delivery report."""
+        self.unhurried = 0
+        """Value of ``offered`` at that time, plus the messages of services since then."""
         self.base = self.got = 0
         self.questioned = 0
         """Value of ``offered`` when the peer was last asked for a delivery report. The next request follows a fixed
@@ -105,6 +114,7 @@ class Account:
         if not self.tallied <= begin <= sent <= self.offered or not 0 <= got <= sent - begin:
             return False
         self.unknown += begin - self.tallied
+        self.reports += 1
         self.delivered += got
         self.lost += sent - begin - got
         self.tallied, self.base, self.got = sent, answer.base, answer.got

@@ -315,6 +315,19 @@ class Consensus:
             for member in self.present:
                 self._send_entries(member, is_due=True)
 
+    def excuse(self, is_slow: Callable[[Member, float], bool], now: float) -> None:
+        """Before ``handle_timeout``, give more time to members with messages on a slow link. A new leader would have to
+        send the same entries again. ``is_slow`` also gets the seconds within which a member must have shown life."""
+        if now < self._deadline:
+            return
+        if self.role is Role.LEADER:
+            for member, heard_at in self._heard.items():
+                is_overdue = member != self.own and member in self.voters and now - heard_at >= _ELECTION
+                if is_overdue and is_slow(member, _ELECTION):
+                    self._heard[member] = now - _ELECTION + _HEARTBEAT
+        elif self.leader and is_slow(self.leader, _ELECTION):
+            self._deadline = now + _HEARTBEAT
+
     def _plan_election(self, now: float, soon: bool = False) -> None:
         if self.own not in self.voters:
             self._deadline = NEVER

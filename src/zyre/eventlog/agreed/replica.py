@@ -39,6 +39,7 @@ from zyre.eventlog.wire import (
 )
 from zyre.identity import PeerId
 from zyre.services.meeting.answers import Answers
+from zyre.services.meeting.transit import Transit, Verdict, Waits
 from zyre.wire.fields import Cursor
 
 __all__ = ["AgreedReplica"]
@@ -49,7 +50,7 @@ _MOST_STREAMS: Final = 10_000
 #: Largest number of messages with records of this node that are sent to the leader before their records are committed.
 _WINDOW: Final = 64
 #: If no record of this node was committed for this number of seconds, its records are sent again: the leader ignores
-#: them until it has accepted the OFFER of this member.
+#: them until it has accepted the OFFER of this member. A slow link prolongs the wait.
 _RETRY: Final = 1.0
 #: Old entries are removed in groups of this number, because each removal moves all later entries in memory.
 _TRIM: Final = 256
@@ -96,7 +97,9 @@ class AgreedReplica:
         new_member: Callable[[], Member],
         keep: Keep,
         now: float,
+        transit: Transit | None = None,
     ) -> None:
+        self._waits = Waits(transit or Transit())  # for each member's next message, and for the stream ``own``
         self.group = group
         self.own = own
         self.history = History(own, keep.records, keep.size)
@@ -159,14 +162,29 @@ class AgreedReplica:
 
     def handle_timeout(self, now: float) -> None:
         """Called when the time of ``next_timeout`` has come."""
+        self.consensus.excuse(lambda member, silence: self._is_slow(member, silence, now), now)
         self.consensus.handle_timeout(now)
         if self._retry_at <= now:
             self._ask_for_vote()
             self._retry_at = now + _RETRY if self._pending or self._lost else NEVER
-            if not self._has_progress:
+            if self._has_progress:
+                self._waits.end(self.own)
+            elif not self._are_records_on_their_way(now):
                 self._repeat()
             self._has_progress = False
         self._finish(now)
+
+    def _is_slow(self, member: Member, silence: float, now: float) -> bool:
+        return member in self._peers and self._waits.judge(member, self._peers[member], now, silence) is Verdict.SLOW
+
+    def _are_records_on_their_way(self, now: float) -> bool:
+        """Whether the leader has the oldest uncommitted records of this node, or may still get them."""
+        consensus = self.consensus
+        if not self._pending or consensus.leader not in self._peers:
+            return False
+        if Entry(consensus.term, self._pending[0].frame) in consensus.entries(self._applied + 1, consensus.last):
+            return True
+        return self._waits.judge(self.own, self._peers[consensus.leader], now) is not Verdict.UNANSWERED
 
     # -- peers -------------------------------------------------------------------------------------------------------
 
@@ -201,6 +219,7 @@ class AgreedReplica:
         self._founding.leave(member)
         if self._peers.get(member) == peer:
             del self._peers[member]
+            self._waits.end(member)
             self.consensus.leave(member, now)
 
     @property
@@ -360,6 +379,7 @@ class AgreedReplica:
 
     def _repeat(self) -> None:
         """Prepare to send all uncommitted records of this node again, in as few messages as possible."""
+        self._waits.end(self.own)
         self._sent = 0
         found: deque[Batch] = deque()
         run: list[Batch] = []
@@ -553,6 +573,7 @@ class AgreedReplica:
         if found is None or (self.has_vote and not self._check_welcome()):
             return
         message, streams = found
+        self._waits.end(member)
         before = consensus.base.place
         consensus.receive(member, message, now)
         if consensus.base.place != before:  # after an INSTALL

@@ -1,1 +1,1 @@
-"""The two moments at which a copy of shared data depends on other members: its first read, and its end."""
+"""The moments at which a service waits for other members: its first read, an overdue answer, and its end."""
