@@ -392,7 +392,7 @@ def two_lans(stage):
 
 @scenario
 def two_ways(stage):
-    """Two nodes with two common LANs meet once, on one of them, and on the other if that fails."""
+    """Two nodes with two common LANs meet once, on one of them, and go on over the other if that fails."""
     a, b = stage.cast("a", "b", hosts=[stage.host("left", "right"), stage.host("left", "right")])
     stage.meet(a, b)
     stage.pass_time(2 * EVASIVE)
@@ -405,8 +405,7 @@ def two_ways(stage):
         talk(stage, a, b)
         stage.plug_cable(a, number)
         stage.pass_time(EVASIVE)
-    # The first node to notice greets again, and so returns to the other one, which has not noticed yet.
-    assert a.saw("Exit", b, "expired") or b.saw("Exit", a, "expired"), stage.report()
+    nobody_left(stage, a, b)
 
 
 @scenario

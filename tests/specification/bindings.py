@@ -13,6 +13,7 @@ from typing import NamedTuple, get_args, get_origin, get_type_hints
 
 from zyre.calls import wire as calls
 from zyre.core.newest import wire as newest
+from zyre.core.ways import wire as ways
 from zyre.identity import PeerId
 from zyre.security import credential
 from zyre.security.certificate import Certificate
@@ -397,7 +398,8 @@ BINDINGS = {
     "LINK-ACCEPT": offer(
         direct.Step.ACCEPT, direct_offers.Acceptance, direct_offers.encode_acceptance, direct_offers.decode_acceptance
     ),
-    **{f"LINK-{step.name}": link(step) for step in direct.Step if step.name not in ("OFFER", "ACCEPT")},
+    **{f"LINK-{step.name}": link(step) for step in direct.Step if step.name not in ("OFFER", "ACCEPT", "WAYS")},
+    "LINK-WAYS": offer(direct.Step.WAYS, ways.Ways, ways.LAYOUT.encode, ways.LAYOUT.decode),
     "DIRECT-MESSAGE": frame(
         make_direct,
         lambda frames: direct_stream.encode(frames) + b"".join(frames[1:]),
@@ -452,4 +454,5 @@ CONSTANTS = {
     "GOSSIP-COMMAND": zgossip,
     "TUPLES": gossip.State,
     "CALL": door.Purpose,
+    "LINK-WAYS": ways,
 }

@@ -37,7 +37,7 @@ def test_a_link_message_is_read_as_it_was_written(step: Step, attempt: int, offe
 
 
 @pytest.mark.parametrize(
-    "fields", [b"", b"\x01", b"\x09\0\0\0\1", b"\x06\0\0\0\1", b"\x06\0\0\0\1" + bytes(9), b"\x01\0\0\0\1" + bytes(600)]
+    "fields", [b"", b"\x01", b"\xff\0\0\0\1", b"\x06\0\0\0\1", b"\x06\0\0\0\1" + bytes(9), b"\x01\0\0\0\1" + bytes(600)]
 )
 def test_a_malformed_link_message_is_refused(fields: bytes) -> None:
     with pytest.raises(DecodeError):

@@ -43,6 +43,7 @@ from zyre.core.effects import (
     Send,
     SendNewest,
     SwitchToDirect,
+    TryWay,
     Warn,
 )
 from zyre.core.host import SendBatch
@@ -768,6 +769,8 @@ class Driver:
                 self._alarm.set(self._alarm_at)
         elif isinstance(effect, Probe):
             self._transport.probe(effect.link, effect.endpoint)
+        elif isinstance(effect, TryWay):
+            self._transport.try_way(*effect)
         elif isinstance(effect, Broadcast):
             self._transport.broadcast(effect.payload)
         elif self._store is not None and isinstance(effect, (Keep, Discard, Mark)):

@@ -68,6 +68,8 @@ __all__ = [
     "SendNewest",
     "SwitchToDirect",
     "Taken",
+    "TryWay",
+    "WayTried",
 ]
 
 from zyre.core.circuits.effects import CircuitEffect, CircuitReport
@@ -240,6 +242,15 @@ class ReclaimDirect(NamedTuple):
     received: int
 
 
+class TryWay(NamedTuple):
+    """Open a TCP connection to an address of a link's peer, close it, and report WayTried. A failure is not
+    reported."""
+
+    link: int
+    host: str
+    port: int
+
+
 Effect: TypeAlias = (
     OpenLink
     | Send
@@ -247,6 +258,7 @@ Effect: TypeAlias = (
     | CloseLink
     | Broadcast
     | Probe
+    | TryWay
     | Keep
     | Discard
     | Mark
@@ -508,6 +520,15 @@ class Taken(NamedTuple):
     number: int
 
 
+class WayTried(NamedTuple):
+    """The computer at ``host`` has accepted a connection from the address ``source``. That is empty if this node's
+    rules forbid the host."""
+
+    link: int
+    host: str
+    source: str
+
+
 Report: TypeAlias = (
     LinkBlocked
     | LinkWritable
@@ -515,6 +536,7 @@ Report: TypeAlias = (
     | LinkLost
     | LinkRefused
     | LinkAnswered
+    | WayTried
     | ListProven
     | KeysChanged
     | KeysComing

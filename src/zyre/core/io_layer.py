@@ -101,6 +101,9 @@ class Transport(Protocol):
         """Check whether a process listens at a peer's endpoint. The I/O layer reports LinkAnswered or LinkRefused, or
         nothing if the other computer does not respond."""
 
+    def try_way(self, link: int, host: str, port: int) -> None:
+        """Check whether a peer's computer accepts connections at an address; see TryWay."""
+
     def broadcast(self, payload: bytes) -> None:
         """Send a beacon on every interface that the node uses. Failures are counted, not raised."""
 

@@ -51,6 +51,7 @@ from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.counters import Counters
 from zyre.core.peers.directory import Directory
 from zyre.core.peers.groups import Groups
+from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
 from zyre.core.peers.sequence import missed_before
 from zyre.core.profile import NodeProfile
@@ -58,6 +59,7 @@ from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import ALIVE, PENDING, READY, Violation
 from zyre.core.timers import NEVER, Deadlines
+from zyre.core.ways.switching import Switching
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.events import Event, Whisper, new_whisper
@@ -65,7 +67,7 @@ from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.statistics import Statistics
 from zyre.wire import zre
-from zyre.wire.direct import LINK
+from zyre.wire.direct import LINK, LinkMessage
 from zyre.wire.zre import HEADER_SIZE, split_header
 
 __all__ = ["NodeMachine", "NodeProfile"]
@@ -93,7 +95,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls",
+        "roll_calls", "_ways",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -159,8 +161,11 @@ class NodeMachine:
         links = Links(shared, membership, self.reliable, self.durable, self.transfers)
         self._make_overlay(shared, members, links)
         self._make_groups(shared, members.opening)
-        self.direct_links = DirectLinks(shared, heard=membership.failure_detector.heard, go_on=links.continue_sending)
+        self.direct_links = DirectLinks(
+            shared, heard=membership.failure_detector.heard, go_on=links.continue_sending, on_ways=self._on_ways
+        )
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
+        self._ways = Switching(shared, membership.dialling, key_rotation, self.direct_links, self._recover)
         revocations = Revocations(shared, await_entries=membership.await_entries)
         self.handshake = Handshake(
             shared,
@@ -170,6 +175,7 @@ class NodeMachine:
             collisions=collisions,
             key_rotation=key_rotation,
             revocations=revocations,
+            ways=self._ways,
         )
         self.circuits = Circuits(shared, membership, key_rotation, self._is_large)
         self.introductions = Introductions(shared, membership)
@@ -185,6 +191,7 @@ class NodeMachine:
             membership,
             links,
             self.direct_links,
+            self._ways,
             *membership.watch,
             *(self._elections.terms, self._elections, self.leases),
             *(collisions, self.handshake, self.introductions, self._gossip),
@@ -203,6 +210,15 @@ class NodeMachine:
             self.gaps,
             self.roll_calls,
         )
+
+    def _on_ways(self, record: PeerRecord, message: LinkMessage, now: float) -> None:
+        self._ways.receive(record, message, now)
+
+    def _recover(self, record: PeerRecord, now: float) -> None:
+        """Ask a peer for the messages that it lacks, without waiting for the resend timers."""
+        self.reliable.ask_again(record, now)
+        self.durable.entered(record, now)
+        self.newest_sender.look(now)
 
     def _is_large(self) -> bool:
         return self.overlay.is_running
@@ -445,6 +461,8 @@ class NodeMachine:
     def has_queued(self) -> bool:
         """Whether messages wait for room in the queue of any connection, or for a connection that is being opened."""
         if any(link.holds and (link.after or link.record.queue) for link in self.overlay.connections.links.values()):
+            return True
+        if self._ways.moving:
             return True
         return any(record.queue and not record.on_hold and not record.awaits_count for record in self.directory)
 

@@ -133,6 +133,8 @@ class Locality:
     this computer)."""
     far_hosts: frozenset[str] = frozenset()
     """If ``restricted``: hosts outside of the interfaces' networks that get beacons, so that theirs count, too."""
+    wired: frozenset[str] = frozenset()
+    """Names of the interfaces that are known to have a cable."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

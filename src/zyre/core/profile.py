@@ -29,6 +29,8 @@ _FOR_ROSTER: Final = frozenset({"bundle", "empty", "goodbye", "incarnation", "ne
 _FOR_GAPS: Final = frozenset({"incarnation", "tally"})
 #: The extensions on which ``circuits`` builds.
 _FOR_CIRCUITS: Final = frozenset({"goodbye", "incarnation", "renewal"})
+#: The extensions on which ``ways`` builds.
+_FOR_WAYS: Final = frozenset({"direct", "incarnation", "renewal"})
 
 
 class NodeProfile(NamedTuple):
@@ -90,6 +92,8 @@ class NodeProfile(NamedTuple):
             offered -= {"gaps"}
         if not offered >= _FOR_CIRCUITS or config.relay is False:
             offered -= {"circuits"}
+        if not offered >= _FOR_WAYS:
+            offered -= {"ways"}
         if offered:  # a plain 36/ZRE node has no notices
             offered |= {name for name, applies in ((PRIVATE, private), (SAME_UUID, same_uuid)) if applies}
         return cls(

@@ -193,7 +193,7 @@ class NodeHost(Host):
     def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
         optional = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
-        alarms = [part.alarm for part in (*timed, *optional, self._backpressure.drop_notices)]
+        alarms = [part.alarm for part in (*timed, *optional, self._backpressure.drop_notices, self.transport.trials)]
         return [*alarms, *(() if self._direct is None else self._direct.alarms)]
 
     def _new_reader(self) -> InboxReader:
@@ -216,6 +216,7 @@ class NodeHost(Host):
             on_moved=lambda locality: self._engine.call_soon(partial(self._follow, LocalityChanged(locality))),
             on_probe=self._prober.begin,
             on_route=self._report_soon,
+            on_tried=self._report_soon,
             on_absent=self._find,
             on_refused=lambda code, address: self._report_soon(PeerRefused(code, address)),
             on_scarce=lambda: self._report_soon(FewDescriptors()),
@@ -341,6 +342,7 @@ class NodeHost(Host):
         if self.transport.beacons is not None:
             self.transport.beacons.follow_peers(self.machine.lost_peers.hosts, self.machine.directory.has_plain_peer_at)
         self._beacon_reception.open(self._engine, self.transport.beacons)
+        self.transport.trials.open(self._engine)
         self._changes = shared_news(self._engine)
         self._changes.add(self._look_around)
 
@@ -443,6 +445,7 @@ class NodeHost(Host):
         if self._direct is not None:
             self._direct.unwatch()
         self._prober.close()
+        self.transport.trials.close()
         self._beacon_reception.close()
         shared_news(self._engine).remove(self._look_around)
         for descriptor in self._watched:

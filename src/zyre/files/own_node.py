@@ -64,11 +64,12 @@ class OwnNode:
         """Do nothing. The node calls this when this object subscribes to its events."""
 
     def hear(self, events: list[Any]) -> None:
-        """Repeat the requests to a peer at once when its relay changes. Their timeouts would stop a transfer for half
+        """Repeat the requests to a peer at once when its way changes. Their timeouts would stop a transfer for half
         a minute."""
         for loss in [event for event in events if type(event) is MessagesLost]:
             record = self._node._host.machine.directory.by_id.get(loss.peer)
-            if record is not None and record.was_relayed and (calls := self._node._made_calls) is not None:
+            has_moved = record is not None and (record.was_relayed or record.has_changed_way)
+            if has_moved and (calls := self._node._made_calls) is not None:
                 calls.give_up(loss.peer, SERVICE)
                 for reference in self._data_connections.valuerefs():
                     if (connections := reference()) is not None:

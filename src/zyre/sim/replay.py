@@ -215,6 +215,9 @@ class _PaperHost:
     def probe(self, link: int, endpoint: str) -> None:
         pass
 
+    def try_way(self, link: int, host: str, port: int) -> None:
+        pass
+
     def broadcast(self, payload: bytes) -> None:
         pass
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from zyre.config import Limits
 from zyre.core.beacon import Source
-from zyre.core.effects import HelloFrom, LinkAnswered, LinkLost, LinkRefused, Report
+from zyre.core.effects import HelloFrom, LinkAnswered, LinkLost, LinkRefused, Report, WayTried
 from zyre.core.own_addresses import Locality
 from zyre.core.peers.outqueue import share_of_link
 from zyre.endpoint import Endpoint
@@ -157,7 +157,8 @@ class SimTransport:
         interfaces = tuple(port.describe() for port in self.ports)
         host = interfaces[0].address if len(interfaces) == 1 and self.interface else "*"
         restricted = self.interface is not None
-        return Locality(Endpoint("tcp", host, self.tcp_port), interfaces, self.advertise, restricted)
+        wired = frozenset(port.name for port in self.ports if port.broadcasts and port.name.startswith("eth"))
+        return Locality(Endpoint("tcp", host, self.tcp_port), interfaces, self.advertise, restricted, wired=wired)
 
     def open_link(self, link: int, endpoint: str) -> bool:
         """Open a connection with the number ``link``. Returns False if the address is invalid."""
@@ -217,6 +218,14 @@ class SimTransport:
             self.tell(LinkRefused(link))
         elif target.host.ready:
             self.tell(LinkAnswered(link))
+
+    def try_way(self, link: int, host: str, port: int) -> None:
+        """Report WayTried if a process listens at an address, even a paused one."""
+        self.network.after_delay(partial(self._on_trial, link, Route(self, Endpoint("tcp", host, port))), ways=2)
+
+    def _on_trial(self, link: int, route: Route) -> None:
+        if not self.closed and route.listener(connected=False)[1] is not None:
+            self.tell(WayTried(link, route.endpoint.host, route.source()))
 
     def broadcast(self, payload: bytes) -> None:
         """Broadcast a datagram on every interface that is up. Its source port is the number of the node's TCP port: any

@@ -45,6 +45,7 @@ class Step(IntEnum):
     RECEIVED = 6
     ACCEPT = 7
     WRITTEN = 8
+    WAYS = 9
 
 
 _WITH_COUNT: Final = Step.RECEIVED, Step.WRITTEN
@@ -52,7 +53,8 @@ _WITH_SECRETS: Final = Step.OFFER, Step.ACCEPT
 
 
 class LinkMessage(NamedTuple):
-    """A decoded LINK. ``offer`` is also the acceptance, and ``messages`` also a number of records or bytes."""
+    """A decoded LINK. ``offer`` is also the acceptance or the fields of WAYS, and ``messages`` also a number of
+    records or bytes."""
 
     step: Step
     attempt: int
@@ -77,6 +79,8 @@ def decode_link(frame: bytes) -> LinkMessage:
         messages = _COUNT.unpack(rest)[0] if step in _WITH_COUNT or (step is Step.READING and rest) else 0
     except (ValueError, struct.error):
         raise DecodeError("LINK has an unknown step or the wrong length") from None
+    if step is Step.WAYS:
+        return LinkMessage(step, attempt, rest)
     if step not in _WITH_SECRETS:
         return LinkMessage(step, attempt, b"", messages)
     if len(rest) > MOST_OFFER:

@@ -44,6 +44,7 @@ from zyre.core.effects import (
     RouteFound,
     StoredMessage,
     Taken,
+    WayTried,
 )
 from zyre.core.own_addresses import Interface, Locality
 from zyre.core.peers.outqueue import limited_bytes_of
@@ -215,6 +216,7 @@ def _pack_locality(locality: Locality) -> object:
         sorted(locality.unplugged),
         locality.scope,
         sorted(locality.far_hosts),
+        sorted(locality.wired),
     ]
 
 
@@ -224,7 +226,8 @@ def _unpack_locality(value: Any) -> Locality:
     unplugged = frozenset(later[0] if later else ())
     scope = str(later[1]) if len(later) > 1 else "any"
     far_hosts = frozenset(later[2] if len(later) > 2 else ())
-    return Locality(Endpoint.parse(bound), interfaces, advertise, restricted, unplugged, scope, far_hosts)
+    wired = frozenset(later[3] if len(later) > 3 else ())
+    return Locality(Endpoint.parse(bound), interfaces, advertise, restricted, unplugged, scope, far_hosts, wired)
 
 
 def _pack_report(report: Report) -> bytes:
@@ -246,7 +249,7 @@ def _pack_report(report: Report) -> bytes:
         return _json(["PeerJudged", list(report)])
     if isinstance(report, PeerRefused):
         return _json(["PeerRefused", list(report)])
-    if isinstance(report, (Pressure, Dropped)):
+    if isinstance(report, (Pressure, Dropped, WayTried)):
         return _json([type(report).__name__, list(report)])
     if isinstance(report, Restored):
         return _json(["Restored", [list(map(_pack_letter, report.letters)), report.streams, report.taken]])
@@ -324,6 +327,7 @@ _REPORTS: Final[Mapping[str, Callable[[Any], Report]]] = {
     "DirectLost": lambda value: DirectLost(*value),
     "DoorOpened": lambda value: DoorOpened(*value),
     "PathWorks": lambda value: PathWorks(*value),
+    "WayTried": lambda value: WayTried(*value),
     "Replied": lambda value: Replied(*value),
     "AddressRulesSet": lambda value: AddressRulesSet(),
     "DirectReady": DirectReady,

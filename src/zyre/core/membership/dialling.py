@@ -110,6 +110,12 @@ class Dialling:
         """The first IP address of a requested host name. Any other host is returned as it is."""
         return next((dial.addresses[0] for dial in self if dial.endpoint.host == host and dial.addresses), host)
 
+    def note_peer(self, peer: PeerId, endpoint: Endpoint) -> None:
+        """Note the peer at an endpoint, so that the endpoint is not dialled while the peer is present elsewhere."""
+        for dial in self:
+            if dial.leads_to(endpoint.host) and dial.endpoint.port == endpoint.port:
+                dial.answered_by = peer
+
     def named(self, endpoint: Endpoint) -> Endpoint | None:
         """Return the requested endpoint with a host name that resolves to the IP address in ``endpoint``. Returns None
         if the application has requested none, or if the host name has several addresses."""

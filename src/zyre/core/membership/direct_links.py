@@ -160,7 +160,8 @@ class DirectLink:
 
 class DirectLinks(Part):
     """Opens and closes the direct connections of one node, which replace ZeroMQ. The caller provides two functions:
-    ``heard`` records a sign of life of a peer, and ``go_on`` continues to send to a peer."""
+    ``heard`` records a sign of life of a peer, and ``go_on`` continues to send to a peer. ``on_ways`` gets the
+    LINK messages of ``core.ways``."""
 
     def __init__(
         self,
@@ -168,12 +169,14 @@ class DirectLinks(Part):
         *,
         heard: Callable[[PeerRecord, float], object],
         go_on: Callable[[PeerRecord, float], object],
+        on_ways: Callable[[PeerRecord, LinkMessage, float], object],
     ) -> None:
         super().__init__(shared)
         self._identity = shared.profile.identity
         self._unfinished_bytes = shared.profile.config.limits.unfinished_bytes
         self._heard = heard
         self._go_on = go_on
+        self._on_ways = on_ways
         self._attempts = 0
         self._by_link: dict[int, PeerRecord] = {}
         """Peers with a direct connection, or an attempt to open one, by the number of their ZeroMQ link."""
@@ -284,6 +287,14 @@ class DirectLinks(Part):
         """Send one message over ZeroMQ, and all later ones on the direct connection."""
         self._delivery.count_unnumbered(1)
         self._delivery.effects.append(SwitchToDirect(record.link, (encode_link(message),)))
+
+    def tell_by_zeromq(self, record: PeerRecord, message: LinkMessage) -> None:
+        """Send a message that must not wait behind those on the direct connection. A full link drops it."""
+        if record.direct is not None and record.direct.sends:
+            self._tell_beside(record, message)
+        else:
+            self._delivery.count_unnumbered(1)
+            self._delivery.effects.append(Send(record.link, (encode_link(message),)))
 
     def _on_written(self, report: DirectWritten, now: float) -> None:
         record = self._by_link.get(report.link)
@@ -404,6 +415,9 @@ class DirectLinks(Part):
             return
         message = decode_link(frames[1])
         self._heard(record, now)
+        if message.step is Step.WAYS:
+            self._on_ways(record, message, now)
+            return
         if record.direct is None:
             record.direct = DirectLink()
         direct, is_current = record.direct, record.direct.attempt == message.attempt

@@ -24,6 +24,7 @@ from zyre.core.peers.reach import Reach
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.security.revocations import Revocations
 from zyre.core.states import PENDING, READY, Violation
+from zyre.core.ways.switching import Switching
 from zyre.wire import state_sync, zre
 
 __all__ = ["Handshake"]
@@ -47,6 +48,7 @@ class Handshake(Part):
         "_own",
         "_reach",
         "_revocations",
+        "_ways",
         "senders",
         "translated",
     )
@@ -61,6 +63,7 @@ class Handshake(Part):
         collisions: Collisions,
         key_rotation: KeyRotation,
         revocations: Revocations,
+        ways: Switching,
     ) -> None:
         super().__init__(shared)
         self._reach = reach
@@ -73,6 +76,7 @@ class Handshake(Part):
         self._collisions = collisions
         self._key_rotation = key_rotation
         self._revocations = revocations
+        self._ways = ways
         self.translated = TranslatedHellos(shared, membership)
         self.senders: dict[bytes, HelloFrom] = {}
         """Reports of the I/O layer about the senders of the HELLO messages that have arrived together. The key is the
@@ -124,6 +128,8 @@ class Handshake(Part):
         assert isinstance(verdict, FoundPeer), "nothing else passes the gate"
         if verdict.peer == self._own:
             self._collisions.suspect(verdict.endpoint, now)
+            return
+        if self._ways.on_beacon(verdict, now):
             return
         self._membership.on_found(verdict, "beacon", now)
         self._membership.remember(data, verdict)

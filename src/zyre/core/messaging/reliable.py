@@ -198,6 +198,12 @@ class Reliable(Part):
         fields = reliable.encode_open(flow.stream, flow.base, flow.base_end)
         self._delivery.send(record, reliable.OPEN, fields)
 
+    def ask_again(self, record: PeerRecord, now: float) -> None:
+        """Ask a peer for its position at once, because the last messages are probably lost."""
+        if (flow := self._outgoing.get(record.peer)) is not None and flow.kept:
+            flow.probe_wait = 0.0
+            self._ask_position(record, flow, now)
+
     def _flush(self, record: PeerRecord, flow: OutgoingStream) -> None:
         while not record.blocked and not record.carrying and (run := flow.take_run()) is not None:
             fields, *contents = batch.encode_batch(flow.stream, *run, prompt=run[0] == flow.base)

@@ -111,6 +111,8 @@ class _RareAttributes:
     circuit: Circuit | None = None
     """The circuit that ``endpoint`` names. It may have ended."""
     was_relayed = False
+    has_changed_way = False
+    """Whether the link was ever moved to another network; see ``core.ways``."""
     portable: Endpoint | None = None
     """Another endpoint from which the peer sends beacons, and which is valid on other computers, too."""
     # large clusters

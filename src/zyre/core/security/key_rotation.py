@@ -176,11 +176,22 @@ class KeyRotation(Part):
         else:
             self._begin(record, now)
 
-    def move(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+    def move(self, record: PeerRecord, endpoint: Endpoint, now: float, *, has_timeout: bool = True) -> None:
         """Replace the connection to a peer by one to another endpoint, in the same way as for a new key."""
         self._moves[record.peer] = endpoint
         if not record.on_hold:
-            self._begin(record, now)
+            self._begin(record, now, has_timeout=has_timeout)
+
+    def move_at_once(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
+        """Move without the peer's answer. Messages on the old connection may be lost."""
+        self._moves[record.peer] = endpoint
+        self._delivery.hold(record)
+        self._resume(record, now)
+
+    def cancel_move(self, record: PeerRecord, now: float) -> None:
+        """End an unfinished move at the present endpoint, because the connection was replaced for another reason."""
+        if self._moves.pop(record.peer, None) is not None and record.peer not in self._paused_by:
+            self._resume(record, now)
 
     def repeat_pause(self, record: PeerRecord) -> None:
         """Ask again during a move, because the peer has replaced the connection that may have had its answer."""
@@ -195,14 +206,15 @@ class KeyRotation(Part):
         self._finish(record, token, now, overdue=True)
         return True
 
-    def _begin(self, record: PeerRecord, now: float) -> None:
+    def _begin(self, record: PeerRecord, now: float, *, has_timeout: bool = True) -> None:
         if _FEATURE not in record.extensions:
             self._replace(record)
             return
         self._tokens += 1
         self._unanswered[record.peer] = self._tokens
         patience = _PAUSED_FACTOR * self._answer_timeout if record.peer in self._paused_by else self._answer_timeout
-        self._timers.add(now + patience, AnswerDeadline(record.peer, self._tokens))
+        if has_timeout:
+            self._timers.add(now + patience, AnswerDeadline(record.peer, self._tokens))
         if "tally" in record.extensions:
             self._delivery.send(
                 record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, record.account.offered)

@@ -175,6 +175,7 @@ class BeaconSockets:
         self._broadcast.use(self.interfaces)
         self._multicast.use(self.interfaces)
         self._search.restart()
+        self._count = 0  # a cable without DHCP carries only multicast
         self.requests.forget_answers()
 
     def broadcast(self, beacon: bytes) -> bool:

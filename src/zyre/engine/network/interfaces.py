@@ -29,6 +29,7 @@ from zyre.engine.network.interface_kinds import (
     is_empty_bridge,
     is_internal,
     is_up,
+    is_wired,
     kind_of,
 )
 from zyre.engine.network.routes import own_address_toward
@@ -55,6 +56,7 @@ __all__ = [
     "selected",
     "selection_words",
     "selects_loopback",
+    "with_cable",
     "without_carrier",
 ]
 
@@ -192,6 +194,12 @@ def _interface(
 def without_carrier(interfaces: Iterable[Interface]) -> frozenset[str]:
     """The names of interfaces that are not connected to a cable or a wireless network."""
     return frozenset(name for name in {interface.name for interface in interfaces} if not has_carrier(name))
+
+
+def with_cable(interfaces: Iterable[Interface]) -> frozenset[str]:
+    """The names of the interfaces that are known to be wired. On Windows only the name tells."""
+    names = {one.name for one in interfaces if one.kind == "lan" and not one.is_loopback}
+    return frozenset(name for name in names if name.startswith("Ethernet") or is_wired(name))
 
 
 def selection_words(wanted: Selection) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import zmq
 
 from zyre.config import NodeConfig
-from zyre.core.effects import HelloFrom, RouteFound
+from zyre.core.effects import HelloFrom, RouteFound, WayTried
 from zyre.core.own_addresses import Interface, Locality, is_loopback, without_scope
 from zyre.endpoint import Endpoint
 from zyre.engine import clock
@@ -31,6 +31,7 @@ from zyre.engine.network.interfaces import (
     beacon_interfaces,
     choose_within,
     is_awaited,
+    with_cable,
     without_carrier,
 )
 from zyre.engine.network.routes import Routes, own_address_toward
@@ -39,6 +40,7 @@ from zyre.engine.transport.dealers import FLUSH_MS, Dealers
 from zyre.engine.transport.descriptor_budget import LINK, NODE, budget
 from zyre.engine.transport.large_messages import LAST, with_large
 from zyre.engine.transport.sender_info import TELLING, note, proven_key
+from zyre.engine.transport.trials import Trials
 from zyre.errors import NoInterface
 from zyre.large_content import LARGE_FROM
 from zyre.refusals import RefusalCode
@@ -85,6 +87,7 @@ class ZmqTransport:
             call ``receive``.
         on_probe: called with a link and an endpoint, to check whether the peer's process still runs.
         on_route: called with the address of this computer that the peer of a new link can reach.
+        on_tried: called with the result of ``try_way``.
         on_refused: called with a reason and an address when a link was not opened.
         on_scarce: called when a link was opened although few file descriptors are left.
         on_absent: called with a link and its endpoint if the peer must be found first: look up the host name, or wait
@@ -108,13 +111,15 @@ class ZmqTransport:
         on_moved: Callable[[Locality], None],
         on_probe: Callable[[int, str], None],
         on_route: Callable[[RouteFound], None] = lambda route: None,
+        on_tried: Callable[[WayTried], None] = lambda report: None,
         on_refused: Callable[[RefusalCode, str], None] = lambda code, address: None,
         on_scarce: Callable[[], None] = lambda: None,
         on_less: Callable[[int], None] = lambda link: None,
         on_absent: Callable[[int, Endpoint], None] = lambda link, endpoint: None,
         is_told: Callable[[], bool] = lambda: False,
     ) -> None:
-        self._on_probe = on_probe
+        self._on_probe, self._on_tried = on_probe, on_tried
+        self.trials = Trials()
         self.connections: Connections | None = None
         self.beacons: BeaconSockets | None = None
         self._identity = identity_frame(identity)
@@ -123,9 +128,7 @@ class ZmqTransport:
         self._protection = protection
         self._proven = protection is not None and protection.proven
         self.beacon_port = beacon_port
-        self._on_moved = on_moved
-        self._on_refused = on_refused
-        self._on_route = on_route
+        self._on_moved, self._on_refused, self._on_route = on_moved, on_refused, on_route
         self._routes = Routes()
         self._routed = RoutedHosts.of_node(interface, config, is_secured=protection is not None)
         self._look_again_at = self._looked_at = 0.0
@@ -209,9 +212,8 @@ class ZmqTransport:
 
     def _locality_of(self, bound: Endpoint, interfaces: tuple[Interface, ...], restricted: bool) -> Locality:
         unplugged, config = without_carrier(interfaces), self._config
-        return Locality(
-            bound, interfaces, config.advertise, restricted, unplugged, config.scope, self._far_hosts(restricted)
-        )
+        far_hosts, wired = self._far_hosts(restricted), with_cable(interfaces)
+        return Locality(bound, interfaces, config.advertise, restricted, unplugged, config.scope, far_hosts, wired)
 
     def _far_hosts(self, restricted: bool) -> frozenset[str]:
         if not restricted or self.beacons is None:
@@ -297,6 +299,16 @@ class ZmqTransport:
     def probe(self, link: int, endpoint: str) -> None:
         """Start to check whether the process of a peer still runs."""
         self._on_probe(link, endpoint)
+
+    def try_way(self, link: int, host: str, port: int) -> None:
+        """Start to check whether a peer's computer accepts connections at an address, if the rules allow that."""
+        if not self._admits(host):
+            self._on_tried(WayTried(link, host, ""))
+            return
+        self.trials.begin(
+            Endpoint("tcp", host, port),
+            lambda trial: self._on_tried(WayTried(link, host, without_scope(trial.getsockname()[0]))),
+        )
 
     def connect_link(self, link: int, address: str) -> bool:
         """Connect a link after the peer's host name was looked up. Returns False if the link was closed in the
@@ -514,5 +526,6 @@ class ZmqTransport:
 
     def abandon(self) -> None:
         """In a forked child process, close the sockets for broadcasts. libzmq's sockets must not be touched there."""
+        self.trials.abandon()
         if self.beacons is not None:
             self.beacons.close()

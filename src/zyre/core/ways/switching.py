@@ -1,0 +1,285 @@
+"""Moves the link to a peer to a better way, or away from a silent one; see docs/topics/ways.md.
+
+Beacons reveal the ways, trials show which of them work, and LINK-WAYS which of them the peer allows. The link is then
+replaced by ``KeyRotation.move``, as when a pair leaves its relay. Peers with a single way have no state here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from enum import Enum
+from typing import Final
+
+from zyre.core.beacon import FoundPeer
+from zyre.core.effects import TryWay, WayTried
+from zyre.core.membership.dialling import Dialling
+from zyre.core.membership.direct_links import DirectLinks
+from zyre.core.own_addresses import Locality, is_address, is_link_local, is_loopback, without_scope
+from zyre.core.part import Part, ReportHandler, Shared
+from zyre.core.peers.peer import OUR_ADDRESS_CHANGED, PeerRecord
+from zyre.core.security.key_rotation import KeyRotation
+from zyre.core.states import READY
+from zyre.core.timers import NEVER
+from zyre.core.ways.pair import GAP, Pair, Way
+from zyre.core.ways.wire import ANSWER, EXTENSION, LAYOUT, MOVE, TELL
+from zyre.identity import PeerId
+from zyre.wire import zre
+from zyre.wire.direct import LinkMessage, Step
+
+__all__ = ["Switching"]
+
+#: Beacon intervals between two checks.
+_CHECK: Final = 0.2
+#: A way is silent after this number of checks at which only other ways worked. Checks are counted instead of seconds,
+#: so that a pause of this process proves nothing.
+_STRIKES: Final = 5
+#: Beacon intervals within which a peer tells its ways.
+_AGREEMENT: Final = 3
+#: A peer that has answered none of this number of messages takes no part, for example because its address is fixed.
+_MOST_UNANSWERED: Final = 10
+
+
+class _Check(Enum):
+    DUE = "due"
+
+
+class Switching(Part):
+    """Chooses the way to each peer. ``recover`` asks a peer at once for the messages that a silent way has lost."""
+
+    def __init__(
+        self,
+        shared: Shared,
+        dialling: Dialling,
+        renewal: KeyRotation,
+        direct_links: DirectLinks,
+        recover: Callable[[PeerRecord, float], None],
+    ) -> None:
+        super().__init__(shared)
+        self._config = shared.profile.config
+        self._beat = self._config.timing.beacon
+        self._dialling, self._renewal, self._direct_links, self._recover = dialling, renewal, direct_links, recover
+        self._pairs: dict[PeerId, Pair] = {}
+        self.moving: dict[PeerId, float] = {}
+        """The peers for which messages wait until a move ends, each with the time to repeat PAUSE."""
+        self._is_checking = False
+
+    def report_handlers(self) -> Mapping[type, ReportHandler]:
+        return {WayTried: self._on_tried}
+
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {_Check: self._on_check}
+
+    def left(self, record: PeerRecord) -> None:
+        self._pairs.pop(record.peer, None)
+        self.moving.pop(record.peer, None)
+
+    @property
+    def _locality(self) -> Locality:
+        assert self._own_hello.locality is not None, "a node has peers only after its start"
+        return self._own_hello.locality
+
+    def _concerns(self, record: PeerRecord) -> bool:
+        if EXTENSION not in record.extensions or record.state is not READY or record.overlay is not None:
+            return False
+        is_pinned = self._config.advertise or (self._config.endpoint and not self._locality.bound.any_host)
+        return record.endpoint.is_tcp and not is_pinned and self._is_remote(self._host_of(record))
+
+    def _host_of(self, record: PeerRecord) -> str:
+        return self._dialling.address_of(record.endpoint.host)
+
+    def _is_remote(self, host: str) -> bool:
+        return is_address(host) and not is_loopback(host) and without_scope(host) not in self._locality.own_addresses
+
+    def _pair_of(self, record: PeerRecord, now: float) -> Pair:
+        """The state for a peer and its present link, which other parts may have replaced."""
+        pair = self._pairs.get(record.peer)
+        if pair is not None and pair.link == record.link:
+            return pair
+        if self.moving.pop(record.peer, None) is not None:
+            self._renewal.cancel_move(record, now)
+        endpoint = replace(record.endpoint, host=self._host_of(record))
+        if pair is None:
+            pair = self._pairs[record.peer] = Pair(Way(endpoint, now), now)
+            self._schedule(now)
+        pair.present = pair.way_to(endpoint, now)
+        pair.link, pair.linked_at, pair.source, pair.told = record.link, now, "", None
+        pair.settled_until = -NEVER
+        self._prove(record, pair, now)
+        return pair
+
+    @staticmethod
+    def _prove(record: PeerRecord, pair: Pair, now: float) -> None:
+        pair.proven_at, pair.sent, pair.received, pair.strikes = now, record.sent, record.received, 0
+
+    # -- finding ways --------------------------------------------------------------------------------------------
+
+    def on_beacon(self, found: FoundPeer, now: float) -> bool:
+        """Note an accepted beacon. Returns True if Membership must not get it, because it would leave a healthy way
+        through a router at once, and lose the messages on it."""
+        record, host = self._directory.by_id.get(found.peer), found.endpoint.host
+        if record is None or not self._concerns(record) or found.endpoint.port != record.endpoint.port:
+            return False
+        if not self._is_remote(host) or (found.peer not in self._pairs and self._is_same(host, self._host_of(record))):
+            return False
+        pair = self._pair_of(record, now)
+        pair.way_to(found.endpoint, now).heard_at = now
+        if not record.is_cut_off(found.endpoint, self._locality) or record.elsewhere_since == OUR_ADDRESS_CHANGED:
+            return False
+        return bool(pair.alternatives(self._locality)) or now < pair.began_at + _AGREEMENT * self._beat
+
+    def _is_same(self, host: str, other: str) -> bool:
+        """Whether two addresses are one way, as IPv4 and IPv6 on one interface are."""
+        if is_link_local(host) == is_link_local(other):
+            return host == other
+        local, usual = (host, other) if is_link_local(host) else (other, host)
+        return local.partition("%")[2] == self._locality.ipv6_interface_toward(usual)
+
+    def _try(self, record: PeerRecord, way: Way, now: float) -> None:
+        way.tried_at = now
+        self._delivery.effects.append(TryWay(record.link, way.endpoint.host, way.endpoint.port))
+
+    def _on_tried(self, report: WayTried, now: float) -> None:
+        record = self._directory.at_link(report.link)
+        if record is None or (pair := self._pairs.get(record.peer)) is None or report.host not in pair.ways:
+            return
+        way = pair.ways[report.host]
+        if not report.source:
+            way.source = ""
+            return
+        way.on_reached(report.source, now, self._beat)
+        if way is pair.present:
+            pair.source = pair.source or way.source
+            if pair.source == way.source:
+                self._prove(record, pair, now)
+
+    # -- agreeing with the peer ----------------------------------------------------------------------------------
+
+    def _tell(self, record: PeerRecord, pair: Pair, now: float, purpose: int = TELL, silent: str = "") -> None:
+        pair.told, pair.repeat_at = pair.describe(TELL, self._locality), now + self._beat
+        pair.serial += 1
+        fields = LAYOUT.encode(pair.told._replace(purpose=purpose, silent=silent))
+        self._direct_links.tell_by_zeromq(record, LinkMessage(Step.WAYS, pair.serial, fields))
+
+    def receive(self, record: PeerRecord, message: LinkMessage, now: float) -> None:
+        """Handle LINK-WAYS. Raises DecodeError."""
+        if not self._concerns(record):
+            return
+        theirs = LAYOUT.decode(message.offer)
+        pair = self._pair_of(record, now)
+        pair.theirs, pair.settled_until = theirs, -NEVER
+        if theirs.purpose == ANSWER:
+            if message.attempt == pair.serial:
+                pair.repeat_at = NEVER
+            return
+        if theirs.silent:
+            self._on_peer_escaped(record, pair, theirs.silent, now)
+        elif theirs.purpose == MOVE and not record.on_hold:
+            working = (way for way in pair.better(self._locality) if way.works(now, self._beat))
+            self._move(record, next(working, pair.present), now)
+        elif record.peer in self.moving:  # the peer's answer may be lost with its former link
+            self._renewal.repeat_pause(record)
+        answer = LAYOUT.encode(pair.describe(ANSWER, self._locality))
+        self._direct_links.tell_by_zeromq(record, LinkMessage(Step.WAYS, message.attempt, answer))
+
+    def _on_peer_escaped(self, record: PeerRecord, pair: Pair, silent: str, now: float) -> None:
+        assert pair.theirs is not None
+        if without_scope(pair.present.endpoint.host) == silent:
+            target = pair.theirs.accepted[:1]
+            mirrored = (way for way in pair.alternatives(self._locality) if way.source in target)
+            self._escape(record, pair, next(mirrored, pair.present), now)
+        elif now > pair.linked_at + self._beat:  # the end of an older direct connection may not get here
+            self._delivery.break_direct(record)
+        self._recover(record, now)
+
+    # -- checking and moving -------------------------------------------------------------------------------------
+
+    def _schedule(self, now: float) -> None:
+        if self._pairs and not self._is_checking:
+            self._is_checking = True
+            self._timers.add(now + _CHECK * self._beat, _Check.DUE)
+
+    def _on_check(self, timer: _Check, now: float) -> None:
+        for record in filter(None, map(self._directory.by_id.get, list(self._pairs))):
+            pair = self._pair_of(record, now)
+            if record.peer in self.moving or self._concerns(record):
+                self._check(record, pair, now)
+            else:
+                self.left(record)
+        self._is_checking = False
+        self._schedule(now)
+
+    def _check(self, record: PeerRecord, pair: Pair, now: float) -> None:
+        self._directory.forget_beacon(record)  # a remembered beacon would not come to ``on_beacon``
+        is_quiet = self._is_quiet(record, pair, now)
+        if not is_quiet and now < pair.settled_until:
+            return
+        pair.settled_until = -NEVER
+        if is_quiet and (alternatives := pair.alternatives(self._locality)):
+            self._examine(record, pair, alternatives, now)
+        else:
+            pair.strikes = 0
+            self._improve(record, pair, now)
+        if now >= self.moving.get(record.peer, NEVER):
+            self.moving[record.peer] = now + self._beat
+            self._renewal.repeat_pause(record)
+        is_overdue = now >= pair.repeat_at and (pair.theirs is not None or pair.serial < _MOST_UNANSWERED)
+        if is_overdue or pair.told != pair.describe(TELL, self._locality):
+            self._tell(record, pair, now)
+
+    def _is_quiet(self, record: PeerRecord, pair: Pair, now: float) -> bool:
+        if record.received != pair.received and pair.is_shared(self._locality):
+            self._prove(record, pair, now)
+        # Beacons may pass where TCP does not, so they are enough only while this node sends nothing.
+        is_idle = not record.blocked and record.sent - pair.sent in (0, 1)
+        return now >= max(pair.proven_at, pair.present.heard_at if is_idle else -NEVER) + GAP * self._beat
+
+    def _examine(self, record: PeerRecord, pair: Pair, alternatives: list[Way], now: float) -> None:
+        """Try a quiet way and the others, and leave it if only others work."""
+        # After a change of the route, the same address is another way.
+        rerouted = [pair.present] if pair.present.source not in ("", pair.source) else []
+        working = [way for way in rerouted + alternatives if way.works(now, self._beat)]
+        if pair.present.tried_at > pair.proven_at:
+            pair.strikes = pair.strikes + 1 if working else 0
+        if rerouted:  # trials say nothing about the link any more
+            self._delivery.send(record, zre.PING)
+        if pair.strikes < _STRIKES:
+            for way in (pair.present, *alternatives):
+                self._try(record, way, now)
+            return
+        silent = pair.source or pair.present.source
+        self._escape(record, pair, working[0], now)
+        self._tell(record, pair, now, silent=silent)
+        self._recover(record, now)
+
+    def _improve(self, record: PeerRecord, pair: Pair, now: float) -> None:
+        """Try new and better ways, and move to a better one that has worked for long enough."""
+        better = pair.better(self._locality)
+        unknown = [way for way in pair.ways.values() if not (pair.source if way is pair.present else way.source)]
+        if not better and not unknown and record.peer not in self.moving:
+            pair.settled_until = now + self._beat
+        for way in unknown + better:
+            if way.is_due(now, self._beat):
+                way.failures += 1
+                self._try(record, way, now)
+        best = next((way for way in better if way.works(now, self._beat)), None)
+        if best is not None and best.is_proven(now, self._beat) and not record.on_hold:
+            self._tell(record, pair, now, MOVE)
+            self._move(record, best, now)
+
+    def _move(self, record: PeerRecord, way: Way, now: float) -> None:
+        """Replace the link when the peer has all messages on it, however long that takes."""
+        record.has_changed_way = True
+        self._dialling.note_peer(record.peer, record.endpoint)
+        self.moving[record.peer] = now + self._beat
+        # A direct connection may hold seconds of messages. They come back, and take the new way.
+        self._delivery.break_direct(record)
+        self._renewal.move(record, way.endpoint, now, has_timeout=False)
+
+    def _escape(self, record: PeerRecord, pair: Pair, way: Way, now: float) -> None:
+        """Replace the link on a silent way at once."""
+        record.has_changed_way = True
+        self._dialling.note_peer(record.peer, record.endpoint)
+        pair.present.on_silent(now - pair.linked_at, self._beat)
+        self._renewal.move_at_once(record, way.endpoint, now)
+        self._pair_of(record, now)

@@ -1,0 +1,39 @@
+"""The fields of LINK-WAYS, by which two nodes agree on the ways between them (extension ``ways``).
+
+Specified in docs/topics/ways.md.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Final, NamedTuple
+
+from zyre.wire.codec import Count, Layout, Number1, ShortStr
+
+__all__ = ["ANSWER", "EXTENSION", "LAYOUT", "MOST_HOSTS", "MOVE", "OTHER", "TELL", "VPN", "WIRED", "Address", "Ways"]
+
+EXTENSION: Final = "ways"
+
+#: Largest number of addresses in a list: both families on eight interfaces.
+MOST_HOSTS: Final = 16
+
+#: Values of ``Ways.purpose``. MOVE asks the receiver to replace its link, too.
+TELL, ANSWER, MOVE = 0, 1, 2
+#: Values of ``Address.cost``.
+WIRED, OTHER, VPN = 0, 1, 2
+
+
+class Address(NamedTuple):
+    host: ShortStr
+    cost: Number1
+
+
+class Ways(NamedTuple):
+    purpose: Number1
+    own: Annotated[tuple[Address, ...], Count("B", MOST_HOSTS)]
+    accepted: Annotated[tuple[ShortStr, ...], Count("B", MOST_HOSTS)]
+    """The receiver's addresses that the sender has reached, and that its rules allow. It sends to the first one."""
+    silent: ShortStr
+    """The sender's address on a silent way that it has just left, or empty."""
+
+
+LAYOUT: Final = Layout(Ways, 0)

@@ -1,0 +1,90 @@
+"""Trials: TCP connections that only show that another computer can be reached, and are closed at once.
+
+Unlike the probes of ``probing``, they need nothing of the peer's process, and several may be under way to one address.
+"""
+
+from __future__ import annotations
+
+import selectors
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from zyre.core.timers import NEVER
+from zyre.endpoint import Endpoint
+from zyre.engine import clock
+from zyre.engine.background_thread import Engine, EngineAlarm
+from zyre.engine.direct.streams import wait_for
+from zyre.engine.transport.descriptor_budget import budget
+from zyre.engine.transport.probing import socket_for
+
+__all__ = ["Trials"]
+
+#: Seconds after which a trial is given up. The answer on an overfull link may take this long.
+_TIMEOUT: Final = 2.0
+#: Largest number of open trials. Beyond it the oldest is given up, so that those on a dead way keep out no others.
+_MOST_OPEN: Final = 128
+
+
+class Trials:
+    """The trials of one node. Any thread may call ``begin``; the work is done in the engine's thread."""
+
+    def __init__(self) -> None:
+        self.alarm = EngineAlarm(self._expire)
+        self._engine: Engine | None = None
+        self._deadlines: dict[socket.socket, float] = {}
+
+    def open(self, engine: Engine) -> None:
+        self._engine = engine
+
+    def begin(self, endpoint: Endpoint, on_connected: Callable[[socket.socket], object]) -> None:
+        """Connect to an IP address. A failure is not reported."""
+        if (engine := self._engine) is not None:
+            engine.call_soon(partial(self._begin, endpoint, on_connected))
+
+    def _begin(self, endpoint: Endpoint, on_connected: Callable[[socket.socket], object]) -> None:
+        if len(self._deadlines) >= _MOST_OPEN:
+            self._end(next(iter(self._deadlines)))
+        if self._engine is None or not budget.take(1):
+            return
+        budget.give(1)  # the budget counts open descriptors itself
+        with suppress(OSError):
+            if (made := socket_for(endpoint)) is None:
+                return
+            trial, address = made
+            self._deadlines[trial] = deadline = clock.now() + _TIMEOUT
+            self.alarm.set(min(self.alarm.deadline, deadline))
+            trial.setblocking(False)
+            with suppress(BlockingIOError):
+                trial.connect(address)
+            self._engine.watch(trial.fileno(), partial(self._look, trial, on_connected), selectors.EVENT_WRITE)
+
+    def _look(self, trial: socket.socket, on_connected: Callable[[socket.socket], object]) -> bool:
+        if trial in self._deadlines and wait_for((trial,), selectors.EVENT_WRITE, 0):
+            with suppress(OSError):
+                if not trial.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                    on_connected(trial)
+            self._end(trial)
+        return False
+
+    def _end(self, trial: socket.socket) -> None:
+        if self._deadlines.pop(trial, None) is not None and self._engine is not None:
+            self._engine.unwatch(trial.fileno())
+        trial.close()
+
+    def _expire(self) -> None:
+        for trial in [trial for trial, deadline in self._deadlines.items() if deadline <= clock.now()]:
+            self._end(trial)
+        self.alarm.set(min(self._deadlines.values(), default=NEVER))
+
+    def close(self) -> None:
+        for trial in list(self._deadlines):
+            self._end(trial)
+        self._engine = None
+
+    def abandon(self) -> None:
+        """In a forked child process, close the copies of the sockets."""
+        self._engine = None
+        self.close()
