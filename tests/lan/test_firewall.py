@@ -59,3 +59,18 @@ def test_by_default_the_peer_connects_back(network):
     meet(free, walled)
     free.wait("bool(node.whisper('B', 'through', mode='reliable'))")
     wait_until(lambda: walled.whispers == ["through"], "the message")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("security", ["open", "secret", "members"])
+def test_join_passes_a_router_that_lets_only_answers_back(network, security):
+    office, router, device = network.computers("ArB")
+    network.lan(office, router)
+    network.lan(router, device)
+    network.route(router, office, device)
+    router.run("nft", "table ip wall { chain c { type filter hook forward priority 0; iif eth1 ct state new drop; };}")
+    network.secure(security)
+    outer, inner = device.node(), office.node(ZYRE_JOIN=device.address)
+    meet(inner, outer)
+    outer.wait("bool(node.whisper('A', 'back', mode='reliable'))")
+    wait_until(lambda: inner.whispers == ["back"], "the message")

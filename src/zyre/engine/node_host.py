@@ -340,7 +340,8 @@ class NodeHost(Host):
             self._engine.watch(connections.fileno(), partial(self._guarded, self._on_connections))
             self._watched = (connections.fileno(),)
         if self.transport.beacons is not None:
-            self.transport.beacons.follow_peers(self.machine.lost_peers.hosts, self.machine.directory.has_plain_peer_at)
+            lost, directory = self.machine.lost_peers.hosts, self.machine.directory
+            self.transport.beacons.follow_peers(lost, directory.has_plain_peer_at, directory.has_peer_at)
         self._beacon_reception.open(self._engine, self.transport.beacons)
         self.transport.trials.open(self._engine)
         self._changes = shared_news(self._engine)

@@ -222,6 +222,10 @@ class Directory:
         if text and self._by_other_address.get(text) == peer:
             del self._by_other_address[text]
 
+    def has_peer_at(self, host: str) -> bool:
+        """Whether a peer is connected at an address, or through a circuit that begins there."""
+        return any((record.circuit or record.endpoint).host == host for record in self.ready())
+
     def has_plain_peer_at(self, host: str) -> bool:
         """Whether a node of another implementation is connected at an address."""
         return any(not record.is_own_kind and record.endpoint.host == host for record in self.ready())

@@ -14,12 +14,12 @@ from functools import partial
 from typing import ClassVar, Final, TypeAlias
 
 from zyre.core.beacon import Source
-from zyre.core.own_addresses import Interface
+from zyre.core.own_addresses import Interface, is_loopback
 from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.discovery.host_search import HostSearch
 from zyre.engine.discovery.multicast import FIRST_BEACONS, Multicast, is_multicast_due
-from zyre.engine.discovery.nat_crossing import Answers, Requests
+from zyre.engine.discovery.nat_crossing import NO_SOURCE, Answers, Requests
 from zyre.engine.discovery.udp import UdpSockets
 from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.routes import own_address_toward
@@ -40,6 +40,8 @@ _LONGEST_RETRY_DELAY: Final = 60.0
 #: of seconds. So a node cannot send a flood after a long pause.
 _LONGEST_CREDIT: Final = 2.0
 _MOST_PASSED_ON: Final = 256
+#: A joined host without a peer is asked for its beacon in place of every third one. The first two usually suffice.
+_URGE_EVERY: Final = 3
 #: Size of a receive buffer in bytes that holds about a dozen beacons on Linux.
 _SMALL_BUFFER: Final = 4608
 
@@ -65,6 +67,7 @@ class BeaconSockets:
         """Addresses of the hosts in the routing tables. They get beacons with backoff."""
         self._lost: _LostHosts = lambda: ([], [])
         self._has_plain_peer: Callable[[str], bool] = lambda host: False
+        self._has_peer: Callable[[str], bool] = lambda host: True
         self.may_be_outside: Callable[[str], bool] = lambda host: False
         """Whether a NAT may be between this node and a host."""
         self.may_answer: Callable[[str], bool] = lambda host: True
@@ -97,9 +100,11 @@ class BeaconSockets:
         self._multicast.use(self.interfaces)
         self._usual_buffers: dict[socket.socket, int] = {}
 
-    def follow_peers(self, lost: _LostHosts, has_plain_peer: Callable[[str], bool]) -> None:
+    def follow_peers(
+        self, lost: _LostHosts, has_plain_peer: Callable[[str], bool], has_peer: Callable[[str], bool]
+    ) -> None:
         """Send beacons to the hosts of ``lost`` peers, and no requests to hosts with peers of other implementations."""
-        self._lost, self._has_plain_peer = lost, has_plain_peer
+        self._lost, self._has_plain_peer, self._has_peer = lost, has_plain_peer, has_peer
 
     def keep_few(self, few: bool) -> None:
         """Set whether the kernel keeps only a few unread beacons. A node that reads rarely then gets no old ones."""
@@ -187,10 +192,11 @@ class BeaconSockets:
         targets = [target for target in self.targets if self.admits(target)]
         sought = self._sought(targets)
         data = self.wrap(beacon, map(own_address_toward, (*targets, *sought)))
-        if any(map(self._needs_request, (*targets, *sought))):
+        urged = set(filter(self._may_be_walled, targets)) if (self._count + 1) % _URGE_EVERY == 0 else ()
+        if urged or any(map(self._needs_request, (*targets, *sought))):
             self.requests.renew()
         sends: list[_Send] = [partial(self._broadcast.say, data, interface) for interface in self._broadcast.interfaces]
-        sends += [partial(self._send_to, target, data) for target in targets]
+        sends += [partial(self._urge, one) if one in urged else partial(self._send_to, one, data) for one in targets]
         if is_multicast_due(self._count):
             # multicast comes last in the list, so that the other destinations keep their positions for
             # ``_within_limit``
@@ -228,6 +234,14 @@ class BeaconSockets:
     def _needs_request(self, host: str) -> bool:
         is_far = ":" not in host and host not in self.routed and self.may_be_outside(host)
         return is_far and not self._has_plain_peer(host)
+
+    def _may_be_walled(self, host: str) -> bool:
+        return ":" not in host and not is_loopback(host) and not self._has_peer(host)
+
+    def _urge(self, target: str) -> bool:
+        """Ask a host for its beacon, because a firewall may keep its node from connecting to this one."""
+        self.requests.urge(target, self.wrap(encode_request(self.said, NO_SOURCE, target)))
+        return True
 
     def _send_to(self, target: str, data: bytes) -> bool:
         """Send a datagram to one host. Errors are ignored, because the host may be off or gone."""

@@ -3,6 +3,9 @@
 The inner node's beacon is useless outside: its source is the NAT, where its port is closed or belongs to another node.
 So a request goes before each beacon that passes a router, from the same socket. If the source in the request is not the
 one from which it arrives, the outer node ignores the beacon, and answers with its own. Then the inner node connects.
+
+A firewall that lets only answers in changes no address. So while a joined host has no peer, some requests name no
+source. Every outer node takes that for a NAT, and answers.
 """
 
 from __future__ import annotations
@@ -20,7 +23,9 @@ from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.discovery.udp import close_udp
 
-__all__ = ["Answers", "Requests"]
+__all__ = ["NO_SOURCE", "Answers", "Requests"]
+
+NO_SOURCE: Final = "0.0.0.0"
 
 #: Number of sockets that wait for answers: those of the last two beacons.
 _SOCKETS: Final = 2
@@ -40,6 +45,8 @@ class Requests:
         self._sockets: list[socket.socket] = []
         self._answered_at: dict[str, float] = {}
         """The hosts that were asked, each with the time of its last answer."""
+        self._urged: dict[socket.socket, set[str]] = {}
+        """The hosts that got a request without a source on each socket. Their answers prove no NAT."""
         self.on_opened: Callable[[], object] = lambda: None
         """Called in any thread after ``descriptors`` has changed. ``close_former`` must follow."""
 
@@ -64,6 +71,13 @@ class Requests:
             for data in (request,) if is_outside else (request, beacon):
                 self._sockets[-1].sendto(data, (host, self._port))
 
+    def urge(self, host: str, request: bytes) -> None:
+        """Send a request without a source."""
+        with suppress(OSError, IndexError):  # it is repeated
+            sender = self._sockets[-1]
+            self._urged.setdefault(sender, set()).add(host)
+            sender.sendto(request, (host, self._port))
+
     def receive(self, limit: int) -> list[tuple[bytes, Source]]:
         """The answers that have arrived. Their source port is 0, because the beacon port would mean libzyre."""
         answers: list[tuple[bytes, Source]] = []
@@ -71,7 +85,9 @@ class Requests:
             with suppress(OSError):
                 for _ in range(limit):
                     data, (host, port) = receiver.recvfrom(self._longest + 1)
-                    if port == self._port and host in self._answered_at:
+                    if port == self._port and host in self._urged.get(receiver, ()):
+                        answers.append((data, (host, 0)))
+                    elif port == self._port and host in self._answered_at:
                         self._answered_at[host] = clock.now()
                         answers.append((data, (host, 0)))
         return answers
@@ -83,6 +99,7 @@ class Requests:
     def close_former(self, keep: int = _SOCKETS) -> None:
         """Close the older sockets, which must not be watched any more."""
         while len(self._sockets) > keep:
+            self._urged.pop(self._sockets[0], None)
             close_udp(self._sockets.pop(0))
 
 
