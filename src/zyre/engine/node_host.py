@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from zyre.config import SAME_UUID
+from zyre.config import SAME_UUID, peer_ports
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
@@ -43,6 +43,7 @@ from zyre.engine.discovery.beacon_sockets import Datagram
 from zyre.engine.discovery.join_addresses import Seed, Seeds
 from zyre.engine.earlier_nodes import warn_of_namesake
 from zyre.engine.exit_and_fork import register, unregister
+from zyre.engine.fallback import optional
 from zyre.engine.gossip.endpoint_publisher import NodeGossip
 from zyre.engine.network.changes import NetworkChanges, shared_news
 from zyre.engine.network.dns_lookup import AddressChoice, look_up_beside
@@ -58,9 +59,11 @@ from zyre.engine.receiving.subscribers import Subscribers
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
+from zyre.engine.transport.black_holes import BlackHoles, Places
 from zyre.engine.transport.descriptor_budget import explained
 from zyre.engine.transport.probing import Prober
 from zyre.engine.transport.sender_info import need_screening, screen
+from zyre.engine.transport.tcp_options import inode_of
 from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Event
 from zyre.identity import PeerId
@@ -152,6 +155,7 @@ class NodeHost(Host):
             protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
+        self._black_holes = self._new_black_holes()
         self._kept_identity = kept_identity
         self.scope = config.scope
         self.seed_addresses = join
@@ -192,8 +196,8 @@ class NodeHost(Host):
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
         timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
-        optional = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
-        alarms = [part.alarm for part in (*timed, *optional, self._backpressure.drop_notices, self.transport.trials)]
+        present = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
+        alarms = [part.alarm for part in (*timed, *present, self._backpressure.drop_notices, self.transport.trials)]
         return [*alarms, *(() if self._direct is None else self._direct.alarms)]
 
     def _new_reader(self) -> InboxReader:
@@ -202,6 +206,9 @@ class NodeHost(Host):
             before_wait=self.sending.flush_batches,
             direct_links=self._direct,
         )
+
+    def _new_black_holes(self) -> BlackHoles:
+        return BlackHoles(self.transport.trials, self._far_places, peer_ports(self.machine.port), self._direct_inodes)
 
     def _new_transport(self, profile: NodeProfile, interface: Selection, protection: Protection | None) -> ZmqTransport:
         return ZmqTransport(
@@ -872,7 +879,25 @@ class NodeHost(Host):
         with self._lock:
             if self.life is Life.RUNNING:
                 self._driver.on_alarm()
+        if self._black_holes.is_due:
+            with optional("the check for dropped packets"):
+                self._black_holes.look()
         return False
+
+    def _far_places(self) -> Places:
+        """The endpoints of the peers on other computers. Links know the addresses of host names."""
+        with self._lock:
+            resolved = self.transport.dealers.endpoints
+            named = [
+                (resolved.get(one.link, one.address) if one.circuit is None else one.address, one.name)
+                for one in self.machine.directory
+            ]
+        places = {Endpoint.parse(address): name for address, name in named}
+        return {at: name for at, name in places.items() if at.is_tcp and not self.transport.is_own_address(at.host)}
+
+    def _direct_inodes(self) -> set[int]:
+        connections = () if self._direct is None else tuple(self._direct.connections.values())
+        return {inode_of(connection.fileno()) for connection in connections}
 
     def _read_on(self) -> None:
         if self.life is Life.RUNNING:

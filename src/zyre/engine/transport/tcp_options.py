@@ -22,12 +22,12 @@ import os
 import socket
 import stat
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from typing import Final
 
 from zyre.engine.network.packet_filter import drop_everything
 
-__all__ = ["SETTLING", "end_connection", "inode_of", "limit_retry_delay", "set_retry_delay"]
+__all__ = ["SETTLING", "each_connection", "end_connection", "inode_of", "limit_retry_delay", "set_retry_delay"]
 
 _IDLE: Final = 1
 _INTERVAL: Final = 1
@@ -81,17 +81,24 @@ def end_connection(descriptor: int, inode: int) -> bool:
 
 def limit_retry_delay(addresses: Collection[tuple[str, int]]) -> None:
     """Let TCP retry every second on all connections of this process to these hosts and ports."""
+    for _, connection, address in each_connection():
+        if address in addresses:
+            set_retry_delay(connection)
+
+
+def each_connection() -> Iterator[tuple[int, socket.socket, tuple[str, int]]]:
+    """Yield the inode, a short-lived duplicate and the far end of each IP connection of this process, on Linux."""
     try:
         descriptors = [int(name) for name in os.listdir("/proc/self/fd")] if sys.platform == "linux" else []
     except OSError:  # there is no /proc, or the process has no file descriptor left
         return
     for descriptor in descriptors:
-        if not inode_of(descriptor):
+        if not (inode := inode_of(descriptor)):
             continue
         try:
             with _duplicate(descriptor) as connection:
-                if connection.family in (socket.AF_INET, socket.AF_INET6) and _peer_of(connection) in addresses:
-                    set_retry_delay(connection)
+                if connection.family in (socket.AF_INET, socket.AF_INET6):
+                    yield inode, connection, _peer_of(connection)
         except OSError:  # the socket is not connected, or was closed in the meantime
             continue
 
@@ -102,7 +109,8 @@ def _duplicate(descriptor: int) -> socket.socket:
     """
     duplicate = os.dup(descriptor)
     try:
-        return socket.socket(fileno=duplicate)
+        # Without this flag, a default timeout of the program would make the original socket non-blocking.
+        return socket.socket(type=socket.SOCK_STREAM | getattr(socket, "SOCK_NONBLOCK", 0), fileno=duplicate)
     except OSError:
         os.close(duplicate)
         raise
