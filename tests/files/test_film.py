@@ -34,11 +34,11 @@ def test_a_film_can_be_chosen_after_its_transfer(a, inbox, tmp_path):
 def test_a_late_answer_to_a_player_does_not_begin_the_transfer_again(a, b, note, tmp_path, monkeypatch):
     exchange, asked = Incoming._exchange, threading.Event()
 
-    def slow(incoming, message, attempt):
+    def slow(incoming, message, *rest):
         if threading.current_thread() is not threading.main_thread():
             assert asked.wait(PATIENCE)
-            return exchange(incoming, message, attempt)
-        reply = exchange(incoming, message, attempt)
+            return exchange(incoming, message, *rest)
+        reply = exchange(incoming, message, *rest)
         asked.set()
         assert incoming.wait(PATIENCE)
         return reply

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from hashlib import blake2b
 from zlib import crc32
 
-from zyre.errors import DecodeError
 from zyre.files.pieces import is_zeros
 
-__all__ = ["checksum", "digest", "is_intact", "read_parts", "with_zeros", "without_zeros"]
+__all__ = ["checksum", "digest", "is_intact", "with_zeros", "without_zeros"]
 
 
 def digest(data: bytes | memoryview) -> bytes:
@@ -26,19 +24,6 @@ def checksum(data: bytes | memoryview) -> bytes:
 def is_intact(data: bytes | memoryview, sum: bytes) -> bool:
     """Whether data match ``sum``, the result of ``checksum`` or ``digest``."""
     return (checksum(data) if len(sum) == 4 else digest(data)) == sum
-
-
-def read_parts(fetch: Callable[[int, int], tuple[bytes, ...]], offset: int, length: int, part: int) -> bytes:
-    """Fetch ``length`` bytes of a file with requests for up to ``part`` bytes each. ``fetch`` sends one request, for an
-    offset and a length, and returns its reply. Raises DecodeError if the data arrived damaged."""
-    parts = []
-    for begin in range(offset, offset + length, part):
-        size = min(part, offset + length - begin)
-        checksum, data = fetch(begin, size)
-        parts.append(with_zeros(data, size))
-        if len(parts[-1]) != size or not is_intact(parts[-1], checksum):
-            raise DecodeError("a part of a file arrived damaged")
-    return b"".join(parts)
 
 
 def without_zeros(data: bytes) -> bytes:

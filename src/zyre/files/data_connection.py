@@ -51,6 +51,7 @@ from zyre.wire.direct_stream import HEADER, split_frames
 from zyre.wire.direct_stream import encode as encode_frames
 
 if TYPE_CHECKING:
+    from zyre.files.link.distance import Distance
     from zyre.files.own_node import OwnNode
     from zyre.identity import PeerId
 
@@ -158,6 +159,12 @@ class _Channel:
     def send(self, frames: Sequence[bytes], deadline: float) -> None:
         rest = frames[1] if len(frames) == 2 else b"".join(frames[1:])
         self.write((encode_frames(frames), rest), deadline, _PROGRESS)
+
+    def await_message(self, deadline: float) -> float:
+        """Wait for the first byte of a message, and return the time of its arrival."""
+        while not wait_for((self._socket,), selectors.EVENT_READ, _TICK):
+            _check(deadline)
+        return time.monotonic()
 
     def receive(self, deadline: float) -> list[bytes]:
         """Wait for a message, and return its frames. Raises DecodeError."""
@@ -318,6 +325,8 @@ class DataConnections:
         self._guard = threading.Lock()
         self._unused: list[tuple[PeerId, _Channel]] = []
         self._used: dict[_Channel, PeerId] = {}
+        self._opening: list[PeerId] = []
+        """The peer of each connection that ``_open_more`` has begun."""
         self._next_try: RecentPeers[float] = RecentPeers()
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
@@ -331,23 +340,32 @@ class DataConnections:
                 if other == peer:
                     channel.interrupt()
 
-    def exchange(self, peer: PeerId, message: Message, timeout: float) -> tuple[bytes, ...]:
-        """Send a request to a peer, on a data connection if possible, and return the frames of the reply. Raises
-        CallError, NodeStopped."""
+    def exchange(
+        self, peer: PeerId, message: Message, timeout: float, distance: Distance | None = None
+    ) -> tuple[bytes, ...]:
+        """Send a request to a peer, on a data connection if possible, and return the frames of the reply. Its times
+        are reported to ``distance``. Raises CallError, NodeStopped."""
+        if distance is not None and distance.connections:
+            self._open_more(peer, distance)
         channel = self._take(peer)
-        reply = None if channel is None else self._exchange_on(channel, peer, message, timeout)
+        reply = None if channel is None else self._exchange_on(channel, peer, message, timeout, distance)
         return self._own_node.request(peer, message, timeout) if reply is None else reply
 
     def _exchange_on(
-        self, channel: _Channel, peer: PeerId, message: Message, timeout: float
+        self, channel: _Channel, peer: PeerId, message: Message, timeout: float, distance: Distance | None = None
     ) -> tuple[bytes, ...] | None:
         """Send a request on a data connection, and return the reply. Returns None if the connection was closed before
         the reply arrived. Raises RequestTimeout."""
-        deadline = time.monotonic() + timeout
-        reply = None
+        began = time.monotonic()
+        deadline, reply = began + timeout, None
         try:
             channel.send((encode(message),), deadline)
-            reply = tuple(channel.receive(deadline))
+            if distance is None or distance.is_short:
+                reply = tuple(channel.receive(deadline))
+            else:
+                first = channel.await_message(deadline)
+                reply = tuple(channel.receive(deadline))
+                distance.note_reply(first - began, time.monotonic() - first, sum(map(len, reply)))
             self._own_node.thread_priority.adjust(time.monotonic())
         except TimeoutError:
             self._pause(peer)
@@ -371,13 +389,15 @@ class DataConnections:
         if self._own_node.records_secrets or self._own_node.peers.get(peer) is None:
             return None
         with self._guard:
-            for at, (other, channel) in enumerate(self._unused):
+            # The last one comes first, because TCP starts slowly again on a connection that has been idle.
+            for at, (other, channel) in reversed(list(enumerate(self._unused))):
                 if other == peer:
                     del self._unused[at]
                     self._used[channel] = peer
                     return channel
             if (
                 not self._is_closed
+                and peer not in self._opening
                 and time.monotonic() >= self._next_try.get(peer, 0.0)
                 and self._own_node.has_direct_link(peer)
             ):
@@ -385,8 +405,30 @@ class DataConnections:
                 self._own_node.spawn(lambda: self._add(peer))
             return None
 
-    def _add(self, peer: PeerId) -> None:
-        """Open another connection to a peer."""
+    def _open_more(self, peer: PeerId, distance: Distance) -> None:
+        """Open all missing connections at the same time, because each takes three round trips."""
+
+        def add() -> None:
+            try:
+                if self._add(peer):
+                    distance.is_measurable = True
+            finally:
+                with self._guard:
+                    self._opening.remove(peer)
+
+        if self._own_node.records_secrets or not self._own_node.has_direct_link(peer):
+            return
+        with self._guard:
+            if self._is_closed or peer in self._opening or time.monotonic() < self._next_try.get(peer, 0.0) < math.inf:
+                return
+            present = [*self._used.values(), *(other for other, _ in self._unused)].count(peer)
+            for _ in range(distance.connections - present - (self._next_try.get(peer) == math.inf)):
+                self._next_try[peer] = math.inf
+                self._opening.append(peer)
+                self._own_node.spawn(add)
+
+    def _add(self, peer: PeerId) -> bool:
+        """Open another connection to a peer. Returns whether that was possible."""
         next_try, opened = time.monotonic() + _PAUSE, None
         try:
             opened = self._open(peer)
@@ -398,6 +440,7 @@ class DataConnections:
                 self._next_try[peer] = next_try
         if opened is not None:
             self._give_back(peer, opened, is_usable=True)
+        return opened is not None
 
     def _open(self, peer: PeerId) -> _Channel:
         """Open a connection to a peer. Raises OSError, ZyreError."""

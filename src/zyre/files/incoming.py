@@ -25,7 +25,7 @@ from zyre.errors import (
     ServiceBusy,
     ServiceError,
 )
-from zyre.files.checksums import digest, is_intact, read_parts, with_zeros
+from zyre.files.checksums import digest, is_intact, with_zeros
 from zyre.files.comparing import PresentFile, read_or_nothing
 from zyre.files.data_connection import DataConnections
 from zyre.files.landing import Landing, is_here
@@ -145,6 +145,7 @@ class Incoming(Tracked):
         """Time of the last reply of the sender, or of the first attempt to reach it since then."""
         can_split = not offer.is_shared and not own_node.is_near(offer.peer)
         self._window = Window(time.monotonic(), own_node.has_messages, can_split=can_split)
+        self._window.distance.pieces = offer.size // PIECE
         self._keep_free = keep_free
         self._drive = DriveFolder(folder) if drive is None else drive
         self._landing = Landing(folder, self._landed, self._refuse)
@@ -566,7 +567,7 @@ class Incoming(Tracked):
         def fetch(offset: int, length: int) -> tuple[bytes, ...]:
             return self._ask_sender(Message("read", self.offer.transfer, first=number, offset=offset, length=length))
 
-        self._keep(file, piece, read_parts(fetch, piece * PIECE, file.pieces.length(piece), self._window.part))
+        self._keep(file, piece, self._window.read(fetch, piece * PIECE, file.pieces.length(piece)))
 
     def _keep(self, file: InPieces, piece: int, data: bytes) -> None:
         """Write a received piece to the disk. The caller has already compared its checksum."""
@@ -689,9 +690,10 @@ class Incoming(Tracked):
 
     def _fetch_pack(self, job: _Job) -> None:
         """Fetch several small files. If the sender does not send one of them, fetch the others in smaller packs."""
+        total = sum(entry.size for entry in job.entries)
         try:
             checksums, *contents = self._ask_sender(
-                Message("pack", self.offer.transfer, first=job.first, length=len(job.entries))
+                Message("pack", self.offer.transfer, first=job.first, length=len(job.entries)), whole=total
             )
         except _Skipped:
             if len(job.entries) == 1:
@@ -707,10 +709,10 @@ class Incoming(Tracked):
         for number, (entry, data) in enumerate(zip(job.entries, contents, strict=True)):
             if not is_intact(data, checksums[size * number : size * number + size]) or len(data) != entry.size:
                 raise DecodeError(f"{entry.name} arrived damaged")
-        self._wait_for_room(sum(entry.size for entry in job.entries))
+        self._wait_for_room(total)
         self._write(partial(self._landing.add, list(zip(job.paths, job.entries, contents, strict=True))))
         self._write(self._landing.flush_if_due)
-        self._count(sum(entry.size for entry in job.entries), arrived=True)
+        self._count(total, arrived=True)
 
     def _complete(self, file: InPieces) -> None:
         with self._guard:
@@ -783,17 +785,19 @@ class Incoming(Tracked):
         if self._cancelled.wait(seconds):
             raise Ended("cancelled", self._cancelled_by)
 
-    def _exchange(self, message: Message, attempt: int) -> tuple[bytes, ...]:
+    def _exchange(self, message: Message, attempt: int, whole: int) -> tuple[bytes, ...]:
         """Send a request to the sender. If too many requests already wait for their replies, wait first. ``attempt`` is
         the number of failed attempts."""
         exchange = partial(self._connections.exchange, self.offer.peer, message)
         if not self._alone:  # the sender limits the number of pieces that it sends to all receivers together
             return exchange(_TIMEOUT * 2**attempt)
-        return self._window.limit(exchange, attempt)
+        return self._window.limit(partial(exchange, distance=self._window.distance), attempt, whole)
 
-    def _ask_sender(self, question: Message, instead: Callable[[], str] | None = None) -> tuple[bytes, ...]:
+    def _ask_sender(
+        self, question: Message, instead: Callable[[], str] | None = None, whole: int = 0
+    ) -> tuple[bytes, ...]:
         """Send a request to the sender and return its reply. While the sender cannot be reached, the request is
-        repeated.
+        repeated. ``whole`` is the size of a requested pack.
 
         After each failed attempt, the function ``instead`` is called, which can get the data from another receiver. If
         it succeeds, it returns an empty text, and this method returns an empty reply. Otherwise it returns the reason,
@@ -806,7 +810,7 @@ class Incoming(Tracked):
             if self._cancelled.is_set():
                 raise Ended("cancelled", self._cancelled_by)
             try:
-                reply = self._exchange(message, attempt)
+                reply = self._exchange(message, attempt, whole)
             except (PeerGone, RequestTimeout, ServiceBusy) as error:
                 attempt = min(attempt + 1, 4) if isinstance(error, RequestTimeout) else 0
                 why = f"{self.offer.name} cannot be reached" if instead is None else instead()

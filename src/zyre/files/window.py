@@ -7,6 +7,8 @@ Two limits are adjusted to the link:
 - The size of a request. It starts small, and grows only if that increases the throughput, for example because each
   request costs noticeable CPU time, or because the round trip is long. While one reply takes more than three
   milliseconds, requests become smaller, unless this reduces the throughput.
+
+If the round trip is long, such trials would take many seconds. Both limits then come from ``Distance``.
 """
 
 from __future__ import annotations
@@ -17,13 +19,13 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from zyre.errors import DecodeError
+from zyre.files.checksums import is_intact, with_zeros
+from zyre.files.link.distance import MOST_AT_ONCE, SMALLEST, Distance
 from zyre.files.pieces import PIECE
 
 __all__ = ["MOST_AT_ONCE", "Window"]
 
-#: Limit for the number of requests that wait for their replies. The replies have 8 MB together, which keeps a gigabit
-#: link busy, even if its round trip takes 60 ms.
-MOST_AT_ONCE: Final = 8
 #: Lower limits for the number of unanswered requests. With only one, the link would be idle while data are written to
 #: the disk. On a fast link, a busy computer prepares a reply about as slowly as the link sends it. So more requests are
 #: needed there, unless other messages of the program would have to wait behind the replies.
@@ -35,10 +37,8 @@ _ALONE: Final = 3
 #: If the link needs more than this number of seconds for one reply, smaller requests are tried. With a lower limit, a
 #: gigabit link between busy computers would count as slow, and the smaller requests would halve its throughput.
 _SWIFT: Final = 0.003
-#: Sizes of the first and of the smallest request in bytes. Each request costs both nodes some tenths of a millisecond
-#: of CPU time, so the smallest ones are only for links of 100 Mbit/s or less.
+#: Size of the first request in bytes. Smaller ones are only for links of 100 Mbit/s or less.
 _FIRST: Final = PIECE // 8
-_SMALLEST: Final = PIECE // 32
 #: A broken connection can lose requests without an error, so a request is sent again after a timeout: this many times
 #: the slowest recent reply time, within the limits in seconds of the next two lines. The timeout doubles with each
 #: attempt, because a slow link may need it.
@@ -72,6 +72,10 @@ class Window:
         self._can_split = can_split
         self.allowed = 1
         self.part = _FIRST if can_split else PIECE
+        self.distance = Distance(has_messages)
+        if not can_split:
+            self.distance.note_round_trip(0.0)
+        self._was_long = False
         self._answered = 0
         self._under_way = 0
         self._changed = threading.Condition()
@@ -95,36 +99,75 @@ class Window:
         """Seconds after which a request without a reply counts as lost."""
         return min(_LONGEST_WAIT, max(_SHORTEST_WAIT, _LATE * self._slowest)) if self._slowest else _LONGEST_WAIT
 
-    def limit(self, exchange: Callable[[float], tuple[bytes, ...]], attempt: int = 0) -> tuple[bytes, ...]:
+    def read(self, fetch: Callable[[int, int], tuple[bytes, ...]], offset: int, length: int) -> bytes:
+        """Fetch ``length`` bytes of a file with requests that suit the link. ``fetch`` sends one request, for an offset
+        and a length, and returns its reply. Raises DecodeError if the data arrived damaged."""
+        parts, end = [], offset + length
+        with self._changed:
+            self.distance.readers += 1
+        try:
+            while offset < end:
+                size = self._next_size(end - offset)
+                checksum, data = fetch(offset, size)
+                parts.append(with_zeros(data, size))
+                if len(parts[-1]) != size or not is_intact(parts[-1], checksum):
+                    raise DecodeError("a part of a file arrived damaged")
+                offset += size
+        finally:
+            with self._changed:
+                self.distance.readers -= 1
+                if offset < end:  # this thread may have been woken for a place that it has not taken
+                    self._changed.notify()
+        return b"".join(parts)
+
+    def _next_size(self, rest: int) -> int:
+        if self._can_split:
+            with self._changed:  # the size may change while this request waits for its turn
+                self._changed.wait_for(lambda: self._under_way < self.allowed)
+        size = self.part
+        if not self.distance.is_long:
+            return min(size, rest)
+        if self.distance.readers < self.allowed and not self._has_messages():  # the last pieces use the whole budget
+            size = size * self.allowed // self.distance.readers
+        return rest // max(1, round(rest / size))  # a small remainder would cost a whole round trip
+
+    def limit(
+        self, exchange: Callable[[float], tuple[bytes, ...]], attempt: int = 0, whole: int = 0
+    ) -> tuple[bytes, ...]:
         """Wait until fewer than ``allowed`` requests are unanswered. Then call ``exchange`` with a timeout in seconds:
         it sends a request, and returns the reply. ``attempt`` is the number of failed attempts to send this request:
-        each one doubles the timeout."""
-        began, size = self.begin(), 0
-        try:
-            reply = exchange(self.patience * 2**attempt)
-            size = sum(map(len, reply))
-            return reply
-        finally:
-            self.end(began, size)
-
-    def begin(self) -> float:
-        """Wait until fewer than ``allowed`` requests are waiting for their replies. Returns the current time."""
+        each one doubles the timeout. ``whole`` is the size of a reply that cannot be divided, such as a pack."""
         with self._changed:
             self._changed.wait_for(lambda: self._under_way < self.allowed)
-            self._under_way += 1
-        return time.monotonic()
+            places = max(1, min(whole // self.part, self.allowed - 1)) if self.distance.is_long else 1
+            self._under_way += places
+        began, reply = time.monotonic(), None
+        try:
+            reply = exchange(self.patience * 2**attempt)
+            return reply
+        finally:
+            with self._changed:
+                self._under_way -= places
+                self._answered += 1
+                if self._answered == _ALONE:
+                    self.allowed = max(self.allowed, _FEWEST)
+                if reply is not None:
+                    self._note(time.monotonic(), began, reply)
+                self._changed.notify(max(1, self.allowed - self._under_way))
 
-    def end(self, began: float, size: int) -> None:
-        """Called when a request has ended. ``size`` is the size of its reply in bytes, or 0 if there was none."""
-        with self._changed:
-            self._under_way -= 1
-            self._answered += 1
-            if self._answered == _ALONE:
-                self.allowed = max(self.allowed, _FEWEST)
-            if size >= self.part:
-                self._slowest = max(0.9 * self._slowest, time.monotonic() - began)
-                self.measure(time.monotonic(), began, size)
-            self._changed.notify(max(1, self.allowed - self._under_way))
+    def _note(self, now: float, began: float, reply: tuple[bytes, ...]) -> None:
+        size, distance = sum(map(len, reply)), self.distance
+        distance.note_round_trip(now - began)
+        if size >= self.part:
+            self._slowest = max(0.9 * self._slowest, now - began)
+        if is_long := distance.is_long:
+            self.allowed = distance.requests
+            self.part = distance.budget // self.allowed
+        elif self._was_long:  # the first replies were only late
+            self.allowed, self.part = _FEWEST, _FIRST
+        elif size >= self.part:
+            self.measure(now, began, size)
+        self._was_long = is_long
 
     def measure(self, now: float, began: float, size: int) -> None:
         """Adjust the limits after a reply of ``size`` bytes. ``now`` is the time when it arrived, ``began`` the time of
@@ -162,7 +205,7 @@ class Window:
             self._pause -= 1
             return
         # Small requests grow to the first size at once. A smaller step would gain less than the measurement error.
-        part = min(PIECE, max(_FIRST, 2 * self.part)) if grows else max(_SMALLEST, self.part // 2)
+        part = min(PIECE, max(_FIRST, 2 * self.part)) if grows else max(SMALLEST, self.part // 2)
         if part != self.part and self._can_split:
             self._before = self.part, rate
             self._set_part(part, rate)
@@ -172,13 +215,14 @@ class Window:
         can be low although the link is fast, so the shortest reply time is checked, too."""
         seconds = min(self.part / rate, self._shortest)
         return (
-            self.allowed <= _FEWEST_ON_FAST_LINK and seconds > max(_SWIFT, self._shortest / 2) and self.part > _SMALLEST
+            self.allowed <= _FEWEST_ON_FAST_LINK and seconds > max(_SWIFT, self._shortest / 2) and self.part > SMALLEST
         )
 
     def _set_part(self, part: int, rate: float) -> None:
-        # ``rate`` can be too low on a busy computer, but a reply of half the size takes at least half the time
-        change = (part - self.part) / rate
-        self._shortest = max(self._shortest + change, self._shortest * min(1.0, part / self.part))
+        # ``rate`` can be too low, but a reply of half the size takes the round trip, and at least half of the rest
+        way = self.distance.round_trip if self.distance.round_trip < self._shortest else 0.0
+        least = way + (self._shortest - way) * min(1.0, part / self.part)
+        self._shortest = max(self._shortest + (part - self.part) / rate, least)
         self._replies.clear()
         self.allowed = _FEWEST
         self.part = part

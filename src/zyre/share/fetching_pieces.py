@@ -3,13 +3,13 @@ connections, and requests only as many pieces at a time as the link can carry, s
 
 from __future__ import annotations
 
+import threading
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.peers.recent_peers import RecentPeers
 from zyre.errors import DecodeError, NoSuchService, RequestTimeout
-from zyre.files.checksums import read_parts
 from zyre.files.data_connection import DataConnections
 from zyre.files.window import Window
 from zyre.files.wire import CHANGED, ENDED, Message
@@ -34,6 +34,7 @@ class Pieces:
     def __init__(self, members: Members, files: OwnNode) -> None:
         self._members, self._files = members, files
         self._connections = DataConnections(files, members.group)
+        self._guard = threading.Lock()
         self._windows: RecentPeers[Window] = RecentPeers()
         self._earlier: RecentPeers[None] = RecentPeers()
         """Peers with an earlier release. They send pieces only as ordinary messages."""
@@ -41,26 +42,38 @@ class Pieces:
     def fetch(self, peer: PeerId, version: Version, number: int) -> tuple[bytes, bytes] | None:
         """Return the digest of a piece, and the piece. Returns None if the peer does not have the file. Raises
         CallError, NodeStopped."""
-        window = self._windows.get(peer)
-        if window is None:
-            can_split = not self._files.is_near(peer)
-            window = self._windows[peer] = Window(time.monotonic(), self._files.has_messages, can_split=can_split)
         offset = number * PIECE
         length = min(PIECE, version.size - offset)
         if peer not in self._earlier:
             try:
-                data = read_parts(partial(self._read, peer, window, version.digest), offset, length, window.part)
+                data = self.read(peer, version, offset, length)
                 return piece_digest(data), data
             except (LookupError, DecodeError):
                 return None
             except NoSuchService:
                 pass
         question = Question("piece", self._members.name, since=number, digests=(version.digest,))
-        frames = window.limit(partial(self._members.request, peer, question))
+        frames = self._window(peer)[0].limit(partial(self._members.request, peer, question), whole=length)
         if len(frames) != 2 or len(frames[1]) != length or piece_digest(frames[1]) != frames[0]:
             return None
         self._earlier[peer] = None
         return frames[0], frames[1]
+
+    def read(self, peer: PeerId, version: Version, offset: int, length: int) -> bytes:
+        """Return a part of a file. Raises CallError, NodeStopped, DecodeError, and the errors of ``_read``."""
+        window, is_new = self._window(peer)
+        fetch = partial(self._read, peer, window, version.digest)
+        if is_new and not window.distance.is_short:
+            fetch(0, 0)  # shows the round trip before data fill the queues
+        return window.read(fetch, offset, length)
+
+    def _window(self, peer: PeerId) -> tuple[Window, bool]:
+        """Return the window for a peer, and whether it is new."""
+        with self._guard:
+            if is_new := peer not in self._windows:
+                can_split = not self._files.is_near(peer)
+                self._windows[peer] = Window(time.monotonic(), self._files.has_messages, can_split=can_split)
+            return self._windows[peer], is_new
 
     def _read(self, peer: PeerId, window: Window, digest: str, offset: int, length: int) -> tuple[bytes, ...]:
         """Request a part of a file, and return the reply. Raises LookupError if the peer does not have the file,
@@ -69,6 +82,7 @@ class Pieces:
             self._connections.exchange,
             peer,
             Message("read", self._members.group, content=digest, offset=offset, length=length),
+            distance=window.distance,
         )
         for attempt in range(_ATTEMPTS):
             try:

@@ -1,0 +1,1 @@
+"""Adapts the requests for files to the link that carries them."""
