@@ -23,6 +23,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Final
@@ -45,6 +46,7 @@ from zyre.engine.direct.streams import (
 )
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
+from zyre.files.link.compression import Expander
 from zyre.files.wire import SERVICE, Message, decode, encode
 from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
@@ -330,6 +332,7 @@ class DataConnections:
         self._next_try: RecentPeers[float] = RecentPeers()
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
+        self.expander = Expander(own_node.is_near)
         own_node.follow_relays(self)
 
     def renew(self, peer: PeerId) -> None:
@@ -344,7 +347,14 @@ class DataConnections:
         self, peer: PeerId, message: Message, timeout: float, distance: Distance | None = None
     ) -> tuple[bytes, ...]:
         """Send a request to a peer, on a data connection if possible, and return the frames of the reply. Its times
-        are reported to ``distance``. Raises CallError, NodeStopped."""
+        are reported to ``distance``. Raises CallError, DecodeError, NodeStopped."""
+        return self.expander.request(peer, partial(self._send, peer, message, timeout, distance))
+
+    def _send(
+        self, peer: PeerId, message: Message, timeout: float, distance: Distance | None, wish: str
+    ) -> tuple[bytes, ...]:
+        if wish:
+            message = replace(message, wish=wish)
         if distance is not None and distance.connections:
             self._open_more(peer, distance)
         channel = self._take(peer)

@@ -20,6 +20,7 @@ from zyre.config import require_positive
 from zyre.errors import CallError, InvalidConfig, NodeStopped, UsageError
 from zyre.files.data_connection import DataServer
 from zyre.files.incoming import Incoming
+from zyre.files.link.compression import Compressor
 from zyre.files.outgoing import Outgoing
 from zyre.files.own_node import OwnNode
 from zyre.files.source import BLOCK, Source
@@ -99,6 +100,7 @@ class Files:
         """The interface of this service to its node. Shared folders use it, too."""
         self.folders: dict[str, Callable[[PeerId, Message], tuple[bytes, ...]]] = {}
         """Functions that answer requests for the contents of shared folders, by the names of the folders' groups."""
+        self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
             "open": lambda peer, message: self._data_server.offer(peer, message.content),
@@ -245,6 +247,9 @@ class Files:
     def _answer(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
         """Answer a request about a transfer, from a receiver or from the sender. Raises OSError, LookupError,
         ValueError."""
+        return self._compressor.reply(message.wish, partial(self._answer_plainly, peer, message))
+
+    def _answer_plainly(self, peer: PeerId, message: Message) -> tuple[bytes, ...]:
         if message.length > BLOCK:
             raise ValueError(f"at most {BLOCK} bytes at a time")
         if message.do in self._answers:

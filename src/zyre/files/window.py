@@ -21,6 +21,7 @@ from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.files.checksums import is_intact, with_zeros
+from zyre.files.link.compression import size_on_link
 from zyre.files.link.distance import MOST_AT_ONCE, SMALLEST, Distance
 from zyre.files.pieces import PIECE
 
@@ -39,6 +40,8 @@ _ALONE: Final = 3
 _SWIFT: Final = 0.003
 #: Size of the first request in bytes. Smaller ones are only for links of 100 Mbit/s or less.
 _FIRST: Final = PIECE // 8
+#: Largest compression that the first request for a piece counts on, because a photo may follow a text.
+_FIRST_RATIO: Final = 2.0
 #: A broken connection can lose requests without an error, so a request is sent again after a timeout: this many times
 #: the slowest recent reply time, within the limits in seconds of the next two lines. The timeout doubles with each
 #: attempt, because a slow link may need it.
@@ -61,7 +64,7 @@ _RETRY: Final = 32
 
 
 class Window:
-    """Limits the requests that one transfer sends: ``allowed`` is their number, ``part`` their size in bytes.
+    """Limits the requests that one transfer sends: ``allowed`` is their number, ``part`` their bytes on the link.
 
     ``has_messages`` returns whether the program also exchanges messages. Without ``can_split``, the size does not
     change. This is for a sender on the same computer, where no link must be shared.
@@ -75,6 +78,8 @@ class Window:
         self.distance = Distance(has_messages)
         if not can_split:
             self.distance.note_round_trip(0.0)
+        self._ratio = 1.0
+        """Factor by which the last part was compressed."""
         self._was_long = False
         self._answered = 0
         self._under_way = 0
@@ -103,12 +108,14 @@ class Window:
         """Fetch ``length`` bytes of a file with requests that suit the link. ``fetch`` sends one request, for an offset
         and a length, and returns its reply. Raises DecodeError if the data arrived damaged."""
         parts, end = [], offset + length
+        ratio = min(self._ratio, _FIRST_RATIO)
         with self._changed:
             self.distance.readers += 1
         try:
             while offset < end:
-                size = self._next_size(end - offset)
-                checksum, data = fetch(offset, size)
+                size = self._next_size(end - offset, ratio)
+                checksum, data = reply = fetch(offset, size)
+                ratio = self._ratio = max(1.0, len(data) / max(1, size_on_link(reply)))
                 parts.append(with_zeros(data, size))
                 if len(parts[-1]) != size or not is_intact(parts[-1], checksum):
                     raise DecodeError("a part of a file arrived damaged")
@@ -120,14 +127,16 @@ class Window:
                     self._changed.notify()
         return b"".join(parts)
 
-    def _next_size(self, rest: int) -> int:
+    def _next_size(self, rest: int, ratio: float) -> int:
+        """Return the length for a request. ``ratio`` is the expected compression of its reply."""
         if self._can_split:
             with self._changed:  # the size may change while this request waits for its turn
                 self._changed.wait_for(lambda: self._under_way < self.allowed)
-        size = self.part
-        if not self.distance.is_long:
+        size = int(self.part * ratio)
+        if ratio == 1 and not self.distance.is_long:
             return min(size, rest)
-        if self.distance.readers < self.allowed and not self._has_messages():  # the last pieces use the whole budget
+        # The last pieces use the whole budget.
+        if self.distance.is_long and self.distance.readers < self.allowed and not self._has_messages():
             size = size * self.allowed // self.distance.readers
         return rest // max(1, round(rest / size))  # a small remainder would cost a whole round trip
 
@@ -165,8 +174,8 @@ class Window:
             self.part = distance.budget // self.allowed
         elif self._was_long:  # the first replies were only late
             self.allowed, self.part = _FEWEST, _FIRST
-        elif size >= self.part:
-            self.measure(now, began, size)
+        elif size >= self.part and 2 * size_on_link(reply) > self.part:
+            self.measure(now, began, size_on_link(reply))
         self._was_long = is_long
 
     def measure(self, now: float, began: float, size: int) -> None:

@@ -38,6 +38,8 @@ packs; see packs.py.
 
 A receiver may already have files or pieces from an earlier transfer. It then sends ``read`` or ``pack`` with ``proof``,
 and gets only the checksums. Senders with an earlier release also send the data, which the receiver ignores.
+
+With ``wish``, a request allows a compressed reply; see link/compression.py.
 """
 
 from __future__ import annotations
@@ -102,12 +104,13 @@ class Message:
     status: str = ""
     why: str = ""
     content: str = ""
+    wish: str = ""
 
 
 #: The type of each field in JSON.
 _KINDS: Final[dict[str, type]] = {
     **dict.fromkeys(Message.__slots__, int),
-    **dict.fromkeys(("do", "transfer", "status", "why", "content"), str),
+    **dict.fromkeys(("do", "transfer", "status", "why", "content", "wish"), str),
     **dict.fromkeys(("names", "got"), list),
 }
 

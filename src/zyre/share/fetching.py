@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from zyre.errors import CallError, NodeStopped, RequestTimeout
+from zyre.errors import CallError, DecodeError, NodeStopped, RequestTimeout
 from zyre.files.landing import sync_disk, write_small
 from zyre.files.outside_changes import Disturbed, Seal
 from zyre.files.partial import open_part, write_at
@@ -283,7 +283,7 @@ class Fetcher:
         except RequestTimeout:
             self._request_bytes = max(SMALL, self._request_bytes // 2)
             return {}
-        except CallError:
+        except (CallError, DecodeError):
             return {}
         if time.monotonic() - began < _QUICK:
             self._request_bytes = min(_REQUEST_BYTES, 2 * self._request_bytes)

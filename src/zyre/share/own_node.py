@@ -14,6 +14,7 @@ from zyre.core.own_addresses import is_loopback
 from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import ZyreError
 from zyre.events import Join
+from zyre.files.link.compression import Expander
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.sending import send_to
@@ -47,6 +48,7 @@ class Members:
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
         self._was_too_large = False
+        self._expander = Expander(lambda peer: node.files.own_node.is_near(peer))
         self.first: PeerId | None = None
         """The member that probably has the contents that are wanted now."""
 
@@ -93,9 +95,16 @@ class Members:
         """Whether a peer is a member. Its certificate or its circle may not permit that."""
         return self._node.files.own_node.is_member(peer, self.group)
 
-    def request(self, peer: PeerId, question: Question, timeout: float, *rest: bytes) -> tuple[bytes, ...]:
-        """Send a request and return the frames of the reply. Raises CallError, NodeStopped."""
-        return requests.request(self._node._calls, peer, SERVICE, (encode_question(question), *rest), timeout).content
+    def request(self, peer: PeerId, question: Question, timeout: float, reach: bytes = b"") -> tuple[bytes, ...]:
+        """Send a request and return the frames of the reply. Raises CallError, DecodeError, NodeStopped."""
+
+        def send(wish: str) -> tuple[bytes, ...]:
+            rest = (reach, wish.encode()) if wish else (reach,) if reach else ()
+            return requests.request(
+                self._node._calls, peer, SERVICE, (encode_question(question), *rest), timeout
+            ).content
+
+        return self._expander.request(peer, send) if question.do in ("changes", "small") else send("")
 
     def send(self, peer: PeerId, *frames: bytes) -> bool:
         """Send a notice. Returns False if the queue to the peer is full."""

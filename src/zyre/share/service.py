@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from zyre.errors import DecodeError
+from zyre.files.link.compression import Compressor
 from zyre.services.machine import Frames, ServiceMachine
 from zyre.services.runner import Runner
 from zyre.share.wire import SERVICE, decode_page, decode_question
@@ -27,6 +29,7 @@ class Shares(ServiceMachine):
     def __init__(self, node: BaseNode) -> None:
         super().__init__()
         self.folders: dict[str, SharedFolder] = {}
+        self._compressor = Compressor()
         node.service(SERVICE)(self._serve)
         Runner(node._host, self)
 
@@ -59,4 +62,8 @@ class Shares(ServiceMachine):
         except DecodeError:
             return ()
         folder = self.folders.get(question.folder)
-        return () if folder is None else folder._serve(request.peer, question, request.content[1:])
+        if folder is None:
+            return ()
+        reach, wish, *_ = (*request.content[1:], b"", b"")
+        answer = partial(folder._serve, request.peer, question, (reach,) if reach else ())
+        return self._compressor.reply(wish.decode(errors="replace"), answer)

@@ -20,6 +20,7 @@ as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``
 
 With ``changes``, ``digests`` may have the digest of the sender's index. If that is the receiver's, too, the page is
 empty. The first such request has a ``Reach`` as its second frame: the sender understands ``zyre.share.notices``.
+A third frame, after a second one that may be empty, allows a compressed reply; see ``zyre.files.link.compression``.
 
 A reply without frames means that the node does not have the content. Contents are requested by their digest, not by the
 name of a file, so any node that has the content can answer.
