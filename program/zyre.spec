@@ -8,7 +8,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy
 SOURCE = Path(SPECPATH).parent / "src"
 #: Packages that load their modules by name, or read files beside them.
 LOADED_BY_NAME = ["uvicorn", "websockets", "wsgidav", "dask", "distributed", "dns", "msgspec", "markdown_it", "rich", "anyio",
-                  "zeroconf"]
+                  "zeroconf", "pyfastcdc"]
 #: Programs of pages and tasks of Dask may use all of the standard library, except for these parts.
 UNUSED = ["tkinter", "turtle", "turtledemo", "idlelib", "lib2to3", "distutils", "ensurepip", "venv", "pydoc_data",
           "antigravity", "this", "test", "readline", "_dbm", "_gdbm"]  # the last three need libraries under the GPL or alike

@@ -35,6 +35,7 @@ def start(page):
         importlib.import_module(name)
 """
 LAZY = ["msgspec.msgpack", "dns.resolver", "dns.rdtypes.IN.SRV", "mcap.writer", "spake2", "pathspec", "watchfiles"]
+LAZY += ["pyfastcdc.cy"]
 
 
 @pytest.fixture(autouse=True)

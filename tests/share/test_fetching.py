@@ -19,6 +19,7 @@ FILM = Version(digest_of(map(piece_digest, PIECES)), 130_000, 1, False, "a", "w"
 @pytest.fixture
 def fetcher(tmp_path, monkeypatch):
     monkeypatch.setattr(fetching, "PIECE", 1000)
+    monkeypatch.setattr("zyre.share.patching.PIECE", 1000)
     monkeypatch.setattr(fetching.Fetcher, "_run", Mock())
     monkeypatch.setattr(fetching, "sync_disk", Mock())
     made = fetching.Fetcher(Mock(peers=[Mock(uuid="a"), Mock(uuid="b")]), Mock(), tmp_path, Mock(), lambda *_: None)
@@ -71,7 +72,7 @@ def test_an_interrupted_film_continues_after_its_last_sound_piece(fetcher, damag
 def test_a_piece_that_the_old_file_has_is_not_fetched(fetcher):
     digests = [*map(piece_digest, PIECES)]
     fetcher._members.request.side_effect = [digests[:64], digests[64:128], digests[128:]]
-    fetcher._old = lambda digest, number: b"old" if number == 70 else PIECES[number]
+    fetcher._old = lambda digest, offset, length: b"old" if offset == 70_000 else PIECES[offset // 1000]
     assert fetch_film(fetcher, 130) == [70]
 
 

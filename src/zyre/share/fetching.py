@@ -28,8 +28,9 @@ from zyre.files.window import MOST_AT_ONCE
 from zyre.identity import PeerId
 from zyre.share.fetching_pieces import Pieces
 from zyre.share.own_node import Members
+from zyre.share.patching import Patcher
 from zyre.share.versions import Version
-from zyre.share.wire import PIECE, SMALL, Question, digest_of, piece_digest
+from zyre.share.wire import CHUNKS, PIECE, SMALL, Question, digest_of, piece_digest
 from zyre.support.disk.busy_files import remove_file
 from zyre.support.disk.syncing import sync
 
@@ -73,9 +74,9 @@ class _Unwanted(_Dropped):
 class Fetcher:
     """Fetches the contents of files from peers, and writes them to temporary files in ``folder``.
 
-    ``on_news`` is called when a content has arrived, or when no peer has it; see ``take``. ``old`` returns a piece of
-    the file that will be replaced: if this piece has not changed, it need not be fetched. The arguments of ``old`` are
-    the digest of the new content, and the number of the piece. ``make_room`` lets the trash free a number of bytes.
+    ``on_news`` is called when a content has arrived, or when no peer has it; see ``take``. ``old`` returns a part of
+    the file that will be replaced: if this part has not changed, it need not be fetched. The arguments of ``old`` are
+    the digest of the new content, an offset and a length. ``make_room`` lets the trash free a number of bytes.
     """
 
     def __init__(
@@ -84,7 +85,7 @@ class Fetcher:
         files: OwnNode,
         folder: Path,
         on_news: Callable[[], object],
-        old: Callable[[str, int], bytes | None],
+        old: Callable[[str, int, int], bytes | None],
         make_room: Callable[[int], object] = lambda size: None,
     ) -> None:
         self._shrink_trash = make_room
@@ -393,19 +394,20 @@ class Fetcher:
     def _pieces(self, version: Version, numbers: Iterable[int]) -> Iterator[tuple[bytes, bytes]]:
         """Yield the digest and the data of each piece, in order. The next pieces are requested in the meantime."""
         waiting: deque[Future[tuple[bytes, bytes]]] = deque()
-        is_update = self._old(version.digest, 0) is not None
+        is_update = self._old(version.digest, 0, 1) is not None
+        patcher = Patcher(partial(self._read_old, version), version.size)
+        source: PeerId | None = None
         digests: tuple[bytes, ...] = ()
         begin = 0
         with ThreadPoolExecutor(MOST_AT_ONCE, "zyre-share") as pool:
             try:
                 for number in numbers:
                     if is_update and number >= begin + len(digests):
-                        question = Question("digests", self._members.name, since=number, digests=(version.digest,))
-                        asked = partial(self._members.request, question=question, timeout=_TIMEOUT)
-                        begin, digests = number, self._try_peers(asked) or ()
+                        digests, source = self._try_peers(partial(self._list, version, number)) or ((), None)
+                        begin = number
                         is_update = bool(digests)
                     known = digests[number - begin] if is_update else b""
-                    waiting.append(pool.submit(self._next_piece, version, number, known))
+                    waiting.append(pool.submit(self._next_piece, version, number, known, patcher, source))
                     if len(waiting) > MOST_AT_ONCE:
                         yield waiting.popleft().result()
                 while waiting:
@@ -414,13 +416,44 @@ class Fetcher:
                 for future in waiting:
                     future.cancel()
 
-    def _next_piece(self, version: Version, number: int, known: bytes) -> tuple[bytes, bytes]:
+    def _list(self, version: Version, number: int, peer: PeerId) -> tuple[tuple[bytes, ...], PeerId | None] | None:
+        """Ask a peer for the digests of pieces from ``number`` on. Also return the peer if it can list their chunks."""
+        question = Question("digests", self._members.name, CHUNKS, number, (version.digest,))
+        frames = self._members.request(peer, question, _TIMEOUT)
+        if not frames:
+            return None
+        return (frames[:-1], peer) if frames[-1] == CHUNKS.encode() else (frames, None)
+
+    def _require_wanted(self, version: Version) -> None:
         if self._closed or version.digest not in self._wanted:
             raise _Dropped
-        data = self._old(version.digest, number) if known else None
-        if data is not None and piece_digest(data) == known:
-            return known, data
-        return self._fetch_piece(version, number)
+
+    def _read_old(self, version: Version, offset: int, length: int) -> bytes:
+        self._require_wanted(version)
+        return self._old(version.digest, offset, length) or b""
+
+    def _next_piece(
+        self, version: Version, number: int, known: bytes, patcher: Patcher, source: PeerId | None
+    ) -> tuple[bytes, bytes]:
+        self._require_wanted(version)
+        data = patcher.find(number, known) if known else None
+        if not data and source is not None and patcher.is_worth_trying(number) and not self._remote.is_fast(source):
+            data = self._patch(version, number, known, patcher, source)
+        return (known, data) if data else self._fetch_piece(version, number)
+
+    def _patch(self, version: Version, number: int, known: bytes, patcher: Patcher, source: PeerId) -> bytes | None:
+        """Fetch only the changed bytes of a piece. Returns None if all of it must be fetched."""
+
+        def fetch(offset: int, length: int) -> bytes:
+            data = self._remote.read(source, version, offset, length)
+            self.received += len(data)
+            return data
+
+        question = Question(CHUNKS, self._members.name, since=number, digests=(version.digest,))
+        try:
+            return patcher.patch(number, known, b"".join(self._members.request(source, question, _TIMEOUT)), fetch)
+        except (CallError, DecodeError, LookupError):
+            return None
 
     def read(self, version: Version, number: int) -> bytes:
         """Return a piece of a file that is still being fetched, because a video player waits for it. If the piece is

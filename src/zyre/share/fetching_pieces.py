@@ -67,6 +67,10 @@ class Pieces:
             fetch(0, 0)  # shows the round trip before data fill the queues
         return window.read(fetch, offset, length)
 
+    def is_fast(self, peer: PeerId) -> bool:
+        """Whether fetching a piece from a peer takes less time than building it from old chunks."""
+        return self._connections.expander.is_fast(peer)
+
     def _window(self, peer: PeerId) -> tuple[Window, bool]:
         """Return the window for a peer, and whether it is new."""
         with self._guard:

@@ -28,10 +28,11 @@ from zyre.share.changed_files import Look, Survey, has_earlier_mark, older_files
 from zyre.share.disk import Disk
 from zyre.share.ignored_files import IGNORE_FILE
 from zyre.share.index import Entry, Index
+from zyre.share.patching import list_chunks
 from zyre.share.replica import Replica, Task
 from zyre.share.values import Change
 from zyre.share.versions import NOTHING, Present, Version, folders_of, original_of
-from zyre.share.wire import LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
+from zyre.share.wire import CHUNKS, LISTED, PAGE, PIECE, SMALL, Page, Question, encode_page, piece_digest
 from zyre.support.disk.busy_files import FileBusy, remove_file
 from zyre.support.folders.changes import Changed
 from zyre.support.folders.left_out import reason_of
@@ -546,13 +547,13 @@ class Keeper:
         """Whether changes of the folder wait until programs close their files. No system reports that."""
         return any(refusal.is_busy for refusal in list(self._refused.values()))
 
-    def old(self, digest: str, piece: int) -> bytes | None:
-        """Return a piece of the file that will be replaced by the content with this digest. Returns None if there is no
+    def old(self, digest: str, offset: int, length: int) -> bytes | None:
+        """Return a part of the file that will be replaced by the content with this digest. Returns None if there is no
         such file."""
         for task in self._waiting.get(digest, []):
             if task.replaces is not None:
                 try:
-                    return self.disk.read(task.path, task.replaces, piece * PIECE, PIECE)
+                    return self.disk.read(task.path, task.replaces, offset, length)
                 except (Changed, OSError, ValueError):
                     continue
         return None
@@ -650,7 +651,11 @@ class Keeper:
         if question.do == "digests" and question.digests and question.since >= 0:
             offsets = range(question.since * PIECE, (question.since + LISTED) * PIECE, PIECE)
             pieces = (self.read(question.digests[0], offset) for offset in offsets)
-            return tuple(takewhile(bool, (piece_digest(data) if data else b"" for data in pieces)))
+            digests = tuple(takewhile(bool, (piece_digest(data) if data else b"" for data in pieces)))
+            return (*digests, CHUNKS.encode()) if digests and question.epoch == CHUNKS else digests
+        if question.do == CHUNKS and question.digests and question.since >= 0:
+            data = self.read(question.digests[0], question.since * PIECE)
+            return (list_chunks(data),) if data else ()
         return ()
 
     def serve_part(self, message: Message) -> tuple[bytes, ...]:

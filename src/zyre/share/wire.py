@@ -14,6 +14,7 @@ as *pieces* of 960 KiB, numbered from 0. They are requested as in ``zyre.files``
              number of a piece
 ``digests``  as for ``piece``                                   the digests of up to 64 pieces, beginning with that
                                                                 number
+``chunks``   as for ``piece``                                   the chunks of the piece; see ``zyre.share.patching``
 ``key``      ``epoch``: a ticket                                a key; see ``zyre.share.access.credentials``
 ``prove``    ``epoch``: a nonce; ``digests``: those of tickets  a proof for each of them
 ===========  =================================================  ==================================================
@@ -39,6 +40,7 @@ from zyre.errors import DecodeError
 from zyre.share.versions import Record, Version
 
 __all__ = [
+    "CHUNKS",
     "LISTED",
     "PAGE",
     "PIECE",
@@ -67,6 +69,8 @@ PIECE: Final = 960 << 10
 SMALL: Final = 1 << 16
 #: Largest number of digests in a reply to the request ``digests``. The answering node reads 60 MiB to calculate them.
 LISTED: Final = 64
+#: As the ``epoch`` of ``digests``, asks whether a node knows this request. If so, it adds this word as the last frame.
+CHUNKS: Final = "chunks"
 #: Largest number of records in a reply to ``changes``, which then has about 300 KiB.
 PAGE: Final = 1000
 #: The types of the fields of ``Version``, and the form of its digest.

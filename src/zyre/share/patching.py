@@ -1,0 +1,175 @@
+"""Builds the pieces of a changed file from its former version, so that only the changed bytes are fetched.
+
+The sender cuts a piece into *chunks* at places that its content defines, and lists their lengths and hashes. The
+receiver looks for each chunk beside its neighbours in the old file, and else in an index of that file's own chunks.
+Without the library that finds these places, chunks have a fixed length, and moved content is fetched again.
+"""
+
+from __future__ import annotations
+
+import struct
+import threading
+from collections.abc import Callable, Iterable
+from functools import cache
+from hashlib import blake2b
+from itertools import pairwise
+from typing import Any, Final, NamedTuple, TypeAlias
+
+from zyre.errors import DecodeError
+from zyre.share.wire import PIECE, piece_digest
+
+__all__ = ["Patcher", "list_chunks"]
+
+#: Returns the bytes of a file at an offset, up to a length.
+Read: TypeAlias = Callable[[int, int], bytes]
+
+#: Usual length of a chunk in bytes. A change costs one or two chunks, and the list for a piece about 1 kB.
+_CHUNK: Final = 8192
+#: Length and hash of a chunk. A short hash suffices, because each piece is compared with its digest.
+_ROW: Final = struct.Struct(">I8s")
+#: Largest number of chunks in a list: none but the last has less than a quarter of the usual length.
+_MOST_LISTED: Final = 4 * PIECE // _CHUNK + 1
+#: Largest number of chunks in the index, which then takes 13 MB. Above 1 GB, it has only a sample of the chunks.
+_MOST_INDEXED: Final = 100_000
+#: Number of missing chunks that are fetched without a search, because the index needs a read of the whole old file.
+_FEW: Final = 4
+#: Largest number of ranges that are fetched for one piece. Each costs a round trip.
+_MOST_RANGES: Final = 8
+#: After this many successive pieces without an old chunk, only one piece in as many is tried.
+_VAIN: Final = 8
+
+
+class _Chunk(NamedTuple):
+    begin: int
+    end: int
+    hash: bytes
+
+
+@cache
+def _library() -> Any:
+    try:
+        from pyfastcdc.cy import FastCDC  # its fallback in pure Python is slower than most links
+    except ImportError:
+        return None
+    return FastCDC
+
+
+def _cut(piece: bytes) -> list[tuple[int, int]]:
+    if _library() is None:
+        return [(begin, min(begin + _CHUNK, len(piece))) for begin in range(0, len(piece), _CHUNK)]
+    return [(chunk.offset, chunk.offset + chunk.length) for chunk in _library()(_CHUNK).cut_buf(piece)]
+
+
+def _hash(data: bytes) -> bytes:
+    return blake2b(data, digest_size=8).digest()
+
+
+def list_chunks(piece: bytes) -> bytes:
+    """Return the reply to the request ``chunks``."""
+    return b"".join(_ROW.pack(end - begin, _hash(piece[begin:end])) for begin, end in _cut(piece))
+
+
+def _decode(listing: bytes, size: int) -> list[_Chunk]:
+    chunks, end = [], 0
+    if not len(listing) % _ROW.size and len(listing) <= _MOST_LISTED * _ROW.size:
+        for length, hash in _ROW.iter_unpack(listing):
+            chunks.append(_Chunk(end, end + length, hash))
+            end += length
+    if end != size:
+        raise DecodeError("a list of chunks does not cover its piece")
+    return chunks
+
+
+class Patcher:
+    """Makes the pieces of a new file of ``size`` bytes. ``old`` reads the former version. Any thread may use it."""
+
+    def __init__(self, old: Read, size: int) -> None:
+        self._old, self._size = old, size
+        self._guard = threading.Lock()
+        self._index: dict[bytes, int] | None = None
+        self._shift = 0
+        """Offset in the old file minus offset in the new one, at the end of the piece ``_shifted``."""
+        self._shifted = self._vain = 0
+
+    def find(self, number: int, digest: bytes) -> bytes | None:
+        """Return a piece that has not changed, or has only moved as far as the one before it."""
+        for shift in dict.fromkeys((self._shift, 0)):
+            data = self._read(number * PIECE + shift, self._length(number))
+            if data and piece_digest(data) == digest:
+                self._note(number, shift)
+                return data
+        return None
+
+    def is_worth_trying(self, number: int) -> bool:
+        return self._vain < _VAIN or number % _VAIN == 0
+
+    def patch(self, number: int, digest: bytes, listing: bytes, fetch: Read) -> bytes | None:
+        """Return a piece, of which ``fetch`` reads the new bytes. Returns None if the old file has nothing of it, or if
+        the result lacks the ``digest``. Raises DecodeError."""
+        offset, chunks = number * PIECE, _decode(listing, self._length(number))
+        piece = bytearray(self._length(number))
+        shifts: dict[_Chunk, int] = {}
+
+        def search(ordered: Iterable[_Chunk], shift: int, index: dict[bytes, int]) -> None:
+            for chunk in ordered:
+                if chunk not in shifts:
+                    beside = offset + chunk.begin + shift
+                    for place in dict.fromkeys((beside, index.get(chunk.hash, beside))):
+                        data = self._read(place, chunk.end - chunk.begin)
+                        if data and _hash(data) == chunk.hash:
+                            piece[chunk.begin : chunk.end], shifts[chunk] = data, place - offset - chunk.begin
+                            break
+                shift = shifts.get(chunk, shift)
+
+        search(chunks, self._shift, {})
+        if len(chunks) - len(shifts) > _FEW:
+            search(chunks, 0, self._indexed())
+            if shifts:  # the index lacks the chunks at the borders of pieces
+                search(reversed(chunks), shifts[max(shifts)], {})
+        if not shifts:
+            self._vain += 1
+            return None
+        self._note(number, shifts[max(shifts)])
+        for begin, end in _ranges([chunk for chunk in chunks if chunk not in shifts]):
+            piece[begin:end] = fetch(offset + begin, end - begin)
+        result = bytes(piece)
+        return result if piece_digest(result) == digest else None
+
+    def _length(self, number: int) -> int:
+        return min(PIECE, self._size - number * PIECE)
+
+    def _read(self, offset: int, length: int) -> bytes:
+        data = self._old(offset, length) if offset >= 0 else b""
+        return data if len(data) == length else b""
+
+    def _note(self, number: int, shift: int) -> None:
+        self._vain = 0
+        if number >= self._shifted:  # threads finish in any order
+            self._shifted, self._shift = number, shift
+
+    def _indexed(self) -> dict[bytes, int]:
+        """Return the offsets of chunks in the old file, by their hashes."""
+        with self._guard:
+            if self._index is None:
+                index: dict[bytes, int] = {}
+                offset, count, step = 0, 0, 1
+                while _library() is not None and (piece := self._old(offset, PIECE)):
+                    cuts = _cut(piece)
+                    index.update(
+                        (_hash(piece[begin:end]), offset + begin) for begin, end in cuts[-count % step :: step]
+                    )
+                    offset, count = offset + PIECE, count + len(cuts)
+                    if len(index) > _MOST_INDEXED:
+                        index, step = dict(list(index.items())[::2]), 2 * step
+                self._index = index
+            return self._index
+
+
+def _ranges(missing: list[_Chunk]) -> Iterable[tuple[int, int]]:
+    """Cover the missing chunks with a few ranges, which leave out the longest gaps between them."""
+    if not missing:
+        return []
+    gaps = [(one.end, other.begin) for one, other in pairwise(missing) if one.end < other.begin]
+    longest = sorted(gaps, key=lambda gap: gap[0] - gap[1])[: _MOST_RANGES - 1]
+    borders = sorted([missing[0].begin, missing[-1].end, *(border for gap in longest for border in gap)])
+    return zip(borders[::2], borders[1::2], strict=True)
