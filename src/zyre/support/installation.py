@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -75,8 +76,12 @@ def _packages_of(extra: str) -> list[str]:
     """The requirements of an extra, for a copy without an origin. Under the name zyre, an index may have anything."""
     from importlib.metadata import requires
 
-    lines = (line.partition(";") for line in requires("zyre") or ())
-    return [package for package, _, marker in lines if f"extra == '{extra}'" in marker.replace('"', "'")]
+    lines = (line.replace('"', "'").partition(";") for line in requires("zyre") or ())
+    return [
+        "; ".join([package, *re.findall(r"python_version \S+ '[\d.]+'", marker)])
+        for package, _, marker in lines
+        if f"extra == '{extra}'" in marker
+    ]
 
 
 def _origin() -> dict[str, Any]:

@@ -91,3 +91,10 @@ def test_a_terminal_does_not_break_the_command(monkeypatch):
     message = how_to_install("web")
     assert fit(message, terminal) != message
     assert fit(message, terminal).splitlines()[-1] == message.splitlines()[-1]
+
+
+def test_a_backport_is_named_with_its_versions_of_python(monkeypatch):
+    monkeypatch.setattr(
+        "importlib.metadata.requires", lambda name: ["old>=1; python_version < '3.14' and extra == 'x'"]
+    )
+    assert installation._packages_of("x") == ["old>=1; python_version < '3.14'"]
