@@ -41,6 +41,7 @@ def clock(monkeypatch):
     clock = SimpleNamespace(now=1000.0, monotonic=lambda: clock.now, strftime=time.strftime)
     for module in "data_connection incoming landing other_receivers outgoing partial swarm values window".split():  # noqa: SIM905
         monkeypatch.setattr(f"zyre.files.{module}.time", clock)
+    monkeypatch.setattr("zyre.files.link.patience.time", clock)
     return clock
 
 

@@ -47,6 +47,7 @@ from zyre.engine.direct.streams import (
 from zyre.engine.transport.descriptor_budget import budget
 from zyre.errors import DecodeError, RequestTimeout, ZyreError
 from zyre.files.link.compression import Expander
+from zyre.files.link.patience import Patience
 from zyre.files.wire import SERVICE, Message, decode, encode
 from zyre.support.system.socket_options import tune
 from zyre.wire.direct_stream import HEADER, split_frames
@@ -62,8 +63,9 @@ __all__ = ["DataConnections", "DataServer"]
 #: Size limit in bytes of one message on a data connection. The longest ones contain a piece of a large file, or a pack
 #: of small files.
 _LONGEST: Final = 2 << 20
-#: Timeout in seconds for opening a connection.
+#: Timeout in seconds for opening a connection, and its limit on slow links: a port stays open for so long.
 _OPENING: Final = 2.0
+_LONGEST_OPENING: Final = 20.0
 #: After an attempt to open a connection has failed, for example because of a firewall, the next one follows after this
 #: number of seconds. So does the next connection after one on which data were altered or did not arrive.
 _PAUSE: Final = 30.0
@@ -201,9 +203,9 @@ class DataServer:
         self._count = 0
         self._is_closed = False
 
-    def offer(self, peer: PeerId, acceptance: str) -> tuple[bytes, ...]:
+    def offer(self, peer: PeerId, acceptance: str, seconds: float = 0.0) -> tuple[bytes, ...]:
         """Open a port for one connection, and return a message with which ``peer`` can connect. The result is empty if
-        no connection is possible."""
+        no connection is possible. ``seconds`` is the time that the peer may need."""
         own_node = self._own_node
         handshake = SecuredOffering(own_node.parties(peer)) if own_node.is_secured else Offering()
         try:
@@ -219,7 +221,7 @@ class DataServer:
             self._give_place()
             return ()
         offer = handshake.offer(port, name)
-        own_node.spawn(lambda: self._run(listening, arrival, handshake, peer))
+        own_node.spawn(lambda: self._run(listening, arrival, handshake, peer, seconds))
         return (offer,)
 
     def _take_place(self) -> bool:
@@ -246,10 +248,10 @@ class DataServer:
         listeners = [listening.enter_context(listener) for listener in self._own_node.listen()]
         return listeners[0].getsockname()[1], "", partial(_next_at, listeners)
 
-    def _run(self, listening: ExitStack, arrival: _Arrival, handshake: Offering, peer: PeerId) -> None:
+    def _run(self, listening: ExitStack, arrival: _Arrival, handshake: Offering, peer: PeerId, seconds: float) -> None:
         try:
             with listening:
-                channel = _accept(arrival, handshake)
+                channel = _accept(arrival, handshake, seconds)
             try:
                 self._serve(channel, peer)
             finally:
@@ -296,10 +298,14 @@ def _next_in(arrivals: SimpleQueue[socket.socket | None], timeout: float) -> soc
     return connection
 
 
-def _accept(arrival: _Arrival, handshake: Offering) -> _Channel:
+def _opening_time(wanted: float) -> float:
+    return max(_OPENING, min(wanted, _LONGEST_OPENING))
+
+
+def _accept(arrival: _Arrival, handshake: Offering, seconds: float = 0.0) -> _Channel:
     """Wait for the connection of the peer that got the offer. The peer must prove this, because other programs
     can connect, too."""
-    deadline = time.monotonic() + _OPENING
+    deadline = time.monotonic() + _opening_time(seconds)
     while True:
         channel = _Channel(arrival(deadline - time.monotonic()))
         try:
@@ -332,6 +338,7 @@ class DataConnections:
         self._next_try: RecentPeers[float] = RecentPeers()
         """For each peer, the time from which this node may try to open another connection to it."""
         self._is_closed = False
+        self.patience = Patience()
         self.expander = Expander(own_node.is_near)
         own_node.follow_relays(self)
 
@@ -348,7 +355,10 @@ class DataConnections:
     ) -> tuple[bytes, ...]:
         """Send a request to a peer, on a data connection if possible, and return the frames of the reply. Its times
         are reported to ``distance``. Raises CallError, DecodeError, NodeStopped."""
-        return self.expander.request(peer, partial(self._send, peer, message, timeout, distance))
+        began = time.monotonic()
+        reply = self.expander.request(peer, partial(self._send, peer, message, timeout, distance))
+        self.patience.note_reply(time.monotonic() - began)
+        return reply
 
     def _send(
         self, peer: PeerId, message: Message, timeout: float, distance: Distance | None, wish: str
@@ -458,10 +468,13 @@ class DataConnections:
             raise ConnectionResetError("the peer has left")
         own_node, host = self._own_node, Endpoint.parse(known.address).host
         handshake = SecuredAccepting(own_node.parties(peer)) if own_node.is_secured else Accepting()
-        reply = own_node.request(peer, Message("open", self._transfer, content=handshake.acceptance.hex()), _OPENING)
-        connection = self._connect(peer, host, *handshake.take(b"".join(reply)))
+        timeout = _opening_time(self.patience.timeout(0.0))
+        seconds = math.ceil(timeout) if timeout > _OPENING else 0
+        question = Message("open", self._transfer, content=handshake.acceptance.hex(), length=seconds)
+        reply = own_node.request(peer, question, timeout)
+        connection = self._connect(peer, host, *handshake.take(b"".join(reply)), timeout)
         try:
-            channel, deadline = _Channel(connection), time.monotonic() + _OPENING
+            channel, deadline = _Channel(connection), time.monotonic() + timeout
             channel.write((handshake.greeting(is_own_user=channel.is_own_user),), deadline)
             if not handshake.check(channel.read(handshake.answer_size, deadline)):
                 raise ConnectionRefusedError("another program has answered")
@@ -471,17 +484,17 @@ class DataConnections:
             raise
         return channel
 
-    def _connect(self, peer: PeerId, host: str, port: int, name: str) -> socket.socket:
+    def _connect(self, peer: PeerId, host: str, port: int, name: str, timeout: float) -> socket.socket:
         if (circuit := self._own_node.circuit_to(peer)) is not None:
             (door, token), arrivals = circuit, SimpleQueue[socket.socket | None]()
             door.dial(token, port, arrivals.put)
-            return _next_in(arrivals, _OPENING)
+            return _next_in(arrivals, timeout)
         way = next(iter(ways_to(host, port, name)), None)
         if way is None:
             raise OSError(f"there is no way to {host}")
         connection, address = way
         try:
-            connection.settimeout(_OPENING)
+            connection.settimeout(timeout)
             connection.connect(address)
         except BaseException:
             connection.close()

@@ -52,7 +52,7 @@ __all__ = ["Incoming"]
 
 T = TypeVar("T")
 
-#: Longest time in seconds to wait for a reply, before the request is sent again.
+#: Seconds to wait for a reply, before the request is sent again. Slow links get more.
 _TIMEOUT: Final = 30.0
 #: If the sender cannot be reached for this time in seconds, the transfer fails.
 _PATIENCE: Final = 3600.0
@@ -790,7 +790,7 @@ class Incoming(Tracked):
         the number of failed attempts."""
         exchange = partial(self._connections.exchange, self.offer.peer, message)
         if not self._alone:  # the sender limits the number of pieces that it sends to all receivers together
-            return exchange(_TIMEOUT * 2**attempt)
+            return exchange(self._connections.patience.timeout(_TIMEOUT * 2**attempt))
         return self._window.limit(partial(exchange, distance=self._window.distance), attempt, whole)
 
     def _ask_sender(

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Neighbors"]
 
-#: Timeout in seconds for a piece from another receiver.
+#: Shortest timeout in seconds for a piece from another receiver.
 _TIMEOUT: Final = 10.0
 #: Seconds between two requests to the sender for new digests and receivers. If the sender disappears, this receiver
 #: lacks the digests of pieces that were sent after its last request.
@@ -52,6 +52,10 @@ class Neighbors:
         """For each file, the number of digests that the sender has sent in its replies to ``news``."""
         self._news_at = 0.0
         self._fetching: set[tuple[int, int, int]] = set()
+
+    @property
+    def _timeout(self) -> float:
+        return self._connections.patience.timeout(_TIMEOUT)
 
     def digests(self, look: int, number: int, file: InPieces) -> Digests:
         """Return the known digests of the pieces of a file. ``look`` is the number of the sender's list of files,
@@ -92,7 +96,7 @@ class Neighbors:
             return None
         message = Message("relay", self._transfer, first=number, offset=share.piece, look=look)
         try:
-            (data,) = self._connections.exchange(share.source, message, _TIMEOUT)
+            (data,) = self._connections.exchange(share.source, message, self._timeout)
         except (CallError, ValueError):
             data = b""
         if is_intact(data, digest):
@@ -118,7 +122,7 @@ class Neighbors:
         for peer in random.sample(here, len(here)):
             message = Message("have", self._transfer, first=number, look=look)
             try:
-                ranges = decode_ranges(self._own_node.request(peer, message, _TIMEOUT)[0])
+                ranges = decode_ranges(self._own_node.request(peer, message, self._timeout)[0])
             except (CallError, DecodeError, IndexError):
                 continue
             piece = self._reserve(look, number, file, ranges)
@@ -153,7 +157,7 @@ class Neighbors:
         no valid piece."""
         message = Message("relay", self._transfer, first=number, offset=piece, look=look, proof=1)
         try:
-            data, proof = self._connections.exchange(peer, message, _TIMEOUT)
+            data, proof = self._connections.exchange(peer, message, self._timeout)
         except (CallError, ValueError):
             return None
         if is_intact(data, self.digests(look, number, file).get(piece) or proof):

@@ -103,7 +103,7 @@ class Files:
         self._compressor = Compressor()
         self._data_server = DataServer(self.own_node, self._answer)
         self._answers = {
-            "open": lambda peer, message: self._data_server.offer(peer, message.content),
+            "open": lambda peer, message: self._data_server.offer(peer, message.content, message.length),
             "have": self._list_pieces,
             "relay": self._relay,
         }

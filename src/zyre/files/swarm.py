@@ -137,7 +137,8 @@ class Swarm:
         """Return how many pieces each node is sending, and the set of slow receivers. In the first result, the key None
         stands for the sender, and late pieces do not count. A receiver is slow if a piece to or from it is late."""
         jobs, patience = self._under_way, self._patience
-        for job in [job for job, (_, since) in jobs.items() if now - since > _FIRST_WAIT or not self._is_here(job[0])]:
+        longest = max(_FIRST_WAIT, 2 * patience) if self._usual else _FIRST_WAIT
+        for job in [job for job, (_, since) in jobs.items() if now - since > longest or not self._is_here(job[0])]:
             del jobs[job]
         late = [(job[0], source) for job, (source, since) in jobs.items() if now - since > patience]
         slow = {to for to, source in late if source is None}

@@ -23,6 +23,7 @@ from zyre.errors import DecodeError
 from zyre.files.checksums import is_intact, with_zeros
 from zyre.files.link.compression import size_on_link
 from zyre.files.link.distance import MOST_AT_ONCE, SMALLEST, Distance
+from zyre.files.link.patience import MARGIN
 from zyre.files.pieces import PIECE
 
 __all__ = ["MOST_AT_ONCE", "Window"]
@@ -44,7 +45,7 @@ _FIRST: Final = PIECE // 8
 _FIRST_RATIO: Final = 2.0
 #: A broken connection can lose requests without an error, so a request is sent again after a timeout: this many times
 #: the slowest recent reply time, within the limits in seconds of the next two lines. The timeout doubles with each
-#: attempt, because a slow link may need it.
+#: attempt, because a slow link may need it. It always leaves a ``MARGIN`` for the bytes that are under way.
 _LATE: Final = 20
 _SHORTEST_WAIT: Final = 2.0
 _LONGEST_WAIT: Final = 30.0
@@ -94,6 +95,10 @@ class Window:
         """While another size of requests is tried: the former size, and the throughput with it. Otherwise None."""
         self._slowest = 0.0
         """Time in seconds that the slowest of the recent replies has taken."""
+        self._pace = 0.0
+        """Seconds for each byte of the last large reply."""
+        self._whole = 0
+        """Bytes of the requested packs. Other replies may have to wait behind them."""
         self._pause = 1
         """Number of measurements until another size may be tried. The first measurement is never used for a comparison,
         because its throughput is too low: connections are still being opened."""
@@ -102,7 +107,8 @@ class Window:
     @property
     def patience(self) -> float:
         """Seconds after which a request without a reply counts as lost."""
-        return min(_LONGEST_WAIT, max(_SHORTEST_WAIT, _LATE * self._slowest)) if self._slowest else _LONGEST_WAIT
+        usual = min(_LONGEST_WAIT, max(_SHORTEST_WAIT, _LATE * self._slowest)) if self._slowest else _LONGEST_WAIT
+        return max(usual, MARGIN * max(self._slowest, self._whole * self._pace))
 
     def read(self, fetch: Callable[[int, int], tuple[bytes, ...]], offset: int, length: int) -> bytes:
         """Fetch ``length`` bytes of a file with requests that suit the link. ``fetch`` sends one request, for an offset
@@ -150,6 +156,7 @@ class Window:
             self._changed.wait_for(lambda: self._under_way < self.allowed)
             places = max(1, min(whole // self.part, self.allowed - 1)) if self.distance.is_long else 1
             self._under_way += places
+            self._whole += whole
         began, reply = time.monotonic(), None
         try:
             reply = exchange(self.patience * 2**attempt)
@@ -157,6 +164,7 @@ class Window:
         finally:
             with self._changed:
                 self._under_way -= places
+                self._whole -= whole
                 self._answered += 1
                 if self._answered == _ALONE:
                     self.allowed = max(self.allowed, _FEWEST)
@@ -167,7 +175,8 @@ class Window:
     def _note(self, now: float, began: float, reply: tuple[bytes, ...]) -> None:
         size, distance = sum(map(len, reply)), self.distance
         distance.note_round_trip(now - began)
-        if size >= self.part:
+        if 2 * size > self.part:
+            self._pace = (now - began) / size
             self._slowest = max(0.9 * self._slowest, now - began)
         if is_long := distance.is_long:
             self.allowed = distance.requests

@@ -23,7 +23,8 @@ a message is the number of an entry. Large files are divided into pieces of 960 
 ``news``   receiver     asks for the other receivers, and for new digests of entry ``first``; ``offset`` is the number
                         of digests that the receiver has already
 ``open``   receiver     asks for a data connection; see data_connection.py. In a secured cluster, ``content`` has the
-                        acceptance of the offer in hexadecimal digits
+                        acceptance of the offer in hexadecimal digits. On a slow link, ``length`` has the seconds
+                        for which the port should stay open
 ``paused`` receiver     tells that the transfer waits, and the reason ``why``
 ``end``    either       tells that the transfer has ended with ``status``, and the reason ``why``
 =========  ===========  ====================================================================================

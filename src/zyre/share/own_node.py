@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from zyre.calls import requests
 from zyre.core.own_addresses import is_loopback
+from zyre.core.peers.recent_peers import RecentPeers
 from zyre.engine.security.secured_marks import Privacy
 from zyre.errors import ZyreError
 from zyre.events import Join
 from zyre.files.link.compression import Expander
+from zyre.files.link.patience import Patience
 from zyre.services.circles import circles_of
 from zyre.services.group_limit import GroupLimit
 from zyre.services.sending import send_to
@@ -33,6 +35,8 @@ GROUP: Final = "zyre.share/"
 
 #: Timeout in seconds for the replies to the notice that files have changed. The replies are empty.
 _NOTICE_TIMEOUT = 5.0
+#: Largest factor by which a slow link lengthens a timeout. The other members wait while one does not answer.
+_STRETCH: Final = 4
 
 
 class Members:
@@ -48,6 +52,7 @@ class Members:
         self._limit = GroupLimit(node, "node.files.share")
         self._limit.require_now(self.group)
         self._was_too_large = False
+        self._patience: RecentPeers[Patience] = RecentPeers()
         self._expander = Expander(lambda peer: node.files.own_node.is_near(peer))
         self.first: PeerId | None = None
         """The member that probably has the contents that are wanted now."""
@@ -96,13 +101,15 @@ class Members:
         return self._node.files.own_node.is_member(peer, self.group)
 
     def request(self, peer: PeerId, question: Question, timeout: float, reach: bytes = b"") -> tuple[bytes, ...]:
-        """Send a request and return the frames of the reply. Raises CallError, DecodeError, NodeStopped."""
+        """Send a request and return the frames of the reply. On a slow link, a request for data gets more time than
+        ``timeout``. Raises CallError, DecodeError, NodeStopped."""
 
         def send(wish: str) -> tuple[bytes, ...]:
             rest = (reach, wish.encode()) if wish else (reach,) if reach else ()
-            return requests.request(
-                self._node._calls, peer, SERVICE, (encode_question(question), *rest), timeout
-            ).content
+            ask = partial(requests.request, self._node._calls, peer, SERVICE, (encode_question(question), *rest))
+            if question.do == "news":  # it has its effect without a reply
+                return ask(timeout).content
+            return self._patience.setdefault(peer, Patience()).request(ask, timeout, _STRETCH * timeout).content
 
         return self._expander.request(peer, send) if question.do in ("changes", "small") else send("")
 

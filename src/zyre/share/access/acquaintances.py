@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
@@ -17,6 +18,7 @@ from zyre.calls import requests
 from zyre.engine.security.secured_marks import FOLDER_MARK
 from zyre.errors import CallError, NodeStopped
 from zyre.events import Exit, Join, Leave
+from zyre.files.link.patience import Patience
 from zyre.services.circles import circles_of
 from zyre.share.access.credentials import MOST_TICKETS, digest_of_ticket, proof_of
 from zyre.share.own_node import GROUP
@@ -35,8 +37,9 @@ __all__ = ["Acquaintances", "Answer", "Answers", "Ask"]
 Ask: TypeAlias = Callable[["Peer", bool], bool | None]
 
 _TITLE: Final = "zyre folder computers 1"
-#: Timeout of a request, and the pause before it is repeated, in seconds.
+#: First and longest timeout of a request, and the pause before it is repeated, in seconds.
 _TIMEOUT: Final = 5.0
+_LONGEST_TIMEOUT: Final = 20.0
 _RETRY: Final = 0.5
 
 _log = logging.getLogger("zyre")
@@ -91,6 +94,7 @@ class Acquaintances:
     def __init__(self, node: BaseNode, name: str, answers: Answers, ask: Ask | None = None) -> None:
         self._node, self._name, self._group, self._answers, self._ask = node, name, GROUP + name, answers, ask
         self._circles = circles_of(node)
+        self._patience = Patience()
         self._visits: dict[PeerId, _Visit] = {}
         self._admitted: set[PeerId] = set()
         self._arrived: queue.SimpleQueue[_Visit | None] = queue.SimpleQueue()
@@ -140,7 +144,8 @@ class Acquaintances:
                     waiting.put(visit)
 
     def _request(self, visit: _Visit, question: Question) -> tuple[bytes, ...]:
-        return requests.request(self._node._calls, visit.peer, SERVICE, (encode_question(question),), _TIMEOUT).content
+        ask = partial(requests.request, self._node._calls, visit.peer, SERVICE, (encode_question(question),))
+        return self._patience.request(ask, _TIMEOUT, _LONGEST_TIMEOUT).content
 
     def _answer_for(self, visit: _Visit) -> Answer | None:
         known, nonce = self._answers.known, secrets.token_hex(16)
