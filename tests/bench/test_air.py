@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from bench.air.channel import PROFILES, Channel, Profile
+from bench.air.channel import Channel, Profile
 
 #: A frame of 100 bytes takes one second, or ten as a broadcast.
 SLOW = Profile(800, 80, overhead=0, delay=0.5, queue=3)

@@ -164,3 +164,19 @@ def test_a_malformed_list_is_counted():
     desk = Desk(0)
     desk.a.driver.on_messages([[zre.identity_frame(desk.b.uuid.octets), encode_link(LinkMessage(Step.WAYS, 1, b"?"))]])
     assert sum(desk.a.machine.counters.violations.values()) == 1
+
+
+def test_an_open_pair_does_not_leave_its_vpn_for_a_cable():
+    world = World(1, WIFI, checkers=all_checkers(), trace=False)
+    boxes = [world.box(segments=["wire"]) for _ in range(2)]
+    for box in boxes:
+        tunnel = box.add_port("wg0", world.new_address("tunnel"), 16, "tunnel")
+        tunnel.broadcasts = False
+        world.network.plug_in(tunnel)
+    (cable := next(iter(boxes[0].ports.values()))).switch(False)
+    a, b = (world.node(name, box=box) for name, box in zip("ab", boxes, strict=True))
+    a.connect(f"tcp://{tunnel.address}:{b.host.transport.tcp_port}")
+    world.run_for(4)
+    cable.switch(True)
+    world.run_for(40)
+    assert [record.endpoint.host for record in a.machine.directory] == [tunnel.address]

@@ -21,7 +21,7 @@ from zyre.core.peers.peer import OUR_ADDRESS_CHANGED, PeerRecord
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
-from zyre.core.ways.pair import GAP, Pair, Way
+from zyre.core.ways.pair import GAP, Pair, Way, interface_at
 from zyre.core.ways.wire import ANSWER, EXTENSION, LAYOUT, MOVE, TELL
 from zyre.identity import PeerId
 from zyre.wire import zre
@@ -57,6 +57,7 @@ class Switching(Part):
     ) -> None:
         super().__init__(shared)
         self._config = shared.profile.config
+        self._is_secured = bool(shared.profile.public_key)
         self._beat = self._config.timing.beacon
         self._dialling, self._renewal, self._direct_links, self._recover = dialling, renewal, direct_links, recover
         self._pairs: dict[PeerId, Pair] = {}
@@ -83,7 +84,15 @@ class Switching(Part):
         if EXTENSION not in record.extensions or record.state is not READY or record.overlay is not None:
             return False
         is_pinned = self._config.advertise or (self._config.endpoint and not self._locality.bound.any_host)
-        return record.endpoint.is_tcp and not is_pinned and self._is_remote(self._host_of(record))
+        if not record.endpoint.is_tcp or is_pinned or not self._is_remote(host := self._host_of(record)):
+            return False
+        return self._is_secured or not self._is_in_vpn(host)  # the VPN is the only encryption of an open pair
+
+    def _is_in_vpn(self, host: str) -> bool:
+        if not any(one.kind == "vpn" for one in self._locality.interfaces):
+            return False
+        interface = interface_at(self._own_hello.address_toward(host), self._locality)
+        return interface is not None and interface.kind == "vpn"
 
     def _host_of(self, record: PeerRecord) -> str:
         return self._dialling.address_of(record.endpoint.host)
