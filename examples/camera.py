@@ -16,14 +16,15 @@ with suppress(KeyboardInterrupt), zyre.Node(role) as node:
     if role == "send":
         camera = cv2.VideoCapture(sys.argv[2] if sys.argv[2:] else 0)
         period = 1 / (camera.get(cv2.CAP_PROP_FPS) or 30)
+        frames = node.group("camera", live=True)  # never wait: a slow reader gets the newest frame
         due = time.monotonic()
         while (image := camera.read()[1]) is not None:
-            node.shout("camera", {"time": time.time(), "image": image})
+            frames.shout({"time": time.time(), "image": image})
             due += period
             time.sleep(max(0, due - time.monotonic()))  # play a film at its own speed
         sys.exit(0 if camera.isOpened() else "cannot open the camera or film")
 
-    node.join("camera", newest=True)  # skip the frames that arrive while this program is busy
+    node.join("camera")
     for event in node.stream().of(zyre.Shout):
         frame = event.unpack(copy=False)
         if role == "view":

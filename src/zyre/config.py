@@ -80,6 +80,7 @@ PEER_PORTS: Final = 64
 #: ``incarnation``  peers distinguish a restarted node from an unreachable one, and from a second node with its identity
 #: ``introduce``    peers introduce a new node to all peers that they know, if it could not find them by broadcast
 #: ``leases``       locks, and leaders with a term, by majority vote
+#: ``live``         a sender tells a reader to keep only the newest shout of a group
 #: ``memory``       large frames pass through shared memory, between processes of one user on Linux
 #: ``news``         header changes are sent to peers, and peers confirm a node's groups and headers
 #: ``probe``        a node asks other peers about a peer that has become silent
@@ -95,7 +96,7 @@ SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways"),
+        *("memory", "newest", "roll", "ways", "live"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

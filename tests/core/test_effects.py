@@ -29,6 +29,7 @@ def test_the_first_field_of_link_messages_is_the_link():
         "Broadcast",
         "DeliverEvents",
         "SendNewest",
+        "SkipUnread",
         "Discard",
         "Dropped",
         "FewDescriptors",

@@ -312,6 +312,14 @@ BINDINGS = {
     "TOTAL-OK": extension(gaps.TOTAL_OK, gaps.TotalOk),
     "WANT": extension(newest.WANT, newest.Want),
     "STAMPED": with_content(extension(zre.WHISPER, newest.Stamp)),
+    "LIVE-STAMPED": with_content(
+        command(
+            zre.WHISPER,
+            lambda f: newest.LiveStamp(newest.Stamp(f.group, f.number, f.skipped, f.outdated_at), f.is_live),
+            encode_extension,
+            partial(decode_extension, newest.LiveStamp),
+        )
+    ),
     "NEWEST-NOTICE": extension(newest.NOTICE, newest.Notice),
     "GOT": extension(newest.GOT, newest.Got),
     # wire-services.md

@@ -11,7 +11,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.membership.membership import Membership
 from zyre.core.newest.receiver import NewestReceiver
 from zyre.core.newest.wire import EXTENSION as NEWEST
-from zyre.core.newest.wire import Stamp
+from zyre.core.newest.wire import LiveStamp
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.events import Event, Whisper, new_shout, new_whisper
@@ -41,7 +41,7 @@ class ForGuests(NamedTuple):
 
 
 class Dispatch(Part):
-    """Handlers for all commands of 36/ZRE except HELLO and the election messages."""
+    """Handlers for all commands of 36/ZRE except HELLO, PING-OK and the election messages."""
 
     def __init__(
         self, shared: Shared, membership: Membership, access_control: AccessControl, newest: NewestReceiver
@@ -70,7 +70,6 @@ class Dispatch(Part):
             zre.JOIN: self._on_join,
             zre.LEAVE: self._on_leave,
             zre.PING: self._on_ping,
-            zre.PING_OK: self._on_ping_ok,
             zre.GOODBYE: self._on_goodbye,
         }
 
@@ -96,7 +95,9 @@ class Dispatch(Part):
 
     def _on_stamped(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         """Handle a whisper or shout of a sender that skips messages for this node."""
-        stamp = decode_extension(Stamp, frames[1])
+        stamp, is_live = decode_extension(LiveStamp, frames[1])
+        if is_live:
+            self._newest.on_live(record, stamp.group)
         if not self._newest.accepts(record, stamp, now):
             record.account.heard += 1
             return
@@ -135,9 +136,6 @@ class Dispatch(Part):
 
     def _on_ping(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         self._delivery.send(record, zre.PING_OK)
-
-    def _on_ping_ok(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        """Nothing to do, because every message counts as a sign of life."""
 
     def _on_goodbye(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         self._membership.on_goodbye(record)

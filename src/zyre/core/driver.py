@@ -42,6 +42,7 @@ from zyre.core.effects import (
     Report,
     Send,
     SendNewest,
+    SkipUnread,
     SwitchToDirect,
     TryWay,
     Warn,
@@ -50,6 +51,7 @@ from zyre.core.host import SendBatch
 from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links, Store, Transport
 from zyre.core.messaging.bundles import expand
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.newest.wire import is_skippable
 from zyre.core.newest.wish import Wish
 from zyre.core.node import NodeMachine
 from zyre.core.peers.peer import PeerRecord
@@ -100,14 +102,15 @@ class Driver:
 
     ``deliver`` is called with the list of new events after each input. With ``bursts``, messages that a peer has sent
     together in one frame are one ReceivedBundle in this list. ``on_settled`` is called after the outcomes of messages
-    were reported to their senders. ``circuits`` performs the effects of ``core.circuits.effects``.
+    were reported to their senders. ``circuits`` performs the effects of ``core.circuits.effects``, and
+    ``skip_unread`` the effect SkipUnread.
     """
 
     __slots__ = (
         "_alarm", "_alarm_at", "_bundles", "_clock", "_deliver", "_direct_links", "_directory", "_dispatch",
         "_durable", "_effects", "_group_users", "_guests", "_handshake", "_is_observed", "_links", "_on_settled",
         "_outgoing", "_reliable", "_roster", "_sinks", "_store", "_take_events", "_tap", "_tickets", "_traffic",
-        "_transport", "_warn", "_circuits", "flooded", "machine", "now", "subscriptions",
+        "_transport", "_warn", "_circuits", "flooded", "machine", "now", "subscriptions", "_skip_unread",
     )  # fmt: skip
 
     def __init__(
@@ -126,6 +129,7 @@ class Driver:
         direct_links: DirectLinks | None = None,
         warn: Callable[[str], object] = lambda text: None,
         circuits: Callable[[CircuitEffect], object] = lambda effect: None,
+        skip_unread: Callable[[], object] = lambda: None,
     ) -> None:
         self.machine = machine
         self.flooded: SendBatch | None = None
@@ -155,6 +159,7 @@ class Driver:
         self._tap = tap
         self._warn = warn
         self._circuits = circuits
+        self._skip_unread = skip_unread
         self._is_observed = not bursts or store is not None
         """Whether every event must go through ``deliver``. Then ``on_whisper`` handles no messages."""
         self._on_settled = on_settled
@@ -340,6 +345,11 @@ class Driver:
         self._record("change", "want_newest", (wishes,))
         self.machine.newest_receiver.set_wishes(Wish(*fields) for fields in wishes)
         self._settle()
+
+    def make_live(self, group: str, keep_last: bool) -> None:
+        """Send each member of a group only the newest shout. With ``keep_last``, new members get the last one."""
+        self._record("change", "make_live", (group, keep_last))
+        self._outgoing.live_groups.add(group, keep_last=keep_last)
 
     def take_service_messages(self) -> None:
         """Deliver messages for services, for example the cluster clock, to subscribers from now on. Until then they are
@@ -574,6 +584,8 @@ class Driver:
         Returns the number of messages sent, each counted once per receiver. Also returns each member with a full queue,
         and how many messages to this member were handled before the queue was full.
         """
+        if group in self._outgoing.live and all(map(is_skippable, contents)):
+            return sum(self.shout(group, content)[0] for content in contents), []
         able, others = self._bundles.members(group)
         sent, behind = 0, []
         if able and (len(contents) > 1 or self._directory.listed_in(group)):
@@ -779,6 +791,8 @@ class Driver:
             self._transport.listen_anew()
         elif isinstance(effect, Warn):
             self._warn(effect.text)
+        elif isinstance(effect, SkipUnread):
+            self._skip_unread()
         elif isinstance(effect, DeliverEvents):
             self._deliver_events()
         elif isinstance(effect, (OfferDirect, CloseDirect, ReclaimDirect)):

@@ -66,6 +66,7 @@ __all__ = [
     "RouteFound",
     "Send",
     "SendNewest",
+    "SkipUnread",
     "SwitchToDirect",
     "Taken",
     "TryWay",
@@ -168,6 +169,10 @@ class SendNewest(NamedTuple):
     """Call ``NewestSender.send_new`` with the time. Other best-effort messages do not pay for reading the clock."""
 
 
+class SkipUnread(NamedTuple):
+    """Let the event queue replace unread messages from now on, because a sender's group is live."""
+
+
 class Warn(NamedTuple):
     """Log a warning about a fault that a person can mend."""
 
@@ -266,6 +271,7 @@ Effect: TypeAlias = (
     | Warn
     | DeliverEvents
     | SendNewest
+    | SkipUnread
     | OfferDirect
     | DialDirect
     | AcceptDirect

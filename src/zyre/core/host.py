@@ -506,6 +506,19 @@ class Host(ABC):
             self._follow_wishes()
             driver.want_newest(tuple(wishes.values()))
 
+    def make_live(self, group: str, *, keep_last: bool) -> None:
+        with self.calling("group") as driver:
+            driver.make_live(group, keep_last)
+
+    def _skip_unread(self) -> None:
+        """Perform the effect SkipUnread. The caller holds the node's lock."""
+        if not self._slots().has_live:
+            self._slots().has_live = True
+            self._on_first_live()
+
+    def _on_first_live(self) -> None:  # noqa: B027  (a simulated node always reads its network)
+        """Called with the node's lock held."""
+
     def has_wish(self, owner: object) -> bool:
         return self.event_queue.newest is not None and owner in self.event_queue.newest.wishes
 

@@ -203,7 +203,7 @@ class NodeMachine:
             key_rotation,
             revocations,
             *self.durable.parts,
-            *(self.newest_sender, self.newest_receiver),
+            *(self.newest_sender, self.newest_sender.rounds, self.newest_receiver),
             self.transfers,
             self.guests,
             self.overlay,
@@ -226,6 +226,8 @@ class NodeMachine:
     def _follow_changes(self, now: float) -> None:
         """Handle the changes of peers and groups that an input has caused."""
         self.circuits.follow_exits(now)
+        if self._groups.live:
+            self.outgoing.live_groups.follow()
         self._elections.follow(now)
 
     def _make_messaging(self, shared: Shared, reach: Reach) -> None:
@@ -240,7 +242,7 @@ class NodeMachine:
         self.reliable = Reliable(shared, reach, self.gaps.absences, await_entries=await_entries)
         self.durable = DurableSender(shared, reach, self.reliable, await_entries)
         self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
-        self.newest_sender = NewestSender(shared, self.transfers)
+        self.newest_sender = NewestSender(shared, self.transfers, self.guests.messages)
         checks = self.transfers.look, self.gaps.look, self.newest_sender.look, self.newest_receiver.look
         self._delivery_reports = DeliveryReports(shared, self._announcer, self.reliable, self.transfers, checks=checks)
 

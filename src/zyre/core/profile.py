@@ -88,6 +88,8 @@ class NodeProfile(NamedTuple):
         offered = chosen_extensions(extensions) - (frozenset() if durable else {"durable"})
         if not offered >= _FOR_ROSTER or config.limits.peers <= config.limits.mesh:
             offered -= {"roster"}
+        if "newest" not in offered:
+            offered -= {"live"}
         if not offered >= _FOR_GAPS:
             offered -= {"gaps"}
         if not offered >= _FOR_CIRCUITS or config.relay is False:

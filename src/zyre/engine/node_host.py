@@ -167,6 +167,7 @@ class NodeHost(Host):
         self._driver = new_driver(
             *(self.machine, self.transport, self._alarm, self._store_link, self._recorder, self._full_links.on_settled),
             circuits=self.circuits.perform,
+            skip_unread=self._skip_unread,
             direct_links=self._direct,
             has_fixed_identity=kept_identity is not None or SAME_UUID in profile.extensions,
         )
@@ -586,6 +587,9 @@ class NodeHost(Host):
 
     def _take_in_more(self) -> bool:
         return self.life is Life.RUNNING and not self.event_queue.pressed and self._take_in(self._limits.batch) > 0
+
+    def _on_first_live(self) -> None:
+        self._subscribers.review()
 
     def _follow_wishes(self) -> None:
         self.event_queue.sort_again()

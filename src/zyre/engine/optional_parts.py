@@ -78,6 +78,7 @@ def new_driver(
     circuits: Callable[[CircuitEffect], object],
     direct_links: DirectLinks | None = None,
     has_fixed_identity: bool = False,
+    skip_unread: Callable[[], object] = lambda: None,
 ) -> Driver:
     """Create the driver, which connects the protocol code with the sockets and the event queue.
 
@@ -112,6 +113,7 @@ def new_driver(
         direct_links=direct_links,
         warn=_warn,
         circuits=circuits,
+        skip_unread=skip_unread,
     )
 
 

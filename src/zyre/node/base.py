@@ -214,6 +214,18 @@ class BaseNode(Offering, Registering, Sends, Services):
         self._host.join(group)
         self._note(lambda node: node.join(group, newest=newest))
 
+    def _make_live(self, group: str, *, live: bool, keep_last: bool) -> None:
+        for name, value in (("live", live), ("keep_last", keep_last)):
+            if not isinstance(value, bool):
+                raise InvalidType(f"{name} is {value!r}; it must be True or False")
+        if not live and not keep_last:
+            return
+        self._host.make_live(check_group(group), keep_last=keep_last)
+        self._group_modes[group] = "best_effort"
+        if keep_last:
+            self._last_messages.kept_groups.add(group)
+        self._note(lambda node: node._make_live(group, live=live, keep_last=keep_last))
+
     def _end_wish(self, group: str) -> None:
         if self._host.has_wish(group):
             self._host.want_newest(group, None)

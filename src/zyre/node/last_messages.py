@@ -41,6 +41,8 @@ class LastMessages:
         """File and line of each place where the program has found no peers in its new node, at its last look."""
         self._unheard: str | None = ""
         """The last group that had no members when the program sent it a message. None after a message had receivers."""
+        self.kept_groups: set[str] = set()
+        """The groups in which a message without receivers waits for members that join later."""
 
     def add(self, function: Callable[[float], object]) -> None:
         """Call a function before the node stops, or when the program ends without ``stop``."""
@@ -54,7 +56,7 @@ class LastMessages:
         """Remember whether a message to a group had receivers."""
         if receivers:
             self._unheard = None
-        elif self._unheard is not None:
+        elif self._unheard is not None and group not in self.kept_groups:
             self._unheard = group
 
     def seen(self, peers: Roster) -> Roster:

@@ -279,14 +279,19 @@ class Node(BaseNode, Bulk, Caller):
             return taken_by(sent)
         return self._assured_to_all(self._sending.post, group, content, self._mode(mode, group), ttl)
 
-    def group(self, name: str, *, include_self: bool = False) -> Group:
+    def group(self, name: str, *, include_self: bool = False, live: bool = False, keep_last: bool = False) -> Group:
         """Return a group as an object. It shows the members and their changes, and can wait for them. The node need not
         be a member.
 
         With ``include_self``, this node counts as a member if it has joined. Raises InvalidName.
+
+        With ``live=True``, this node's shouts to the group never wait, and a slow member gets only the newest one, such
+        as the latest frame of a camera. ``keep_last=True`` does the same, and also gives the last shout to members that
+        join later. Both last until the node stops, and apply to ``node.shout(name, ...)``, too.
         """
         from zyre.groups import Group  # imported only here, because most programs do not use it
 
+        self._make_live(name, live=live, keep_last=keep_last)
         return Group(self, name, include_self=include_self)
 
     def wait_for(self, peer: object, timeout: float | None = None) -> Peer:

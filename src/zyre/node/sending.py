@@ -43,12 +43,13 @@ class Sends:
 
     def _choose_modes(self, config: NodeConfig) -> None:
         self._modes = config
+        self._group_modes = dict(config.group_modes)
         self._best_effort = config.mode == "best_effort"
 
     def _mode(self, mode: str | None, group: str = "") -> str:
         if mode is not None:
             return require_mode(mode)
-        return self._modes.group_modes.get(group, self._modes.mode) if group else self._modes.mode
+        return self._group_modes.get(group, self._modes.mode) if group else self._modes.mode
 
     def _encode(
         self, frames: tuple[Any, ...], codec: str | Codec | None, peer: PeerId, group: str, mode: str | None

@@ -117,6 +117,7 @@ class SimHost(Host):
             on_settled=lambda: self.sending.wake_waiting(),
             direct_links=self.transport.direct_links,
             circuits=self.transport.circuits.perform,
+            skip_unread=self._skip_unread,
         )
         self.sending = SimSending(self.driver, scheduler, config.timing.send_patience, self._require_running)
 

@@ -302,6 +302,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "count_unhurried": lambda driver, peers: driver.machine.delivery_reports.count_unhurried(peers),
     "probe_link": Driver.probe_link,
     "want_newest": Driver.want_newest,
+    "make_live": Driver.make_live,
     "refuse": Driver.refuse,
     "take_service_messages": Driver.take_service_messages,
     "put_guest": Driver.put_guest,  # in journals of earlier versions

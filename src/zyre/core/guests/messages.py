@@ -185,6 +185,17 @@ class GuestMessages(Component):
         members = self._reach.members(group)
         return [gateway for gateway in self._table.gateways(group) if gateway not in members]
 
+    def count_at(self, gateway: PeerId, group: str) -> int:
+        """The number of guests in a group that a node represents."""
+        return len(self._table.gateways(group).get(gateway, ()))
+
+    def may_delay(self, gateway: PeerId, group: str) -> bool:
+        """Whether a shout for the guests of another node can be sent later. The copies for several bridges must leave
+        together, because they share one number."""
+        bridges = self._table.bridges(group)
+        is_alone = gateway not in bridges or len(bridges) == 1
+        return is_alone and gateway in self._table.gateways(group) and self._ready(gateway) is not None
+
     def members(self, group: str) -> set[PeerId]:
         """The other nodes in a group."""
         return set(self._reach.members(group))

@@ -75,6 +75,7 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.peers.account.Account.asked_at": lambda stored: None,
     "zyre.core.peers.account.Account.reports": lambda stored: 0,
     "zyre.core.peers.account.Account.unhurried": lambda stored: 0,
+    "zyre.core.peers.outqueue.OutQueue.added": lambda stored: 0,
 }
 
 Frozen: TypeAlias = Any
@@ -88,7 +89,7 @@ _CONTENTS: Final = frozenset(
     {
         *("UnackedMessage.content", "DurableMessage.content", "SentMessage.content", "Waiting.content"),
         *("Series.contents", "OutgoingTransfer.frames", "IncomingTransfer.ready", "IncomingTransfer.buffer"),
-        *("Stream.copies", "_Held.content", "_Numbered.content", "Flow.held", "Flow.last"),
+        *("Stream.copies", "_Held.content", "_Numbered.content", "Flow.held", "Flow.last", "LastShout.content"),
     }
 )
 #: Attributes that a checkpoint leaves out, by class: functions outside of the core, which are no state of the node.

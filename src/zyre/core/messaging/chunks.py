@@ -104,6 +104,11 @@ class ChunkedTransfers(Part):
             return others
         return transfer_queue.fates() + (others or Fates())
 
+    def count(self, peer: PeerId) -> tuple[int, int]:
+        """The number of large best-effort messages to a peer so far, and of the unfinished ones among them."""
+        queue = self._queues.get(peer)
+        return (0, 0) if queue is None else (queue.offered, queue.offered - queue.delivered - queue.refused)
+
     def receivers(self) -> list[str]:
         """The names of the present peers that have not received all of their large messages yet."""
         present = self._directory.by_id

@@ -7,7 +7,9 @@ from typing import Final, TypeAlias
 
 from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.newest.live import LiveGroups
 from zyre.core.newest.sender import NewestSender
+from zyre.core.newest.wire import is_skippable
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.peers.reach import Reach
@@ -32,7 +34,7 @@ _WHISPER: Final = zre.pack_beginning(zre.WHISPER)
 class Outgoing(Component):
     """Sends best-effort messages to a peer or a group."""
 
-    __slots__ = ("_guest_groups", "_guests", "_newest", "_reach", "_relay", "paced")
+    __slots__ = ("_guest_groups", "_guests", "_newest", "_reach", "_relay", "live", "live_groups", "paced")
 
     def __init__(
         self, shared: Shared, reach: Reach, relay: RelayShouts, guests: GuestMessages, newest: NewestSender
@@ -45,6 +47,8 @@ class Outgoing(Component):
         self._newest = newest
         self.paced = newest.paced
         """The readers that want only the newest message, by group, with "" for whispers."""
+        self.live = shared.groups.live
+        self.live_groups = LiveGroups(shared, reach, newest)
 
     @property
     def large(self) -> int:
@@ -102,11 +106,32 @@ class Outgoing(Component):
         """Send a message to all members of a group. Returns the number of receivers, and the peers with full queues.
         Some members are guests, which have no node of their own. The nodes that represent them get the message for
         them."""
+        if group in self.live and is_skippable(content):
+            return self._shout_live(group, content), ()
         sent, blocked = self._relay(group, (content,), self._shout_to_connected)
         if group in self._guest_groups:
             guests, behind = self._guests.shout(group, content)
             return sent + guests, (*blocked, *behind)
         return sent, tuple(blocked)
+
+    def _shout_live(self, group: str, content: tuple[bytes, ...]) -> int:
+        self.live_groups.note_shout(group, content)
+        sent, _ = self._relay(group, (content,), self._hold_for_connected)
+        for gateway in list(self._guest_groups.get(group, ())):
+            if gateway in self._groups.connected(group) or self._shout_live_to_guests(gateway, group, content):
+                sent += self._guests.count_at(gateway, group)
+        return sent
+
+    def _hold_for_connected(self, group: str, contents: Sequence[Content]) -> tuple[int, list[PeerId]]:
+        return sum(self._newest.takes(peer, group, contents) for peer in self._groups.connected(group)), []
+
+    def _shout_live_to_guests(self, gateway: PeerId, group: str, content: tuple[bytes, ...]) -> bool:
+        if self._guests.may_delay(gateway, group):
+            return self._newest.takes(gateway, group, (content,))
+        outcome = self._guests.shout_to(gateway, group, content)
+        if outcome is Outcome.BLOCKED:
+            self._delivery.shed(self._directory.by_id[gateway], 1)
+        return outcome is Outcome.SENT
 
     def members(self, group: str) -> Iterable[PeerRecord]:
         """The connected members of a group."""

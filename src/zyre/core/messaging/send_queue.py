@@ -154,6 +154,7 @@ class Delivery:
         "losses",
         "not_data",
         "on_refused",
+        "pings",
         "send_chunked",
         "settled",
         "small",
@@ -195,6 +196,8 @@ class Delivery:
         self.on_refused: dict[int, Callable[[PeerRecord, Sequence[bytes]], None]] = {}
         """For each message id: a function that gets the messages that a full connection has refused. Only components
         that store their messages themselves have one."""
+        self.pings: dict[PeerId, int] = {}
+        """Number of unanswered PINGs, for the peers that ``newest.pings`` has entered here."""
         self.settled: list[tuple[int, Fate | None]] = []
         """Outcomes of messages, as pairs of the message's number and its outcome. The number 0 wakes callers that wait
         for room."""
@@ -496,6 +499,8 @@ class Delivery:
         if record.blocked:
             self._hold(record, message_id, fields)
             return
+        if self.pings and message_id == zre.PING and record.peer in self.pings:
+            self.pings[record.peer] += 1
         self._counters.sent += 1
         self.not_data += 1
         header = zre.pack_header(message_id, record.next_sequence())

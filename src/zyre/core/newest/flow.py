@@ -70,6 +70,10 @@ class Flow:
     transfers: tuple[float, ...] = ()
     wake_at: float = NEVER
     """Time of the earliest timer."""
+    is_wished: bool = True
+    """Whether the reader has asked for the newest message. Otherwise the group is live."""
+    is_stamped: bool = True
+    """Whether the reader acknowledges each message. Otherwise ``pings`` decides when it starts."""
 
     @property
     def is_quick(self) -> bool:

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from zyre.core.newest.wire import EXTENSION, GOT, NOTICE, WANT, Got, Notice, Stamp, Want
+from zyre.core.effects import SkipUnread
+from zyre.core.newest.wire import EXTENSION, GOT, LIVE, NOTICE, WANT, Got, Notice, Stamp, Want
 from zyre.core.newest.wish import Wish, covered, format_wishes
 from zyre.core.part import Handler, Part, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -34,6 +35,8 @@ class Arrivals:
     """Messages in a row that were outdated when they arrived. An unknown link counts as one."""
     offsets: tuple[float, ...] = ()
     """This node's clock less the sender's, at the last notices. They include the latency, which no message escapes."""
+    is_live: bool = False
+    """Whether the sender has called the group live, so that no wish is needed."""
 
     def is_outdated(self, now: float) -> bool:
         return now > self.outdated_at + min(self.offsets, default=NEVER)
@@ -72,6 +75,9 @@ class NewestReceiver(Part):
         """Safe to read without the node's lock."""
         return self._arrivals_of(peer, group) or Arrivals()
 
+    def is_live(self, peer: PeerId, group: str) -> bool:
+        return (arrivals := self._arrivals_of(peer, group)) is not None and arrivals.is_live
+
     # -- wishes --------------------------------------------------------------------------------------------------
 
     def set_wishes(self, wishes: Iterable[Wish]) -> None:
@@ -97,7 +103,8 @@ class NewestReceiver(Part):
         peer, known = record.peer, self._arrivals.get(record.peer, {})
         groups = covered(self._wishes, peer, record.name, (*self._groups.own, *(wish.group for wish in self._wishes)))
         if groups or known or even_nothing:
-            self._arrivals[peer] = {group: known.get(group) or Arrivals() for group in groups}
+            live = (group for group in known if known[group].is_live and group in self._groups.own)
+            self._arrivals[peer] = {group: known.get(group) or Arrivals() for group in (*groups, *live)}
             self._received[peer] = record.received
             self._delivery.send(record, WANT, encode_extension(Want(tuple(groups))))
 
@@ -106,6 +113,12 @@ class NewestReceiver(Part):
         self._received.pop(record.peer, None)
 
     # -- messages ------------------------------------------------------------------------------------------------
+
+    def on_live(self, record: PeerRecord, group: str) -> None:
+        """Keep only the newest of a peer's shouts to a group from now on."""
+        if not self.is_live(record.peer, group) and LIVE in record.extensions and group in self._groups.own:
+            self._arrivals.setdefault(record.peer, {}).setdefault(group, Arrivals()).is_live = True
+            self._delivery.effects.append(SkipUnread())
 
     def accepts(self, record: PeerRecord, stamp: Stamp, now: float) -> bool:
         """Acknowledge a message. Returns False if it, or a newer one, has arrived before."""

@@ -1,4 +1,5 @@
 """Holds one message for each reader that wants only the newest, and replaces it until the link to the reader is free.
+In a live group, each member is such a reader.
 
 A replaced message is ``expired``. It never had a sequence number, so it causes no Gap. The others leave through
 ``Delivery.offer``, like all best-effort messages.
@@ -11,10 +12,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from zyre.core.effects import SendNewest
+from zyre.core.guests.messages import GuestMessages
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.newest.flow import Flow
-from zyre.core.newest.wire import EXTENSION, GOT, NOTICE, WANT, Got, Notice, Stamp, Want, is_skippable
+from zyre.core.newest.pings import PingRounds
+from zyre.core.newest.wire import EXTENSION, GOT, LIVE, NOTICE, WANT, Got, LiveStamp, Notice, Stamp, Want, is_skippable
 from zyre.core.newest.wish import covered, read_wishes
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.outqueue import SMALL
@@ -42,9 +45,11 @@ _TURNS_FROM: Final = 8192
 class NewestSender(Part):
     """Sends to the readers that want only the newest message."""
 
-    def __init__(self, shared: Shared, transfers: ChunkedTransfers) -> None:
+    def __init__(self, shared: Shared, transfers: ChunkedTransfers, guests: GuestMessages) -> None:
         super().__init__(shared)
         self._transfers = transfers
+        self._guests = guests
+        self.rounds = PingRounds(shared, transfers, self._on_round_ended)
         self._own = shared.profile.identity, shared.profile.name
         self._most_groups = shared.profile.config.limits.groups + 1
         self.paced: dict[str, dict[PeerId, Flow]] = {}
@@ -53,7 +58,7 @@ class NewestSender(Part):
         self.number = 0
         """Of the last message to any such reader."""
         self.resent = 0
-        """Lost messages that were sent again. The fates count each attempt."""
+        """Messages that were sent again, after a loss or for a new member. The fates count each attempt."""
         self._skipped: Counter[PeerId] = Counter()
 
     def handlers(self) -> Mapping[int, Handler]:
@@ -90,7 +95,7 @@ class NewestSender(Part):
 
     def takes(self, peer: PeerId, group: str, contents: Sequence[Content]) -> bool:
         """Hold the last of these messages, and skip the others. Returns False if the caller must send them all."""
-        flow = self._flow(peer, group)
+        flow = self._live_flow(peer, group) if group in self._groups.live else self._flow(peer, group)
         if flow is None:
             return False
         if not all(map(is_skippable, contents)):
@@ -109,6 +114,24 @@ class NewestSender(Part):
         self._undated.append(flow)
         return True
 
+    def _live_flow(self, peer: PeerId, group: str) -> Flow:
+        flow = self._flow(peer, group)
+        if flow is None:
+            flow = self.paced.setdefault(group, {})[peer] = Flow(peer, group, is_wished=False)
+        record = self._directory.by_id[peer]
+        is_stamped = group in record.groups and (flow.is_wished or LIVE in record.extensions)
+        if is_stamped != flow.is_stamped:
+            flow.is_stamped, flow.last = is_stamped, None
+            flow.flights.clear()
+        return flow
+
+    def repeat(self, peer: PeerId, group: str, content: Content) -> None:
+        """Send the last shout of a live group to a member that may lack it."""
+        flow = self._live_flow(peer, group)
+        if flow.held is None and not (flow.is_stamped and flow.flights):
+            self.resent += 1
+            self.takes(peer, group, (content,))
+
     def send_new(self, now: float) -> None:
         """Send the messages that ``takes`` has just got, where the link is free."""
         flows, self._undated = self._undated, []
@@ -121,6 +144,9 @@ class NewestSender(Part):
         """Send the held message, or set a timer for it."""
         if flow.held is None:
             return
+        if not flow.is_stamped:
+            self._begin_round(flow, now)
+            return
         start = max(flow.starts_at(now), self._turn_at(flow))
         if flow.followed < flow.number or (start <= now and flow.needs_latency(now)):
             self._notify(flow, now)
@@ -129,9 +155,31 @@ class NewestSender(Part):
                 flow.flights.append((flow.number, now))
                 return
             start = now + _RETRY
+        self._wake_at(flow, start)
+
+    def _wake_at(self, flow: Flow, start: float) -> None:
         if start < flow.wake_at:
             flow.wake_at = start
             self._timers.add(start, flow)
+
+    def _begin_round(self, flow: Flow, now: float) -> None:
+        """If the link is free, send the held shouts of all groups to a peer that acknowledges none of them."""
+        if not self.rounds.is_free(flow.peer, now):
+            return
+        sent = [one for one in self._flows_to(flow.peer) if not one.is_stamped and self._send_held(one)]
+        for one in sent:
+            one.flights.append((one.number, now))
+        if sent:
+            self.rounds.begin(self._directory.by_id[flow.peer], now)
+        else:
+            self._wake_at(flow, now + _RETRY)
+
+    def _on_round_ended(self, peer: PeerId, now: float) -> None:
+        flows = [flow for flow in self._flows_to(peer) if not flow.is_stamped]
+        for flow in flows:
+            flow.acknowledge(flow.number, now)
+        for flow in flows:
+            self._advance(flow, now)
 
     def _turn_at(self, flow: Flow) -> float:
         """The groups of one reader share a link, so their large messages take turns. The wait ends after two periods,
@@ -162,7 +210,9 @@ class NewestSender(Part):
 
     def _send_held(self, flow: Flow) -> bool:
         """Pass the held message to the reader's queue. Returns False if there is no message, or no room."""
-        stamp = encode_extension(Stamp(flow.group, self.number + 1, flow.skipped, flow.outdated_at))
+        fields = Stamp(flow.group, self.number + 1, flow.skipped, flow.outdated_at)
+        is_live = flow.group in self._groups.live and LIVE in self._directory.by_id[flow.peer].extensions
+        stamp = encode_extension(LiveStamp(fields, is_live=True) if is_live else fields)
         if flow.held is None or not self._offer(flow, stamp, flow.held):
             return False
         self._counters.ledger.keep(-1)  # the queue counts it from now on
@@ -175,7 +225,13 @@ class NewestSender(Part):
         record = self._directory.by_id[flow.peer]
         if record.shedding or (record.shedding_large and self._waits_for_pieces(flow.peer, content)):
             return False
-        return self._delivery.offer(record, zre.WHISPER, stamp, content) is not Outcome.BLOCKED
+        if flow.is_stamped:
+            outcome = self._delivery.offer(record, zre.WHISPER, stamp, content)
+        elif flow.group in record.groups:
+            outcome = self._delivery.offer(record, zre.SHOUT, zre.encode_shout(flow.group), content)
+        else:
+            outcome = self._guests.shout_to(flow.peer, flow.group, content)
+        return outcome is not Outcome.BLOCKED
 
     def _waits_for_pieces(self, peer: PeerId, content: Content | None) -> bool:
         return _size(content) > self._delivery.large and peer in self._transfers.waiting()
@@ -184,23 +240,24 @@ class NewestSender(Part):
 
     def look(self, now: float) -> bool:
         """Ask for overdue acknowledgements. Returns whether any message is unacknowledged."""
-        unacknowledged = [flow for flow in self._flows() if flow.flights]
+        unacknowledged = [flow for flow in self._flows() if flow.flights and flow.is_stamped]
         for flow in unacknowledged:
             if flow.flights[-1][1] + _LOST_AFTER <= now:
                 self._notify(flow, now)
-        return bool(unacknowledged)
+        return self.rounds.look(now) or bool(unacknowledged)
 
     def _on_got(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         got = decode_extension(Got, frames[1])
         flow = self._flow(record.peer, got.group)
-        if flow is None:
+        if flow is None or not flow.is_stamped:
             return
         flights, had_turn = len(flow.flights), _is_large(flow.last)
         flow.acknowledge(got.number, now)
         if got.asked_at is not None:
             flow.on_answer(got.asked_at, now)
             is_missing = flow.flights and flow.flights[-1][1] + _LOST_AFTER <= got.asked_at
-            if is_missing and not self._waits_for_pieces(flow.peer, flow.last):  # a NOTICE overtakes pieces
+            # a NOTICE overtakes pieces, and the queue
+            if is_missing and not self._waits_for_pieces(flow.peer, flow.last) and not _is_queued(record, flow):
                 self._on_lost(flow, now)
         if len(flow.flights) < flights:
             waiting = self._flows_to(flow.peer) if had_turn else [flow]
@@ -224,7 +281,9 @@ class NewestSender(Part):
         if EXTENSION not in record.extensions or len(groups) > self._most_groups:
             raise DecodeError("WANT was not negotiated, or has too many groups")
         for flow in self._flows_to(record.peer):
-            if flow.group not in groups:
+            if flow.group in self._groups.live:
+                flow.is_wished = False
+            elif flow.group not in groups:
                 if not flow.group or flow.group in record.groups:
                     self._send_held(flow)
                 self._end(flow, Fate.EXPIRED)
@@ -239,6 +298,12 @@ class NewestSender(Part):
         for group in groups:
             if self._flow(record.peer, group) is None:
                 self.paced.setdefault(group, {})[record.peer] = Flow(record.peer, group)
+            self.paced[group][record.peer].is_wished = True
+
+    def on_leave(self, peer: PeerId, group: str) -> None:
+        """Drop the held shout for a peer that has left a live group."""
+        if (flow := self._flow(peer, group)) is not None and not flow.is_wished:
+            self._end(flow, Fate.EXPIRED)
 
     def _end(self, flow: Flow, fate: Fate) -> None:
         if flow.held is not None:
@@ -262,6 +327,10 @@ class NewestSender(Part):
     def stop(self) -> None:
         for flow in list(self._flows()):
             self._end(flow, Fate.REFUSED)
+
+
+def _is_queued(record: PeerRecord, flow: Flow) -> bool:
+    return record.queue is not None and record.queue.has(flow.last_stamp)
 
 
 def _is_large(content: Content | None) -> bool:

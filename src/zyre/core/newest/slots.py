@@ -52,6 +52,8 @@ class Slots:
     def __init__(self, receiver: NewestReceiver, most_bytes: int, now: Callable[[], float]) -> None:
         self.wishes: dict[object, Wish] = {}
         """By their owners. Any thread may remove one without a lock."""
+        self.has_live = False
+        """Whether a shout of a live group has ever arrived."""
         self.skipped: Counter[str] = Counter()
         self.has_waited = False
         """Whether the program has found the queue empty since it got its last event."""
@@ -71,11 +73,15 @@ class Slots:
     def __len__(self) -> int:
         return len(self._open) + len(self._orphans)
 
+    @property
+    def is_used(self) -> bool:
+        return self.has_live or bool(self.wishes)
+
     def _is_wanted(self, peer: PeerId, name: str, group: str) -> bool:
         for wish in tuple(self.wishes.values()):
             if wish.covers(peer, name, group):
                 return self._receiver.is_member(group)
-        return False
+        return self.has_live and self._receiver.is_live(peer, group)
 
     def sort_in(self, items: Iterable[Any]) -> list[Any]:
         """Put messages into their slots. Returns the other items and the new slots, in order."""

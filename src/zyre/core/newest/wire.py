@@ -14,9 +14,24 @@ from typing import Final, NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 from zyre.wire.services import MARK
 
-__all__ = ["EXTENSION", "GOT", "MESSAGE_NAMES", "NOTICE", "WANT", "Got", "Notice", "Stamp", "Want", "is_skippable"]
+__all__ = [
+    "EXTENSION",
+    "GOT",
+    "LIVE",
+    "MESSAGE_NAMES",
+    "NOTICE",
+    "WANT",
+    "Got",
+    "LiveStamp",
+    "Notice",
+    "Stamp",
+    "Want",
+    "is_skippable",
+]
 
 EXTENSION: Final = "newest"
+#: The extension of readers that accept a ``LiveStamp`` without a wish.
+LIVE: Final = "live"
 
 WANT: Final = 112
 NOTICE: Final = 113
@@ -42,6 +57,11 @@ class Stamp(NamedTuple):
     """Messages that the sender has skipped directly before this one."""
     outdated_at: float
     """Seconds by the sender's clock at which the message is nearly two periods old."""
+
+
+class LiveStamp(NamedTuple):
+    stamp: Stamp
+    is_live: bool = False
 
 
 class Notice(NamedTuple):

@@ -188,7 +188,7 @@ class Table(Component):
         for entry in entries if absent else ():
             if entry.peer in absent and entry.public is not None:
                 self._gaps.on_return(entry.public, entry.incarnation)
-        if self._groups.watched:
+        if self._groups.watched or self._groups.live:
             joins = (event for entry in entries for event in entry.events if isinstance(event, Join))
             self._groups.changes += (Arrival(join.group, join.peer) for join in joins)
 

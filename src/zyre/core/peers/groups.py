@@ -43,7 +43,7 @@ class Departure(NamedTuple):
 class Groups:
     """The groups that this node has joined, in order, and the peers in each group."""
 
-    __slots__ = ("_members", "changes", "own", "status", "watched")
+    __slots__ = ("_members", "changes", "live", "own", "status", "watched")
 
     def __init__(self) -> None:
         self.changes: list[Arrival | Departure] = []
@@ -51,6 +51,8 @@ class Groups:
         components."""
         self.own: dict[str, None] = {}
         self.status = 0
+        self.live: set[str] = set()
+        """The groups in which this node's shouts are live. Always the same object."""
         self._members: dict[str, dict[PeerId, PeerRecord]] = {}
         self.watched: Collection[str] = ()
         """The groups with elections, for which ``changes`` matters; set by Elections."""

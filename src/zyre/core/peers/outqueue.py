@@ -103,11 +103,13 @@ class Series(NamedTuple):
 class OutQueue:
     """The queue of messages to one peer, with limits for their number and size."""
 
-    __slots__ = ("_returned", "_waiting", "large_waits", "messages", "octets", "sender_waits")
+    __slots__ = ("_returned", "_waiting", "added", "large_waits", "messages", "octets", "sender_waits")
 
     def __init__(self) -> None:
         self.messages = 0
         self.octets = 0
+        self.added = 0
+        """Number of messages that have entered the queue at its end."""
         self.sender_waits = False
         """Whether a sender found the queue full, and must be told when there is room."""
         self.large_waits = False
@@ -118,6 +120,10 @@ class OutQueue:
 
     def __bool__(self) -> bool:
         return bool(self._waiting or self._returned)
+
+    def has(self, fields: bytes) -> bool:
+        """Whether a message with these fields waits here."""
+        return any(waiting.fields == fields for waiting in (*self._returned, *self._waiting))
 
     def has_room(self, messages: int, octets: int, limits: Limits) -> bool:
         """Whether the queue has room for more messages. An empty queue accepts one message of any size."""
@@ -135,6 +141,7 @@ class OutQueue:
 
     def add(self, waiting: Waiting | Series) -> None:
         self._waiting.append(waiting)
+        self.added += waiting.messages
         self._count(waiting)
 
     def put_back(self, waiting: Waiting) -> None:

@@ -586,7 +586,7 @@ class EventQueue:
 
     def _poll_newest(self, newest: Slots) -> Event | None:
         """``poll`` for a queue that may have slots."""
-        if newest.wishes and not newest.has_waited and not self._has_events():
+        if newest.is_used and not newest.has_waited and not self._has_events():
             self.catch_up()
         while True:
             batch = self._current

@@ -64,7 +64,7 @@ class Subscribers:
         """Decide whether messages are read while the program does not wait for events. A sender that skips messages
         needs that, because it waits for acknowledgements. The caller holds the lock."""
         queue = self._event_queue
-        has_wishes = queue.newest is not None and bool(queue.newest.wishes)
+        has_wishes = queue.newest is not None and queue.newest.is_used
         self._inbox_reader.is_shared = has_wishes or bool(self._driver.subscriptions) or queue.interceptor is not None
 
     def end(self, defect: BaseException | None) -> None:

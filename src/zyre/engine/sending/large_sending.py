@@ -100,6 +100,8 @@ class LargeSending:
 
     def _unpaced(self, peer: PeerId, group: str) -> Sequence[PeerRecord]:
         """The receivers, without those that want only the newest message. A sender never waits for these."""
+        if group in self._machine.outgoing.live:
+            return ()
         receivers, paced = self._receivers(peer, group), self._machine.outgoing.paced.get(group)
         return [record for record in receivers if record.peer not in paced] if paced else receivers
 

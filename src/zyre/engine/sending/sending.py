@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 from zyre.core.driver import Driver, Sink
 from zyre.core.host import Life, why_not
 from zyre.core.messaging.outcome import Outcome
+from zyre.core.newest.wire import is_skippable
 from zyre.engine import clock
 from zyre.engine.background_thread import EngineAlarm
 from zyre.engine.direct.links import DirectLinks
@@ -76,6 +77,7 @@ class Sending:
         self.peer_batches, self.group_batches = self.send_batches.open, self.send_batches.groups
         self._lock = lock
         self._driver = driver
+        self._live = driver.machine.outgoing.live
         self._direct_links = direct_links
         self._large: LargeSending | None = None
         if direct_links is not None:
@@ -265,6 +267,8 @@ class Sending:
     def _shout(self, group: str, content: Content) -> _Reached:
         began = clock.now()
         full = self.send_batches.empty_all() if self.peer_batches or self.group_batches else ()
+        if group in self._live and is_skippable(content):  # it does not wait for the rest of a batch
+            return self._driver.shout(group, content)
         if full or self.group_batches:
             sent, behind = self.send_batches.shout_past(group, [content], full)
             return sent, tuple(peer for peer, _ in behind)
@@ -314,7 +318,7 @@ class Sending:
         with self._lock:
             self._require_running("shout")
             full = self.send_batches.empty_all()
-            if full or self.group_batches:
+            if (full or self.group_batches) and group not in self._live:
                 return self.send_batches.shout_past(group, contents, full)
             return self._driver.shout_many(group, contents)
 

@@ -1,0 +1,102 @@
+"""Finds out when the shouts of live groups have reached a peer that does not acknowledge them.
+
+Every 36/ZRE node answers PING, in the order of its messages. So the shouts leave in rounds, each followed by a PING.
+The answers have no numbers, and heartbeats cause some, too. Therefore a round ends when all PINGs are answered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from zyre.core.messaging.chunks import ChunkedTransfers
+from zyre.core.messaging.queue_position import Position, position_of
+from zyre.core.part import Handler, Part, ReportHandler, Shared
+from zyre.core.peers.peer import PeerRecord
+from zyre.identity import PeerId
+from zyre.wire import zre
+
+__all__ = ["PingRounds"]
+
+#: Seconds between two checks whether the shouts of a round have left their queue.
+_CHECK: Final = 0.005
+#: Seconds without an answer after which a PING may be lost. On a slow link, the mistake costs only another PING.
+_OVERDUE: Final = 0.5
+
+
+@dataclass(slots=True, eq=False)
+class Round:
+    peer: PeerId
+    moved_at: float
+    """Time of the beginning, or of the latest answer."""
+    queued: Position | None = None
+    """The end of the shouts, while they wait in a queue. A PING would overtake them there."""
+    is_answered: bool = False
+
+
+class PingRounds(Part):
+    """``on_end`` is called when the link to a peer is free for the next round."""
+
+    def __init__(self, shared: Shared, transfers: ChunkedTransfers, on_end: Callable[[PeerId, float], None]) -> None:
+        super().__init__(shared)
+        self._transfers = transfers
+        self._on_end = on_end
+        self._rounds: dict[PeerId, Round] = {}
+
+    def handlers(self) -> Mapping[int, Handler]:
+        return {zre.PING_OK: self._on_ping_ok}
+
+    def timer_handlers(self) -> Mapping[type, ReportHandler]:
+        return {Round: self._ask}
+
+    def is_free(self, peer: PeerId, now: float) -> bool:
+        """Whether a round can begin. If not, ``on_end`` will be called."""
+        if self._delivery.pings.get(peer):  # the answer to a heartbeat must not be taken for the arrival of shouts
+            self._rounds.setdefault(peer, Round(peer, now))
+        return peer not in self._rounds
+
+    def begin(self, record: PeerRecord, now: float) -> None:
+        """Await the arrival of all messages to a peer so far."""
+        self._delivery.pings.setdefault(record.peer, 0)
+        self._rounds[record.peer] = Round(record.peer, now, position_of(record, self._transfers))
+        self._ask(self._rounds[record.peer], now)
+
+    def _ask(self, current: Round, now: float) -> None:
+        if self._rounds.get(current.peer) is not current or current.queued is None:
+            return
+        record = self._directory.by_id[current.peer]
+        if record.blocked or not position_of(record, self._transfers).has_sent(current.queued):
+            self._timers.add(now + min(_CHECK + (now - current.moved_at) / 8, _OVERDUE), current)
+            return
+        current.queued = None
+        self._delivery.send(record, zre.PING)
+
+    def _on_ping_ok(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        pings, current = self._delivery.pings, self._rounds.get(record.peer)
+        if pings.get(record.peer):
+            pings[record.peer] -= 1
+        if current is not None and current.queued is None:
+            current.moved_at, current.is_answered = now, True
+            if not pings[record.peer]:
+                self._end(record.peer, now)
+
+    def look(self, now: float) -> bool:
+        """Make up for lost PINGs and answers. Returns whether a round is open."""
+        for peer, current in list(self._rounds.items()):
+            if current.queued is not None or now < current.moved_at + _OVERDUE:
+                continue
+            if current.is_answered:
+                self._end(peer, now)
+            else:
+                self._delivery.send(self._directory.by_id[peer], zre.PING)
+        return bool(self._rounds)
+
+    def _end(self, peer: PeerId, now: float) -> None:
+        self._delivery.pings[peer] = 0
+        del self._rounds[peer]
+        self._on_end(peer, now)
+
+    def left(self, record: PeerRecord) -> None:
+        self._delivery.pings.pop(record.peer, None)
+        self._rounds.pop(record.peer, None)
