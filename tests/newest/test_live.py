@@ -6,14 +6,16 @@ import json
 import pytest
 
 import zyre
+from tests.newest import test_simulated
 from tests.newest.test_real_nodes import await_skipped, contents, film, frame
 from tests.peers.harness import unused_port
 from tests.support.nodes import expect, maker, until
 from tests.support.patience import PATIENCE
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.journal.checkpoint import freeze, thaw
+from zyre.core.newest.flow import Flow
 from zyre.errors import InvalidType
-from zyre.identity import PeerId
+from zyre.identity import NOBODY, PeerId
 from zyre.sim.replay import Replay
 
 READERS = {"today": None, "earlier": SUPPORTED_EXTENSIONS - {"live"}, "plain": ()}
@@ -67,6 +69,33 @@ def test_other_messages_pass_the_held_frame(lan, extensions):
     assert [reply.text for reply in camera.ask("camera", "status")] == ["fine"]
     lan.run_for(1)
     assert numbers(reader) == ([4, 100] if extensions is None else [0, 100, 4])
+
+
+def test_other_messages_pass_the_pieces_of_a_frame_on_a_slow_link(lan):
+    camera, reader = pair(lan)
+    film(camera, 1)
+    lan.run_for(1)
+    contents(reader)
+    camera._host.machine.outgoing.paced["camera"][reader.uuid].rates = (1e6,)
+    camera.shout("camera", frame(1, 500_000))
+    camera.whisper(reader, frame(100))
+    lan.run_for(1)
+    assert contents(reader) == [frame(100), frame(1, 500_000)]
+
+
+@pytest.mark.parametrize(("transfer", "latency", "window"), [(0.01, 0.001, 0), (1, 0.075, 100_000), (0.1, 0.2, 0)])
+def test_the_window_for_pieces_follows_the_link(transfer, latency, window):
+    flow = Flow(NOBODY, "camera", last=(bytes(1_000_000),), latency=latency, latencies=(latency,))
+    flow.flights.append((1, 0.0))
+    flow.acknowledge(1, transfer + latency)
+    assert flow.window_for(1_000_000) == pytest.approx(window, abs=1)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_frames_in_pieces_keep_their_order_and_the_last_one_arrives_despite_faults(monkeypatch, seed):
+    monkeypatch.setattr(test_simulated, "pair", pair)
+    monkeypatch.setattr(Flow, "window_for", lambda flow, size: 30_000 * (size > 30_000))
+    test_simulated.run_with_faults(seed)
 
 
 @each_reader

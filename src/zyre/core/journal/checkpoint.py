@@ -55,6 +55,7 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.guests.table.GuestRecord.is_far": lambda stored: is_far(stored.headers),
     "zyre.core.membership.direct_links.DirectLink.shares": lambda stored: False,
     "zyre.core.membership.direct_links.DirectLink.longest": lambda stored: 0,
+    "zyre.core.messaging.chunks.OutgoingTransfer.window": lambda stored: 0,
     "zyre.core.messaging.chunks.TransferQueue.is_paused": lambda stored: False,
     "zyre.core.messaging.chunks.TransferQueue.whole": lambda stored: 0,
     "zyre.core.messaging.chunks.TransferQueue.speed": lambda stored: LinkSpeed(),

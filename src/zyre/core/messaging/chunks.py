@@ -57,6 +57,10 @@ _LEAST_WHOLE: Final = 2
 #: Senders must wait when large messages have filled another quarter of a half full event queue. With an earlier pause,
 #: a burst that fits into the queue could be refused.
 _SPARE_SHARE: Final = 4
+#: Number of pieces in the window of a live shout. More would keep the link fuller, but each needs an acknowledgement.
+_NARROW_PIECES: Final = 3
+#: A live shout in pieces waits for at most this multiple of its own size, such as the frames of a few other cameras.
+_NARROW_AHEAD: Final = 4
 
 
 class ChunkedTransfers(Part):
@@ -129,14 +133,33 @@ class ChunkedTransfers(Part):
 
     # -- sending a large message in pieces -----------------------------------------------------------------------
 
+    def send_narrowly(self, record: PeerRecord, stamp: bytes, contents: Sequence[bytes], window: int) -> bool:
+        """Send a live shout in small pieces, with at most ``window`` bytes on their way. Returns False if the peer
+        takes no pieces, or if the shout would wait for much larger messages."""
+        queue, size = self._queues.get(record.peer), sum(map(len, contents))
+        if "chunk" not in record.extensions or len(contents) > chunk.MOST_FRAMES:
+            return False
+        if queue is not None and queue.octets > min(_NARROW_AHEAD * size, max(0, self._limits.kept_bytes - size)):
+            return False
+        window = min(window, self._limits.chunk_window)
+        return self._start_transfer(record, zre.WHISPER, stamp, contents, kept=False, window=window) is Outcome.SENT
+
     def _start_transfer(
-        self, record: PeerRecord, message_id: int, fields: bytes, contents: Sequence[bytes], *, kept: bool
+        self,
+        record: PeerRecord,
+        message_id: int,
+        fields: bytes,
+        contents: Sequence[bytes],
+        *,
+        kept: bool,
+        window: int = 0,
     ) -> Outcome:
         """Begin to send a message in pieces. Returns BLOCKED or SHED if too many bytes already wait for the peer."""
         transfer_queue = self._queues.get(record.peer)
         if transfer_queue is None:
             transfer_queue = self._queues[record.peer] = TransferQueue()
         outgoing_transfer = OutgoingTransfer(self._numbers + 1, bytes((message_id,)) + fields, contents, kept=kept)
+        outgoing_transfer.window = window
         if not kept:
             if record.direct is None or record.direct.is_new:
                 self._delivery.want_direct(record)
@@ -473,7 +496,7 @@ class OutgoingTransfer:
     """A message that is sent to one peer in pieces. ``kept`` is True for reliable and durable messages, which are
     stored elsewhere."""
 
-    __slots__ = ("acked", "ends", "frames", "head", "kept", "number", "sent", "total")
+    __slots__ = ("acked", "ends", "frames", "head", "kept", "number", "sent", "total", "window")
 
     def __init__(self, number: int, head: bytes, frames: Sequence[bytes], *, kept: bool) -> None:
         self.number = number
@@ -484,10 +507,14 @@ class OutgoingTransfer:
         self.kept = kept
         self.sent = 0
         self.acked = 0
+        self.window = 0
+        """Most unacknowledged bytes, if that limit is lower than the usual one; otherwise 0."""
 
     def take_chunk(self, octets: int, window: int) -> Chunk | None:
         """The next piece with at most ``octets`` bytes. None if everything was sent, or ``window`` bytes are
         unacknowledged."""
+        if self.window:
+            octets, window = min(octets, -(-self.window // _NARROW_PIECES)), self.window
         if self.sent >= self.total or self.sent >= self.acked + window:
             return None
         offset = self.sent

@@ -38,6 +38,10 @@ _OUTDATED: Final = 1.85
 _QUICK: Final = 1.75
 #: The program's next message is awaited for this many periods, and for at most a second. It may never come.
 _PERIODS_AWAITED, _LONGEST_WAIT = 1.5, 1.0
+#: Seconds for which the pieces of a live shout may delay other messages.
+_DELAY: Final = 0.025
+#: Fewest bytes of such pieces on their way. With fewer packets, TCP needs a timeout to repair a loss.
+_NARROWEST: Final = 16_384
 
 
 @dataclass(slots=True, eq=False)
@@ -74,6 +78,10 @@ class Flow:
     """Whether the reader has asked for the newest message. Otherwise the group is live."""
     is_stamped: bool = True
     """Whether the reader acknowledges each message. Otherwise ``pings`` decides when it starts."""
+    rates: tuple[float, ...] = ()
+    """Bytes per second in the recent transfers of large messages."""
+    is_in_pieces: bool = False
+    """Whether the last message was sent with ``window_for``."""
 
     @property
     def is_quick(self) -> bool:
@@ -113,7 +121,19 @@ class Flow:
             transfer = max(0.0, now - self.flights.popleft()[1] - self.latency)
             self.transfers = (*self.transfers, transfer)[-_KEPT:]
         if not self.flights:
+            if self.transfers and (size := sum(map(len, self.last or ()))) > _NARROWEST:
+                self.rates = (*self.rates, size / max(self.transfers[-1], _NEAR))[-_SAMPLES:]
             self.last = None
+
+    def window_for(self, size: int) -> int:
+        """The bytes of a message that may be on their way together; 0 if it delays others only briefly as a whole."""
+        if not self.rates or not self.latencies:
+            return 0
+        # the median, because the window must also cover the queues of other senders on the link
+        recent = sorted(self.latencies[-_SAMPLES:])
+        rate, latency = max(self.rates), recent[(len(recent) - 1) // 2]
+        window = max(_NARROWEST, int(rate * (latency + _DELAY)))
+        return window if size > window + rate * _DELAY else 0
 
     def starts_at(self, now: float) -> float:
         """The time at which to send the held message; NEVER if an acknowledgement must come first."""
@@ -128,6 +148,8 @@ class Flow:
     def _free_at(self, now: float) -> float:
         if not self.flights:
             return now
+        if self.is_in_pieces:
+            return NEVER
         latency = self.latency
         if latency < _NEAR or len(self.transfers) < _SAMPLES or len(self.flights) >= _WINDOW:
             return NEVER

@@ -223,8 +223,13 @@ class NewestSender(Part):
 
     def _offer(self, flow: Flow, stamp: bytes, content: Content) -> bool:
         record = self._directory.by_id[flow.peer]
-        if record.shedding or (record.shedding_large and self._waits_for_pieces(flow.peer, content)):
+        if record.shedding or (record.shedding_large and self._waits_for_pieces(flow, content)):
             return False
+        is_narrow = flow.is_stamped and flow.group in self._groups.live and record.is_remote
+        window = flow.window_for(_size(content)) if is_narrow else 0
+        flow.is_in_pieces = bool(window) and self._transfers.send_narrowly(record, stamp, content, window)
+        if flow.is_in_pieces:
+            return True
         if flow.is_stamped:
             outcome = self._delivery.offer(record, zre.WHISPER, stamp, content)
         elif flow.group in record.groups:
@@ -233,8 +238,8 @@ class NewestSender(Part):
             outcome = self._guests.shout_to(flow.peer, flow.group, content)
         return outcome is not Outcome.BLOCKED
 
-    def _waits_for_pieces(self, peer: PeerId, content: Content | None) -> bool:
-        return _size(content) > self._delivery.large and peer in self._transfers.waiting()
+    def _waits_for_pieces(self, flow: Flow, content: Content | None) -> bool:
+        return (flow.is_in_pieces or _size(content) > self._delivery.large) and flow.peer in self._transfers.waiting()
 
     # -- acknowledgements and losses -----------------------------------------------------------------------------
 
@@ -257,7 +262,7 @@ class NewestSender(Part):
             flow.on_answer(got.asked_at, now)
             is_missing = flow.flights and flow.flights[-1][1] + _LOST_AFTER <= got.asked_at
             # a NOTICE overtakes pieces, and the queue
-            if is_missing and not self._waits_for_pieces(flow.peer, flow.last) and not _is_queued(record, flow):
+            if is_missing and not self._waits_for_pieces(flow, flow.last) and not _is_queued(record, flow):
                 self._on_lost(flow, now)
         if len(flow.flights) < flights:
             waiting = self._flows_to(flow.peer) if had_turn else [flow]
@@ -316,6 +321,7 @@ class NewestSender(Part):
 
     def take_leave(self, record: PeerRecord) -> None:
         for flow in self._flows_to(record.peer) if self.paced and record.identity is not None else ():
+            flow.rates = ()  # no acknowledgement of a piece would be read
             self._send_held(flow)
 
     def left(self, record: PeerRecord) -> None:

@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from zyre.config import NOTICES
-from zyre.core.own_addresses import Locality, is_address
+from zyre.core.own_addresses import Locality, is_address, is_loopback
 from zyre.core.peers.account import Account
 from zyre.core.peers.outqueue import OutQueue
 from zyre.core.peers.sequence import LOWEST_MODULUS, NOTHING_KNOWN
@@ -273,6 +273,15 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
     def address(self) -> str:
         """The peer's endpoint for people. Behind a circuit, it is the one in the peer's own network."""
         return self.endpoint.text if self.circuit is None else self.circuit.address
+
+    @property
+    def is_remote(self) -> bool:
+        """Whether the link probably leaves this computer."""
+        endpoint = self.endpoint
+        if not endpoint.is_tcp:
+            return endpoint.is_circuit
+        is_own_address = endpoint.text.rpartition(":")[0] == self.told_endpoint.rpartition(":")[0]
+        return not is_own_address and not is_loopback(endpoint.host)
 
     @property
     def is_presumed(self) -> bool:

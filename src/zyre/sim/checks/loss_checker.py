@@ -123,7 +123,7 @@ class ReportedLosses(Checker):
             way.latest = position
             is_member = not group or (group in way.groups and group in receiver.machine.own_groups)
             is_known = node in self._met[receiver]
-            if receiver.uuid in node.machine.outgoing.paced.get(group, ()):
+            if group in node.machine.outgoing.live or receiver.uuid in node.machine.outgoing.paced.get(group, ()):
                 way.paced.add(group)
             elif is_member and is_known and receiver.alive and not _may_refuse(node, receiver, contents[0]):
                 way.owed[position] = None

@@ -88,10 +88,13 @@ class MessageAccounts(Checker):
         self._lost: dict[bytes, set[int]] = defaultdict(set)
         self._told: Counter[bytes] = Counter()
         """Number of messages of each sender that arrived at a node that knew this sender."""
+        self._live: set[tuple[PeerId, str]] = set()
         self._untold = 0
         """Number of messages that were lost, or arrived at a node that did not know the sender."""
 
     def on_input(self, world: World, node: SimNode, what: str, arguments: tuple[Any, ...]) -> None:
+        if what == "change" and arguments[0] == "make_live":
+            self._live.add((node.uuid, arguments[1][0]))
         if what != "receive_frames":
             return
         identity, header, *content = arguments[0]
@@ -168,11 +171,15 @@ class MessageAccounts(Checker):
             if isinstance(event, _DATA) and not isinstance(event, KEPT) and event.via is None
             # large messages arrive in chunks, so LargeMessages checks them; only nodes without extensions send them in
             # one piece
-            if (entry := _entry(event)) in due or not is_large(node, event)
+            if (entry := _entry(event)) in due or not (is_large(node, event) or self._is_live(event))
         ]
         further: tuple[type[Event], ...] = (Gap,) if self._totalled.get(node) == world.now() else ()
         if not _agree(told, due, (Shout, Gap) if node.machine.overlay.is_running else further):
             self.fail(world, f"{node.name} got the events {told} for the messages {due}")
+
+    def _is_live(self, event: Event) -> bool:
+        """Whether an event is a shout of a live group, which may arrive in chunks at any size."""
+        return isinstance(event, Shout) and (event.peer, event.group) in self._live
 
     def on_lost(self, world: World, sender: str, identity: bytes, messages: Sequence[Sequence[bytes]]) -> None:
         self.lost += len(messages)
