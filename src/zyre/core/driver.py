@@ -45,6 +45,7 @@ from zyre.core.effects import (
     SkipUnread,
     SwitchToDirect,
     TryWay,
+    TimeLink,
     Warn,
 )
 from zyre.core.host import SendBatch
@@ -773,12 +774,8 @@ class Driver:
     def _perform_other(self, effect: Effect) -> None:
         if isinstance(effect, CloseLink):
             self._links.close_link(effect.link, effect.flush)
-        elif isinstance(effect, SendNewest):
-            # a replay must get the same time, so with a journal it is that of the recorded call
-            self.machine.newest_sender.send_new(self._clock.now() if self._tap is None else self.now)
-            if self.machine.deadlines.next_at != self._alarm_at:
-                self._alarm_at = self.machine.deadlines.next_at
-                self._alarm.set(self._alarm_at)
+        elif isinstance(effect, (SendNewest, TimeLink)):
+            self._tell_time(effect)
         elif isinstance(effect, Probe):
             self._transport.probe(effect.link, effect.endpoint)
         elif isinstance(effect, TryWay):
@@ -801,6 +798,17 @@ class Driver:
             self._circuits(effect)
         elif self._direct_links is not None:
             self._tell_direct_links(self._direct_links, effect)
+
+    def _tell_time(self, effect: SendNewest | TimeLink) -> None:
+        # a replay must get the same time, so with a journal it is that of the recorded call
+        now = self._clock.now() if self._tap is None else self.now
+        if isinstance(effect, TimeLink):
+            self.machine.slow_peers.on_time(effect.link, now)
+        else:
+            self.machine.newest_sender.send_new(now)
+        if self.machine.deadlines.next_at != self._alarm_at:
+            self._alarm_at = self.machine.deadlines.next_at
+            self._alarm.set(self._alarm_at)
 
     def _ask_direct_links(self, effect: OfferDirect | CloseDirect | ReclaimDirect) -> None:
         direct_links = self._direct_links

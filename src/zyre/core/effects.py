@@ -71,6 +71,7 @@ __all__ = [
     "Taken",
     "TryWay",
     "WayTried",
+    "TimeLink",
 ]
 
 from zyre.core.circuits.effects import CircuitEffect, CircuitReport
@@ -167,6 +168,12 @@ class DeliverEvents(NamedTuple):
 
 class SendNewest(NamedTuple):
     """Call ``NewestSender.send_new`` with the time. Other best-effort messages do not pay for reading the clock."""
+
+
+class TimeLink(NamedTuple):
+    """Call ``SlowPeers.on_time`` with the time."""
+
+    link: int
 
 
 class SkipUnread(NamedTuple):
@@ -272,6 +279,7 @@ Effect: TypeAlias = (
     | DeliverEvents
     | SendNewest
     | SkipUnread
+    | TimeLink
     | OfferDirect
     | DialDirect
     | AcceptDirect

@@ -41,8 +41,10 @@ from zyre.core.messaging.gaps import Gaps
 from zyre.core.messaging.outgoing import Outgoing
 from zyre.core.messaging.reliable import Reliable
 from zyre.core.messaging.send_queue import Delivery
+from zyre.core.messaging.slow_peers import SlowPeers
 from zyre.core.newest.receiver import NewestReceiver
 from zyre.core.newest.sender import NewestSender
+from zyre.core.newest.wire import LIVE
 from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.members import Members, new_members
 from zyre.core.overlay.overlay import Overlay
@@ -96,6 +98,7 @@ class NodeMachine:
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
         "roll_calls", "_ways",
+        "slow_peers",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:
@@ -117,7 +120,9 @@ class NodeMachine:
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
         self._own_hello = OwnHello(profile, groups)
-        self._delivery = Delivery(profile.config.limits, self.counters, self.asides)
+        self._delivery = Delivery(
+            profile.config.limits, self.counters, self.asides, is_timed=LIVE in profile.extensions
+        )
         shared = Shared(
             profile,
             self._own_hello,
@@ -204,6 +209,7 @@ class NodeMachine:
             revocations,
             *self.durable.parts,
             *(self.newest_sender, self.newest_sender.rounds, self.newest_receiver),
+            self.slow_peers,
             self.transfers,
             self.guests,
             self.overlay,
@@ -242,6 +248,7 @@ class NodeMachine:
         self.reliable = Reliable(shared, reach, self.gaps.absences, await_entries=await_entries)
         self.durable = DurableSender(shared, reach, self.reliable, await_entries)
         self.transfers = ChunkedTransfers(shared, self._handlers, reliable=self.reliable, durable=self.durable)
+        self.slow_peers = SlowPeers(shared, self.transfers)
         self.newest_sender = NewestSender(shared, self.transfers, self.guests.messages)
         checks = self.transfers.look, self.gaps.look, self.newest_sender.look, self.newest_receiver.look
         self._delivery_reports = DeliveryReports(shared, self._announcer, self.reliable, self.transfers, checks=checks)
@@ -365,6 +372,7 @@ class NodeMachine:
         fields = zre.encode_group_change(group, self._groups.status)
         wishes = self._own_hello.wishes.encode() if message_id == zre.JOIN else b""
         for record in self._membership.everyone():  # ready peers know the wishes from WANT
+            self._delivery.keep_order(record)
             self._delivery.send(record, message_id, fields if record.state is READY else fields + wishes)
 
     def connect(self, endpoint: Endpoint, peer: PeerId | None, now: float) -> None:
@@ -470,7 +478,8 @@ class NodeMachine:
 
     def receivers(self) -> list[str]:
         """The names of the present peers that have not received all of their large and reliable messages yet."""
-        return sorted({*self.transfers.receivers(), *self.reliable.receivers(), *self.newest_sender.receivers()})
+        senders = self.transfers, self.reliable, self.newest_sender, self.slow_peers
+        return sorted({name for sender in senders for name in sender.receivers()})
 
     def limits_bytes(self, sender: bytes) -> bool:
         """Whether a peer limits how many bytes it sends before this node confirms them. Plain 36/ZRE peers limit only

@@ -77,6 +77,8 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.peers.account.Account.reports": lambda stored: 0,
     "zyre.core.peers.account.Account.unhurried": lambda stored: 0,
     "zyre.core.peers.outqueue.OutQueue.added": lambda stored: 0,
+    "zyre.core.peers.outqueue.OutQueue.passed": lambda stored: 0,
+    "zyre.core.peers.outqueue.OutQueue.urgent": lambda stored: 0,
 }
 
 Frozen: TypeAlias = Any

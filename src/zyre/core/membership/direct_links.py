@@ -305,6 +305,8 @@ class DirectLinks(Part):
         record = self._by_link.get(report.link)
         if record is not None and record.direct is not None and record.direct.phase is Phase.OPEN:
             record.direct.shares = report.shares
+            if report.shares:  # the peer is on this computer, at another address
+                record.pace = None
             self._show(record)
 
     def _read(self, record: PeerRecord, direct: DirectLink) -> None:

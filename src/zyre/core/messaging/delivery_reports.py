@@ -233,7 +233,7 @@ class DeliveryReports(Part):
             missing = account.lost + account.unknown
             if not account.settle(answer):
                 self._counters.violations[Violation.TALLY_WRONG] += 1
-            elif record.congested or record.queue is not None:
-                self._delivery.on_report(record)
+            elif record.congested or record.queue is not None or record.pace is not None:
+                self._delivery.on_report(record, now)
             if account.lost + account.unknown > missing:
                 self._delivery.report_loss(record)

@@ -96,6 +96,10 @@ class Outgoing(Component):
                 or len(frame) > self._delivery.large
             ):
                 return None
+            if (pace := record.pace) is not None:
+                if pace.sent + len(frame) >= pace.free:
+                    return None
+                pace.sent += len(frame)
             account.weight += len(frame)  # no limit to check here: direct connections limit their unconfirmed bytes
         account.offered += 1
         record.sent = sequence

@@ -7,6 +7,8 @@ its OutQueue. When the connection has room, the backlog is sent first.
 If the OutQueue is full, too, further messages are refused (BLOCKED), and the caller decides whether to wait. If the
 queue stays full for longer than ``Timing.send_patience`` seconds, messages to the peer are dropped and counted until
 its connection accepts messages again.
+
+Between computers, messages also wait in the OutQueue for the link's ``Pace``. When they are old, urgent ones pass them.
 """
 
 from __future__ import annotations
@@ -17,9 +19,10 @@ from math import inf
 from typing import Final, NamedTuple
 
 from zyre.config import Limits
-from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send, Warn
+from zyre.core.effects import AskRoom, CloseLink, Effect, OpenLink, Send, TimeLink, Warn
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.peers.counters import Counters
+from zyre.core.peers.lag import Lag, is_urgent
 from zyre.core.peers.outqueue import (
     SMALL,
     OutQueue,
@@ -32,6 +35,7 @@ from zyre.core.peers.outqueue import (
     weight_of,
     window_of,
 )
+from zyre.core.peers.pace import Pace
 from zyre.core.peers.peer import PeerRecord
 from zyre.events import ExitReason
 from zyre.fates import Fate
@@ -88,6 +92,15 @@ def _sends_directly(record: PeerRecord) -> bool:
     return record.direct is not None and record.direct.sends
 
 
+def _is_paced(message_id: int, fields: bytes, content: Sequence[bytes]) -> bool:
+    """Whether a message counts for the ``Pace``. Services and stamped messages have windows of their own."""
+    return message_id == bundle.BUNDLE or not (is_urgent(content) or (message_id == zre.WHISPER and fields))
+
+
+def _exceeds_pace(record: PeerRecord) -> bool:
+    return record.pace is not None and record.pace.room <= 0 and record.account.unsettled > 0
+
+
 class MessagesLost(NamedTuple):
     """An event for services: messages from or to a connected peer may be lost. Applications get the event Gap."""
 
@@ -141,6 +154,7 @@ class Delivery:
         "_greeting",
         "_handful",
         "_hello",
+        "_is_timed",
         "_limits",
         "_links",
         "_octet_window",
@@ -161,7 +175,9 @@ class Delivery:
         "want_direct",
     )
 
-    def __init__(self, limits: Limits, counters: Counters, asides: list[object]) -> None:
+    def __init__(self, limits: Limits, counters: Counters, asides: list[object], *, is_timed: bool = False) -> None:
+        self._is_timed = is_timed
+        """Whether peers get a Pace and a Lag. Journals of earlier versions lack the questions and timers for them."""
         self.asides = asides
         self._limits = limits
         self._backlog_limit = limits.backlog
@@ -250,6 +266,8 @@ class Delivery:
         ``queued`` is the number of messages that were dropped from its queue."""
         self.losses.on_closing(record, queued)
         self._counters.ledger.retire(record)
+        if record.pace is not None:
+            record.pace = None
         if record.congested:
             self.wake_waiting()
         if record.direct is not None:
@@ -267,11 +285,16 @@ class Delivery:
         if content and (len(content[0]) > self.small or len(content) > 1):
             octets = sum(map(len, content))
             if octets > self.large and self._goes_in_chunks(record, content):
-                return self.send_chunked(record, message_id, fields, content, kept=False)
+                return self._offer_in_chunks(record, message_id, fields, content)
             if octets > SMALL:
-                if self._fills_window(record):
+                is_held = (pace := record.pace) is not None and pace.sent >= pace.free and _exceeds_pace(record)
+                if (is_held and _is_paced(message_id, fields, content)) or self._fills_window(record):
                     return self._offer_later(record, message_id, fields, content)
                 self._count_bytes(record, octets)
+                self._send_data(record, message_id, fields, content)
+                if record.pace is not None and _is_paced(message_id, fields, content):
+                    self._count_paced(record, record.pace, octets)
+                return _SENT
         return self._send_data(record, message_id, fields, content)
 
     def _send_data(self, record: PeerRecord, message_id: int, fields: bytes, content: tuple[bytes, ...]) -> Outcome:
@@ -345,18 +368,65 @@ class Delivery:
 
     def _offer_later(self, record: PeerRecord, message_id: int, fields: bytes, content: tuple[bytes, ...]) -> Outcome:
         if content and self._goes_in_chunks(record, content):
+            return self._offer_in_chunks(record, message_id, fields, content)
+        return self._enqueue(record, self._entry_for(record, message_id, fields, content))
+
+    def _entry_for(
+        self, record: PeerRecord, message_id: int, fields: bytes, content: Sequence[bytes], messages: int = 1
+    ) -> Waiting:
+        # In a large cluster, a lost shout is found again by its position among the messages, so it must not move ahead.
+        may_pass = message_id == zre.WHISPER or (message_id == zre.SHOUT and record.overlay is None)
+        passes = may_pass and self._is_timed and is_urgent(content)
+        return _new(Waiting, (message_id, fields, content, messages, weight_of(fields, content), passes))
+
+    def _offer_in_chunks(self, record: PeerRecord, message_id: int, fields: bytes, content: Sequence[bytes]) -> Outcome:
+        if not _is_paced(message_id, fields, content):
+            self.keep_order(record)
             return self.send_chunked(record, message_id, fields, content, kept=False)
-        return self._enqueue(record, Waiting(message_id, fields, content, 1, weight_of(fields, content)))
+        self.keep_order(record, even_late=True)
+        outcome = self.send_chunked(record, message_id, fields, content, kept=False)
+        self._note_lag(record, message_id, fields, self.large, is_refused=outcome is not _SENT)
+        return outcome
+
+    def _note_lag(self, record: PeerRecord, message_id: int, fields: bytes, octets: int, *, is_refused: bool) -> None:
+        """Let ``slow_peers`` watch a peer. ``octets`` is 0 for an urgent message."""
+        if not self._is_timed:
+            return
+        lag = record.lag = record.lag or Lag()
+        if not lag.is_watched:
+            self.effects.append(TimeLink(record.link))
+        if octets > lag.largest:
+            lag.largest, lag.shout = octets, fields if message_id == zre.SHOUT else b""
+        if octets and is_refused:
+            lag.has_refused = True
 
     def _enqueue(self, record: PeerRecord, *entries: Waiting | Series) -> Outcome:
         """Add messages to the queue of a full connection, if it has room for all of them."""
         queue = record.queue = OutQueue() if record.queue is None else record.queue
         messages, octets = sum(each.messages for each in entries), sum(each.octets for each in entries)
-        if not record.congested and queue.has_room(messages, octets, self._limits):
+        if record.pace is not None and record.pace.is_fast and not queue.has_room(messages, octets, self._limits):
+            # Probably a busy program delays the reports, not the link. Its event queue may still take the whole burst.
+            self.keep_order(record, even_late=True)
+        first = entries[0]
+        passes = type(first) is Waiting and first.is_urgent
+        fits = not record.congested and self._has_room(record, queue, messages, octets)
+        fits = fits or (passes and not record.blocked and queue.admits_urgent(octets, self._limits))
+        self._note_lag(record, first.message_id, first.fields, 0 if passes else octets, is_refused=not fits)
+        if fits:
             for each in entries:
                 queue.add(each)
+            if passes:
+                self.pass_urgent(record)
             return Outcome.SENT
         return self._refuse(record, messages, is_large=octets >= LARGE_FROM * messages)
+
+    def _has_room(self, record: PeerRecord, queue: OutQueue, messages: int, octets: int) -> bool:
+        """The queue also takes the messages that the connection would hold without its pace."""
+        if record.pace is not None and not record.blocked and _exceeds_pace(record):
+            share = self._octet_window * (2 if _sends_directly(record) else 1)
+            messages -= max(0, self._series - record.account.unsettled)
+            octets -= max(0, share - record.account.unsettled_weight)
+        return queue.has_room(messages, octets, self._limits)
 
     def _refuse(self, record: PeerRecord, messages: int, *, is_large: bool = False) -> Outcome:
         """Refuse messages because the peer's queue is full. Callers that wait are woken when the queue has room."""
@@ -366,37 +436,75 @@ class Delivery:
 
     def send_queued(self, record: PeerRecord, most: int = _HANDFUL, octets: int = 0) -> None:
         """Send the first messages of a peer's queue: at most ``most`` messages and ``octets`` bytes (0 means the usual
-        limit)."""
+        limit, and the pace of the link)."""
         if record.owes_total:
             self.losses.tell_total(record)
+        self.pass_urgent(record)
         is_held = record.on_hold or record.awaits_count
         if record.queue is None or is_held or (record.queue and self._fills_window(record)):
             return
+        if not octets and record.pace is not None:
+            if record.queue and _exceeds_pace(record):
+                self._wake_senders(record)
+                return
+            octets = max(1, int(min(self._handful, record.pace.room)))
         for waiting in record.queue.take(most, octets or self._handful):
-            message_id, fields = waiting.message_id, waiting.fields
-            if isinstance(waiting, Series):
-                self._send_series(record, message_id, fields, waiting.contents)
-            elif message_id == bundle.BUNDLE:
-                self._send_bundle(record, waiting.messages, fields, waiting.content[0])
-            else:
-                self._count_bytes(record, limited_bytes_of(waiting.content))
-                self._send_data(record, message_id, fields, tuple(waiting.content))
+            self._send_entry(record, waiting)
         self._wake_senders(record)
         if record.queue:
             self.effects.append(AskRoom(record.link))
+
+    def _send_entry(self, record: PeerRecord, waiting: Waiting | Series) -> None:
+        message_id, fields = waiting.message_id, waiting.fields
+        if isinstance(waiting, Series):
+            self._send_series(record, message_id, fields, waiting.contents)
+        elif message_id == bundle.BUNDLE:
+            self._send_bundle(record, waiting.messages, fields, waiting.content[0])
+        else:
+            self._count_bytes(record, limited_bytes_of(waiting.content))
+            self._send_data(record, message_id, fields, tuple(waiting.content))
+            if record.pace is not None and _is_paced(message_id, fields, waiting.content):
+                self._count_paced(record, record.pace, sum(map(len, waiting.content)))
+
+    def pass_urgent(self, record: PeerRecord) -> None:
+        """If the messages in a peer's queue are old, send the urgent ones among them."""
+        if record.lag is None or not record.lag.is_late or record.queue is None:
+            return
+        if not (record.blocked or record.on_hold or record.awaits_count):
+            for waiting in record.queue.take_urgent(self._limits):
+                self._send_entry(record, waiting)
+
+    def keep_order(self, record: PeerRecord, *, even_late: bool = False) -> None:
+        """Send the messages that wait only for the pace, before one that does not pass through their queue. Only a
+        slow peer may get that one first."""
+        if record.pace is None or not record.queue or record.blocked:
+            return
+        room = min(record.queue.octets, self._byte_window(record) - record.account.unsettled_weight)
+        if room > 0 and (even_late or record.lag is None or not record.lag.is_late):
+            self.send_queued(record, record.queue.messages, int(room))
+
+    def _count_paced(self, record: PeerRecord, pace: Pace, octets: int) -> None:
+        pace.sent += octets
+        if pace.sent >= pace.free and pace.must_ask:
+            pace.ask(record.account.offered)
+            self._request_report(record)
+            self.effects.append(TimeLink(record.link))
 
     def _wake_senders(self, record: PeerRecord) -> None:
         """Wake callers that wait for room in the queue of a peer, if there is enough room now.
 
         For large messages on a direct connection, the queue must be empty. Then the callers write to the connection
         themselves, with one system call for each message. Otherwise they would only refill the queue, from which the
-        engine's thread sends in small pieces.
+        engine's thread sends in small pieces. But while the queue awaits a delivery report, callers may use any room.
         """
         queue = record.queue
         if queue is None or not queue.sender_waits:
             return
-        is_ready = not queue if queue.large_waits and _sends_directly(record) else queue.is_half_empty(self._limits)
-        if is_ready:
+        if queue.large_waits and _sends_directly(record):
+            is_ready = not queue or record.account.unsettled_weight >= self._byte_window(record)
+        else:
+            is_ready = queue.is_half_empty(self._limits)
+        if is_ready or _exceeds_pace(record):
             queue.sender_waits = False
             self.wake_waiting()
 
@@ -409,8 +517,9 @@ class Delivery:
             record.congested = True
             self._request_report(record)
         if record.congested or on_their_way >= self._window:
+            self._note_lag(record, bundle.BUNDLE, fields, len(body), is_refused=True)
             return self._refuse(record, messages)
-        if record.blocked or record.queue or self._fills_window(record):
+        if record.blocked or record.queue or self._fills_window(record) or _exceeds_pace(record):
             return self._enqueue(record, Waiting(bundle.BUNDLE, fields, (body,), messages, weight_of(fields, (body,))))
         self._send_bundle(record, messages, fields, body)
         return Outcome.SENT
@@ -426,6 +535,8 @@ class Delivery:
         self._counters.sent += 1
         header = zre.pack_header(bundle.BUNDLE, record.next_sequence())
         self.effects.append(Send(record.link, (header + fields, body)))
+        if record.pace is not None:
+            self._count_paced(record, record.pace, len(body))
 
     def _byte_window(self, record: PeerRecord) -> float:
         """How many bytes may await a peer's delivery report. A direct connection slows its sender down by itself. With
@@ -456,6 +567,8 @@ class Delivery:
             account.weight += octets
 
     def _request_report(self, record: PeerRecord) -> None:
+        if self._is_timed and not record.account.opened and record.pace is None and record.is_remote:
+            record.pace = Pace()
         if record.direct is None or record.direct.is_new:
             self.want_direct(record)
         self.send(record, delivery_reports.TALLY, delivery_reports.encode_tally(record.link, record.account.question()))
@@ -473,10 +586,15 @@ class Delivery:
             record.shedding = False
             self.report_loss(record)
 
-    def on_report(self, record: PeerRecord) -> None:
+    def on_report(self, record: PeerRecord, now: float) -> None:
         """Continue to send to a peer if, after its delivery report, at most half of the permitted number of messages is
         still unconfirmed."""
         account = record.account
+        if (pace := record.pace) is not None:
+            if pace.questions:
+                self.wake_waiting()  # a stopping node waits for the answers
+            pace.on_report(account.tallied, now, is_complete=not account.unsettled)
+            self._count_paced(record, pace, 0)  # the window may have shrunk
         if record.congested and account.unsettled <= self._window // 2:
             record.congested = False
             if not record.blocked:
@@ -518,6 +636,8 @@ class Delivery:
             self.want_direct(record)
         if record.overlay is not None:
             record.transmitted += 1
+        if record.pace is not None:
+            self.keep_order(record)
         if self._goes_in_chunks(record, contents):
             self.send_chunked(record, message_id, fields, contents, kept=True)
         else:
@@ -588,6 +708,7 @@ class Delivery:
             self._requeue(record, message_id, frames)
         elif message_id == delivery_reports.TALLY:
             record.account.opened = delivery_reports.decode_tally(frames[0])[1] > 0
+            record.owes_question = self._is_timed and record.account.opened
         elif message_id in self.on_refused:
             self.on_refused[message_id](record, frames)
         else:
@@ -634,7 +755,10 @@ class Delivery:
         burden = len(content[0]) if message_id == bundle.BUNDLE else limited_bytes_of(content)
         record.account.take_back(messages, burden if "tally" in record.extensions else 0)
         record.queue = OutQueue() if record.queue is None else record.queue
-        record.queue.put_back(Waiting(message_id, fields, content, messages, weight_of(fields, content)))
+        record.queue.put_back(self._entry_for(record, message_id, fields, content, messages))
+        if record.pace is not None:
+            paced = sum(map(len, content)) if _is_paced(message_id, fields, content) else 0
+            record.pace.take_back(record.account.offered, paced)
 
     def on_writable(self, record: PeerRecord) -> None:
         """Continue to send to a peer after its connection has room again: first messages of the protocol, then the
@@ -646,7 +770,10 @@ class Delivery:
             self.send(record, message_id, fields)
         account = record.books
         is_full = account is not None and account.unsettled_weight >= self._byte_window(record)
-        if record.congested or is_full:
+        if record.pace is not None:
+            self._count_paced(record, record.pace, 0)  # a question may have been taken back
+        if record.congested or is_full or record.owes_question:
+            record.owes_question = False
             self._request_report(record)  # repeat the request, which the full connection may have refused
         self.send_queued(record)
         record.blocked = record.on_hold  # while messages are held back, do not send on this connection

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from zyre.core.peers.lag import MARKS
 from zyre.wire.codec import Number8, ShortStr
-from zyre.wire.services import MARK
 
 __all__ = [
     "EXTENSION",
@@ -38,9 +38,6 @@ NOTICE: Final = 113
 GOT: Final = 114
 
 MESSAGE_NAMES: Final = {WANT: "WANT", NOTICE: "NOTICE", GOT: "GOT"}
-
-#: The first bytes of the messages of services, and of requests and their replies (``zyre.calls.wire``).
-_MARKS: Final = (MARK, b"ZYC\x01")
 
 
 class Want(NamedTuple):
@@ -85,4 +82,4 @@ class Got(NamedTuple):
 
 def is_skippable(content: Sequence[bytes | memoryview]) -> bool:
     """Whether a best-effort message is one of the program, and not a request, a reply or a message of a service."""
-    return not content or content[0][:4] not in _MARKS
+    return not content or content[0][:4] not in MARKS

@@ -88,6 +88,7 @@ class Waiting(NamedTuple):
     content: Sequence[bytes]
     messages: int
     octets: int
+    is_urgent: bool = False
 
 
 class Series(NamedTuple):
@@ -103,13 +104,27 @@ class Series(NamedTuple):
 class OutQueue:
     """The queue of messages to one peer, with limits for their number and size."""
 
-    __slots__ = ("_returned", "_waiting", "added", "large_waits", "messages", "octets", "sender_waits")
+    __slots__ = (
+        "_returned",
+        "_waiting",
+        "added",
+        "large_waits",
+        "messages",
+        "octets",
+        "passed",
+        "sender_waits",
+        "urgent",
+    )
 
     def __init__(self) -> None:
         self.messages = 0
         self.octets = 0
         self.added = 0
-        """Number of messages that have entered the queue at its end."""
+        """Number of messages that have entered the queue at its end, without those that have passed others."""
+        self.urgent = 0
+        """The part of ``octets`` in urgent messages."""
+        self.passed = 0
+        """Bytes of the urgent messages that have passed the first message."""
         self.sender_waits = False
         """Whether a sender found the queue full, and must be told when there is room."""
         self.large_waits = False
@@ -152,6 +167,8 @@ class OutQueue:
     def _count(self, waiting: Waiting | Series) -> None:
         self.messages += waiting.messages
         self.octets += waiting.octets
+        if type(waiting) is Waiting and waiting.is_urgent:
+            self.urgent += waiting.octets
 
     def take(self, most: int, octets: float = inf) -> list[Waiting | Series]:
         """Remove and return the first messages, until there are ``most`` messages or ``octets`` bytes."""
@@ -165,5 +182,33 @@ class OutQueue:
             octets -= waiting.octets
             self.messages -= waiting.messages
             self.octets -= waiting.octets
+            self.passed = 0
+            if self.urgent and type(waiting) is Waiting and waiting.is_urgent:
+                self.urgent -= waiting.octets
             taken.append(waiting)
+        return taken
+
+    def admits_urgent(self, octets: int, limits: Limits) -> bool:
+        """Whether an urgent message fits into the reserve of a queue that other messages have filled."""
+        return self.urgent + octets <= limits.chunk_window and 2 * self.urgent < self.octets
+
+    def take_urgent(self, limits: Limits) -> list[Waiting]:
+        """Remove and return urgent messages, in their order. Only ``Limits.chunk_window`` bytes pass each other
+        message, so that a file transfer cannot starve the program, and a stopped peer gets no endless supply."""
+        if not 0 < self.urgent < self.octets:
+            return []
+        self.take(0)
+        taken, others = [], []
+        while self.urgent and self.passed < limits.chunk_window:
+            waiting = self._waiting.popleft()
+            if type(waiting) is Waiting and waiting.is_urgent:
+                taken.append(waiting)
+                self.passed += waiting.octets
+                self.urgent -= waiting.octets
+                self.octets -= waiting.octets
+            else:
+                others.append(waiting)
+        self._waiting.extendleft(reversed(others))
+        self.messages -= len(taken)
+        self.added -= len(taken)
         return taken

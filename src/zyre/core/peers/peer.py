@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Final
 from zyre.config import NOTICES
 from zyre.core.own_addresses import Locality, is_address, is_loopback
 from zyre.core.peers.account import Account
+from zyre.core.peers.lag import Lag
 from zyre.core.peers.outqueue import OutQueue
+from zyre.core.peers.pace import Pace
 from zyre.core.peers.sequence import LOWEST_MODULUS, NOTHING_KNOWN
 from zyre.core.states import ALIVE, PENDING, READY
 from zyre.core.timers import NEVER
@@ -99,6 +101,11 @@ class _RareAttributes:
     carrying = False
     """Whether a large message of a reliable or durable stream is being sent in pieces. The stream's other messages
     wait."""
+    pace: Pace | None = None
+    """None on one computer, for peers without delivery reports, and before the first message of a connection."""
+    lag: Lag | None = None
+    owes_question = False
+    """Whether the full connection has refused a request for a delivery report."""
     backlog: Sequence[tuple[int, bytes]] = ()
     direct: DirectLink | None = None
     """State of the direct connection to the peer (a plain socket that replaces ZeroMQ); None until one of the two nodes
@@ -143,7 +150,7 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
         membership/direct_links                 direct awaits_count
         membership/received_groups_and_headers  headers
         membership/group_and_header_sync        confirmed
-        messaging/send_queue                    sent on_hold shedding
+        messaging/send_queue                    sent on_hold shedding pace lag
         messaging/chunks                        shedding_large
         messaging/gaps                          is_first_link owes_total
         overlay/connections, overlay/opening    overlay awaits_hello
@@ -277,6 +284,8 @@ class PeerRecord(_RareAttributes, _SignsOfLife):
     @property
     def is_remote(self) -> bool:
         """Whether the link probably leaves this computer."""
+        if self.direct is not None and self.direct.shares:
+            return False
         endpoint = self.endpoint
         if not endpoint.is_tcp:
             return endpoint.is_circuit
