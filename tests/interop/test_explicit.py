@@ -66,6 +66,17 @@ def test_libzyre_ignores_the_wishes_in_hello_and_join():
             assert node.wait_for(zyre.Shout).content == (b"frame",)
 
 
+def test_libzyre_gets_the_kept_shout_and_the_newest_one_of_a_live_group():
+    place = endpoint()
+    with Ours(port=0) as node, ReferencePeer("libzyre", endpoint=place, groups=["map"]) as peer:
+        node.node.group("map", keep_last=True).shout(b"kept")
+        node.node.connect(place)
+        peer.wait_for("SHOUT", content=(b"kept",))
+        node.node.shout_many("map", [b"%d" % number for number in range(100)])
+        peer.wait_for("SHOUT", content=(b"99",))
+        assert node.node.statistics().fates.expired
+
+
 def test_they_connect():
     with ReferencePeer("libzyre", endpoint=endpoint()) as peer, Ours(port=0) as node:
         peer.require_peer(node.uuid, node.node.endpoint)
