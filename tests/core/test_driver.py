@@ -341,7 +341,7 @@ def test_subscribers_hear_only_real_changes_of_the_own_headers(desk):
 def test_a_message_of_a_service_is_recorded_once_for_each_peer(tap):
     desk, peers = met(tap=tap), [PEER, peer_id(2)]
     assert desk.driver.tell(peers, (b"x",)) == (1, [])
-    assert [arguments[0] for _, _, arguments in desk.tapped] == peers * tap
+    assert [arguments[0] for _, call, arguments in desk.tapped if call == "whisper"] == peers * tap
 
 
 @pytest.mark.parametrize(("count", "way"), [(1, "whisper"), (2, "bundle")])

@@ -167,6 +167,7 @@ OTHERS = {
     "tested below": {"engine.security.certificate_files", "web.pages.films.subtitles"},
     "reads only its own files": {
         "cli.watch_and_test.dir_files",
+        "share.access.secured_parts",
         "web.pages.music.program",
         "web.pages.review.originals",
     },

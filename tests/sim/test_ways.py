@@ -4,6 +4,7 @@ import pytest
 
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.journal.checkpoint import freeze, thaw
+from zyre.endpoint import Endpoint
 from zyre.events import Evasive, Exit, Gap, ReliableWhisper, Whisper
 from zyre.sim import World, all_checkers
 from zyre.sim.conditions import WIFI, Conditions, LongTail
@@ -175,7 +176,7 @@ def test_an_open_pair_does_not_leave_its_vpn_for_a_cable():
         world.network.plug_in(tunnel)
     (cable := next(iter(boxes[0].ports.values()))).switch(False)
     a, b = (world.node(name, box=box) for name, box in zip("ab", boxes, strict=True))
-    a.connect(f"tcp://{tunnel.address}:{b.host.transport.tcp_port}")
+    a.host.connect(Endpoint("tcp", tunnel.address, b.transport.tcp_port), None)
     world.run_for(4)
     cable.switch(True)
     world.run_for(40)

@@ -44,8 +44,8 @@ from zyre.core.effects import (
     SendNewest,
     SkipUnread,
     SwitchToDirect,
-    TryWay,
     TimeLink,
+    TryWay,
     Warn,
 )
 from zyre.core.host import SendBatch

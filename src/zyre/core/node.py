@@ -97,8 +97,7 @@ class NodeMachine:
         "direct_links", "directory", "dispatch", "durable", "effects", "events", "extensions", "guests", "handshake",
         "identity", "introductions", "leases", "name", "outgoing", "overlay", "reliable", "settled", "state_sync",
         "gaps", "transfers", "circuits", "_exits", "lost_peers", "newest_receiver", "newest_sender", "port",
-        "roll_calls", "_ways",
-        "slow_peers",
+        "roll_calls", "_ways", "slow_peers",
     )  # fmt: skip
 
     def __init__(self, profile: NodeProfile) -> None:

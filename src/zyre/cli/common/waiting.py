@@ -118,7 +118,6 @@ def wait_for(node: zyre.Node, find: Callable[[], Found | None], seconds: float) 
 def wait_for_all_peers(node: zyre.Node, wait: Callable[[float], object]) -> None:
     """Call ``wait(seconds)`` while peers behind relays are expected, and in a large cluster until no more appear."""
     _wait_for_far_peers(node, wait)
-    let_others_answer(node, settle=0)
     if not any(peer.link == "on demand" for peer in node.peers):
         return
     for _ in range(round(_LONGEST_GROWTH / _COMPLETE)):

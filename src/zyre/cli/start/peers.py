@@ -13,7 +13,7 @@ from zyre.cli.common.event_lines import header_texts
 from zyre.cli.common.options import NodeSettings, node_options, seconds_option
 from zyre.cli.common.output import JsonOutput
 from zyre.cli.common.terminal import say, warn
-from zyre.cli.common.waiting import deadline_after, events_until, skip_events, wait_for_all_peers
+from zyre.cli.common.waiting import deadline_after, events_until, let_others_answer, skip_events, wait_for_all_peers
 from zyre.support.event_json import peer_record, relay_name
 from zyre.support.plain_text import safe, safe_join
 
@@ -39,6 +39,7 @@ def peers(settings: NodeSettings, group: str | None, wanted: str, wait: float, a
     """
     with settings.node("peers") as node:
         refused = [event for event in events_until(node, deadline_after(wait)) if isinstance(event, zyre.Refused)]
+        let_others_answer(node, settle=0)
         wait_for_all_peers(node, partial(skip_events, node))
         roster = node.peers
         members = sorted(roster if group is None else node.peers_in(group), key=lambda peer: peer.name)

@@ -162,7 +162,8 @@ class BlackHoles:
         if state.is_stuck:
             set_retry_delay(connection)
             if host in self._suspicions and self._suspicions[host].resends:
-                connection.setsockopt(socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT)
+                with suppress(OSError):  # then the warning follows
+                    connection.setsockopt(socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT)
         return state
 
     def _warn(self, name: str, host: str, now: float) -> None:
