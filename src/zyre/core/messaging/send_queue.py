@@ -772,8 +772,10 @@ class Delivery:
         is_full = account is not None and account.unsettled_weight >= self._byte_window(record)
         if record.pace is not None:
             self._count_paced(record, record.pace, 0)  # a question may have been taken back
-        if record.congested or is_full or record.owes_question:
-            record.owes_question = False
+        # Without progress in between, questions could take all the room of a small connection for ever.
+        is_owed = record.owes_question and record.account.offered != record.repeated_after
+        if record.congested or is_full or is_owed:
+            record.owes_question, record.repeated_after = False, record.account.offered
             self._request_report(record)  # repeat the request, which the full connection may have refused
         self.send_queued(record)
         record.blocked = record.on_hold  # while messages are held back, do not send on this connection

@@ -106,6 +106,8 @@ class _RareAttributes:
     lag: Lag | None = None
     owes_question = False
     """Whether the full connection has refused a request for a delivery report."""
+    repeated_after = 0
+    """Number of messages on the connection when such a request was last repeated."""
     backlog: Sequence[tuple[int, bytes]] = ()
     direct: DirectLink | None = None
     """State of the direct connection to the peer (a plain socket that replaces ZeroMQ); None until one of the two nodes
