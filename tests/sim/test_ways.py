@@ -172,8 +172,8 @@ def test_an_open_pair_does_not_leave_its_vpn_for_a_cable():
     boxes = [world.box(segments=["wire"]) for _ in range(2)]
     for box in boxes:
         tunnel = box.add_port("wg0", world.new_address("tunnel"), 16, "tunnel")
-        tunnel.broadcasts = False
         world.network.plug_in(tunnel)
+        tunnel.broadcasts = False
     (cable := next(iter(boxes[0].ports.values()))).switch(False)
     a, b = (world.node(name, box=box) for name, box in zip("ab", boxes, strict=True))
     a.host.connect(Endpoint("tcp", tunnel.address, b.transport.tcp_port), None)

@@ -77,11 +77,13 @@ def _packages_of(extra: str) -> list[str]:
     from importlib.metadata import requires
 
     lines = (line.replace('"', "'").partition(";") for line in requires("zyre") or ())
-    return [
-        "; ".join([package, *re.findall(r"python_version \S+ '[\d.]+'", marker)])
-        for package, _, marker in lines
-        if f"extra == '{extra}'" in marker
-    ]
+    return [package for package, _, marker in lines if f"extra == '{extra}'" in marker and _is_needed(marker)]
+
+
+def _is_needed(marker: str) -> bool:
+    """Whether a requirement applies to this Python. A backport cannot be installed on the versions that have it."""
+    below = re.search(r"python_version < '3\.(\d+)'", marker)
+    return below is None or sys.version_info < (3, int(below[1]))
 
 
 def _origin() -> dict[str, Any]:

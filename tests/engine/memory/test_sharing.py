@@ -143,7 +143,7 @@ def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
 
 @pytest.mark.full
 @pytest.mark.xfail(
-    reason="a receiver with 32 MiB of unread messages withholds its report, so the sender waits despite free room",
+    reason="a receiver with 32 MiB of unread messages withholds its report, so the rest stays at the sender",
     raises=AssertionError,
     strict=True,
 )
