@@ -17,10 +17,11 @@ from zyre.files.values import Progress
 #: Code that lets ``zyre send`` wait for both members of the group.
 UNTIL_BOTH = """if True:
     import zyre.cli.files.send as command
-    def wait(node, wait=command.let_others_answer):
+    def wait(node, *arguments, wait=command.meet_members):
         while len(node.peers_in("LAB")) < 2:
-            wait(node)
-    command.let_others_answer = wait
+            wait(node, *arguments)
+        return []
+    command.meet_members = wait
 """
 
 

@@ -157,7 +157,6 @@ class NodeHost(Host):
         self._direct = self._new_direct_links(profile)
         self._black_holes = self._new_black_holes()
         self._kept_identity = kept_identity
-        self.scope = config.scope
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
         self._recorder = None if record is None else record(self.machine)
@@ -210,6 +209,11 @@ class NodeHost(Host):
 
     def _new_black_holes(self) -> BlackHoles:
         return BlackHoles(self.transport.trials, self._far_places, peer_ports(self.machine.port), self._direct_inodes)
+
+    @property
+    def scope(self) -> str:
+        """How far away peers may be."""
+        return self.config.scope
 
     def _new_transport(self, profile: NodeProfile, interface: Selection, protection: Protection | None) -> ZmqTransport:
         return ZmqTransport(
