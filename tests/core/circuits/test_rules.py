@@ -232,3 +232,14 @@ def test_a_peer_that_corrects_the_address_in_its_held_hello_is_greeted_there(mad
     greet(made, 1, "192.168.7.2", source="10.9.0.3")
     peer = greet(made, 1, "10.9.0.3")
     assert made.machine.roster[peer.id].address == peer.endpoint
+
+
+@pytest.mark.parametrize(("address", "hears", "offers"), [("10.5.0.2", 0, 1), ("10.5.0.2", 1, 0), ("10.0.0.2", 0, 0)])
+def test_a_peer_behind_a_router_gets_an_offer_before_it_repeats_its_hello(made, address, hears, offers):
+    Foreign(made, 1, address=address).beacon()
+    peer = greet(made, 1, address)
+    made.report(DoorOpened(DOOR, "seed"))
+    if hears:
+        peer.whisper(b"text")
+    made.run_for(1.5)
+    assert len(effects_of(made, Reply)) == offers

@@ -182,6 +182,13 @@ class Circuits(Part, Detours):
         if source and said.endpoint.is_tcp and EXTENSION in (said.extensions or ()):
             self._connect_back.suspect(Hidden(greeting.peer, said.endpoint.text, source), now)
 
+    def on_unanswered(self, greeting: ReceivedHello, source: str, now: float) -> None:
+        # Within one network, two HELLOs have probably only crossed. A router may be a firewall.
+        said = greeting.hello_fields
+        is_routed = source == said.endpoint.host and not self.rules.locality.has_neighbour(source)
+        if is_routed and said.endpoint.is_tcp and EXTENSION in (said.extensions or ()):
+            self._connect_back.suspect(Hidden(greeting.peer, said.endpoint.text, source, is_first=True), now)
+
     def on_hello(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
         if not self._concerns(record):
             return

@@ -31,6 +31,8 @@ __all__ = ["ConnectBack", "Hidden", "RepliesDue"]
 #: Shares of ``Timing.handshake``: the interval at which unanswered links are read, and for how long after a HELLO.
 _READ_INTERVAL: Final = 0.05
 _READ_TIME: Final = 0.6
+#: The share after which an offer follows a first HELLO. The answer on a slow, open way has arrived by then.
+_FIRST_DOUBT: Final = 0.2
 
 
 class RepliesDue(Enum):
@@ -44,6 +46,8 @@ class Hidden(NamedTuple):
     peer: PeerId
     address: str
     source: str
+    is_first: bool = False
+    """Whether it has not repeated its HELLO yet, which a short command would not live to do."""
 
 
 class ConnectBack(Component):
@@ -62,11 +66,15 @@ class ConnectBack(Component):
 
     def suspect(self, hidden: Hidden, now: float) -> None:
         """Make an offer soon, unless the node turns out to hear this one."""
-        self._timers.add(now + _READ_INTERVAL * self._timing.handshake / 2, hidden)
+        share = _FIRST_DOUBT if hidden.is_first else _READ_INTERVAL / 2
+        self._timers.add(now + share * self._timing.handshake, hidden)
 
     def on_hidden(self, hidden: Hidden, now: float) -> None:
         record = self._directory.by_id.get(hidden.peer)
-        if record is not None and record.state is READY and record.circuit is None and not record.only_greets:
+        if hidden.is_first:
+            if record is None or record.received > 1 or record.circuit is not None:
+                return
+        elif record is not None and record.state is READY and record.circuit is None and not record.only_greets:
             return
         if not self._rules.abstention() and self._table.has_door(hidden) and self._table.has_room_for_end:
             identity = zre.identity_frame(hidden.peer.octets)

@@ -21,6 +21,9 @@ class Detours:
     def on_hidden(self, greeting: ReceivedHello, source: str, now: float) -> None:
         """Called for the HELLO of a node that probably does not get this node's answer."""
 
+    def on_unanswered(self, greeting: ReceivedHello, source: str, now: float) -> None:
+        """Called for the first HELLO of a greeted node, if it shows that this node's own HELLO has not arrived."""
+
     def on_hello(self, record: PeerRecord, endpoint: Endpoint, now: float) -> None:
         """Called after each HELLO of a present peer, with the endpoint that it names."""
 

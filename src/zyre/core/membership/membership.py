@@ -320,6 +320,8 @@ class Membership(Part):
                 if previous is not None and self._was_refused(previous, now):
                     self.reopen(previous, previous.endpoint, hello_fields.dialled if life else None)
                 self.admit(greeting, previous, now)
+                if previous is not None and not hello_fields.is_answer:
+                    self.detours.on_unanswered(greeting, source, now)
             elif action is Action.REPLACE:
                 self._depart(greeting.peer, action)
             elif action is Action.RESUME and previous is not None:
