@@ -188,3 +188,21 @@ def test_a_replay_asks_the_same_questions(lan, monkeypatch, tmp_path):
     asked.clear()
     list(Replay(tmp_path / "journal"))
     assert len(asked) == recorded > 0
+
+
+def test_a_long_timeout_of_stop_lets_the_last_writes_cross_without_a_warning(lan, monkeypatch, caplog):
+    writer, reader, _ = Room(lan, SlowLinks(monkeypatch, 40_000)).nodes
+    written, read = writer.state(GROUP), reader.state(GROUP)
+    lan.run_for(3)
+    written.update({str(number): Random(number).randbytes(30_000) for number in range(10)})
+    writer.stop(timeout=60)
+    assert (len(read), caplog.messages) == (10, [])
+
+
+def test_a_node_stops_when_its_last_frames_are_confirmed(lan, monkeypatch):
+    """A real computer drops the rest of them when the peer writes to the closed socket."""
+    sender, receiver, _ = Room(lan, SlowLinks(monkeypatch, 1_000_000)).nodes
+    for _ in range(4):
+        sender.whisper(receiver.uuid, bytes(50_000))
+    sender.stop()
+    assert sender.statistics().fates.delivered == 4

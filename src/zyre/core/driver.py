@@ -422,6 +422,13 @@ class Driver:
         self._settle()
         return asked
 
+    def ask_for_last_reports(self) -> None:
+        """Before the stop, ask other computers whether the last large messages have arrived."""
+        if self.machine.slow_peers.receivers():
+            self._record("change", "ask_for_last_reports", ())
+            self.machine.slow_peers.ask_for_last_reports()
+            self._settle()
+
     def probe_link(self, peer: PeerId) -> None:
         """Ask a peer for a delivery report, even if it owes none."""
         self._record("change", "probe_link", (peer,))

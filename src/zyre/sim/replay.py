@@ -300,6 +300,7 @@ _CHANGES: Final[dict[str, Callable[..., object]]] = {
     "miss_shouts": Driver.miss_shouts,
     "ask_for_reports": Driver.ask_for_reports,
     "count_unhurried": lambda driver, peers: driver.machine.delivery_reports.count_unhurried(peers),
+    "ask_for_last_reports": Driver.ask_for_last_reports,
     "probe_link": Driver.probe_link,
     "want_newest": Driver.want_newest,
     "make_live": Driver.make_live,

@@ -151,6 +151,7 @@ class SimSending:
         latest = now() + timeout
         earliest = min(latest, now() + max(seconds, _DRAIN))
         while (unfinished := bool(machine.receivers()) or machine.durable.has_unsent) or machine.has_queued:
+            self._driver.ask_for_last_reports()
             end = latest if unfinished else earliest
             if now() >= end:
                 return

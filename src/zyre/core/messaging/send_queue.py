@@ -486,9 +486,13 @@ class Delivery:
     def _count_paced(self, record: PeerRecord, pace: Pace, octets: int) -> None:
         pace.sent += octets
         if pace.sent >= pace.free and pace.must_ask:
-            pace.ask(record.account.offered)
-            self._request_report(record)
-            self.effects.append(TimeLink(record.link))
+            self.ask_paced(record, pace)
+
+    def ask_paced(self, record: PeerRecord, pace: Pace) -> None:
+        """Ask for a delivery report, and let the pace measure its time."""
+        pace.ask(record.account.offered)
+        self._request_report(record)
+        self.effects.append(TimeLink(record.link))
 
     def _wake_senders(self, record: PeerRecord) -> None:
         """Wake callers that wait for room in the queue of a peer, if there is enough room now.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -10,6 +10,7 @@ from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.queue_position import Position, position_of
 from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.lag import Lag
+from zyre.core.peers.pace import Pace
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE
 from zyre.core.timers import NEVER
@@ -24,6 +25,8 @@ _CHECK, _OLD = 0.25, 4
 _WARN_AFTER: Final = 3.0
 #: Seconds without a sign after which a peer has caught up. A waiting sender tries again only after a second.
 _CAUGHT_UP: Final = 1.5
+#: Bytes that TCP sends without waiting for an acknowledgement: ten segments (RFC 6928).
+_FIRST_FLIGHT: Final = 14_600
 
 
 @dataclass(slots=True, eq=False)
@@ -87,14 +90,22 @@ class SlowPeers(Part):
             self._delivery.warn(record, "slow", text)
 
     def receivers(self) -> list[str]:
-        """The names of the peers with messages behind a question of their ``Pace``. A stopping node waits for them,
-        because an answer to its closed socket would make the system drop these messages."""
-        return [
-            record.name
-            for record in self._directory.ready()
-            if record.pace is not None and record.pace.questions and record.phase is ALIVE and not record.shedding
-            if record.queue or record.account.offered > record.pace.questions[0].messages
-        ]
+        """The names of the peers with much on their way. A stopping node waits for them, because an answer to its
+        closed socket would make the system drop these messages."""
+        return [record.name for record, _ in self._unconfirmed()]
+
+    def _unconfirmed(self) -> Iterator[tuple[PeerRecord, Pace]]:
+        for record in self._directory.ready():
+            if (pace := record.pace) is None or record.phase is not ALIVE or record.shedding:
+                continue
+            if pace.sent - pace.confirmed > _FIRST_FLIGHT or (record.queue and pace.questions):
+                yield record, pace
+
+    def ask_for_last_reports(self) -> None:
+        """Ask these peers about the end of their messages."""
+        for record, pace in self._unconfirmed():
+            if pace.unasked and not (record.queue or record.blocked):
+                self._delivery.ask_paced(record, pace)
 
     def take_leave(self, record: PeerRecord) -> None:
         self._delivery.keep_order(record, even_late=True)

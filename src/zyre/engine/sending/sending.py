@@ -372,6 +372,7 @@ class Sending:
                 left = (latest if receivers or machine.durable.has_unsent else earliest) - time.monotonic()
                 if left <= 0:
                     break
+                self._driver.ask_for_last_reports()
                 # check regularly, because libzmq does not report that a queue is empty
                 self.full_links.wait(min(left, _LOOK))
         if receivers:

@@ -49,12 +49,14 @@ class Handover:
 
     def wait(self, all_writes: Iterable[Writes], timeout: float = HELD_UP) -> None:
         """Wait until a member has confirmed each of the writes, or none can be expected. ``finish`` reports losses."""
-        deadline = self._host.unadjusted_time() + min(timeout, HELD_UP)
+        began = self._host.unadjusted_time()
         waits = [_Wait(self._host, writes) for writes in all_writes]
         while True:
             now = self._host.unadjusted_time()
             has_hope = [wait.has_hope(now) for wait in waits]
-            if now >= deadline or not any(has_hope):
+            # A program's own long timeout is for a slow link, and not for the search for a member.
+            is_patient = timeout < inf and any(wait.is_on_its_way for wait in waits)
+            if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
                 break
             self._host.new_parker().park(CHECK)
         for wait in waits:
@@ -74,7 +76,8 @@ class Handover:
             self._has_finished = True
             _log.warning(
                 "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
-                "same data run meanwhile. A state, a document or an event log can also be kept in a file, with store=",
+                "same data run meanwhile; on a slow link, end with stop(timeout=60). A state, a document or an event "
+                "log can also be kept in a file, with store=",
                 *(self._host.machine.name, ", ".join(self._lost) + (" and more" if self._has_lost_more else "")),
             )
 
@@ -84,7 +87,7 @@ class _Wait:
 
     def __init__(self, host: Host, writes: Writes) -> None:
         self._host, self.writes = host, writes
-        self.is_sent = self._is_taken = self._is_closed = False
+        self.is_sent = self._is_serving = self._is_taken = self._is_closed = False
         self._greetings, self._copies = Search(host), Search(host)
         self._is_new = host.unadjusted_time() < host.started_at + _NEW
 
@@ -92,6 +95,11 @@ class _Wait:
     def is_at_risk(self) -> bool:
         """Whether the writes end with this node."""
         return not (self._is_taken or self._is_closed or self.writes.is_kept)
+
+    @property
+    def is_on_its_way(self) -> bool:
+        """Whether a member is getting writes that are still at risk."""
+        return self.is_at_risk and (self.is_sent or self._is_serving)
 
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""
@@ -102,7 +110,7 @@ class _Wait:
             return False
 
     def _has_hope(self, answers: Answers, now: float) -> bool:
-        self.is_sent = bool(answers.takers)
+        self.is_sent, self._is_serving = bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
         self._is_taken |= answers.was_taken or bool(confirmed)
