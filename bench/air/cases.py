@@ -134,19 +134,19 @@ def _has(path: Path, content: bytes | bytearray) -> bool:
 
 
 def state(setting: Setting, contestant: str) -> Figures:
-    """One write each second to the state of 20 members."""
-    writes = setting.scaled(20)
+    """Each of 20 members writes to a shared state once a second."""
+    seconds = setting.scaled(16)
     with setting.room(count := 1 + setting.scaled(19)) as room:
         members = room.stations(contestant, count)
         for member in members:
             member.call("read")
         time.sleep(12)  # clocks are compared more often at first
         before = room.used()
-        time.sleep(writes)
+        time.sleep(seconds)
         idle, before = room.used(before), room.used()
-        for number in range(writes):
-            members[0].call("write", number)
-            time.sleep(1)
+        for number in range(writes := seconds * count):  # few writes would vanish in the variation of idle traffic
+            members[number % count].call("write", number)
+            time.sleep(1 / count)
         busy = room.used(before)
         until(lambda: all(member.call("read") == writes - 1 for member in members))
     return {"frames a write": (busy.frames - idle.frames * busy.seconds / idle.seconds) / writes}
