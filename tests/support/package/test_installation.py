@@ -93,8 +93,7 @@ def test_a_terminal_does_not_break_the_command(monkeypatch):
     assert fit(message, terminal).splitlines()[-1] == message.splitlines()[-1]
 
 
-def test_a_backport_is_named_with_its_versions_of_python(monkeypatch):
-    monkeypatch.setattr(
-        "importlib.metadata.requires", lambda name: ["old>=1; python_version < '3.14' and extra == 'x'"]
-    )
-    assert installation._packages_of("x") == ["old>=1; python_version < '3.14'"]
+def test_a_backport_is_named_only_for_the_pythons_that_need_it(monkeypatch):
+    lines = ["needed>=1; python_version < '3.99' and extra == 'x'", "old; python_version < '3.11' and extra == 'x'"]
+    monkeypatch.setattr("importlib.metadata.requires", lambda name: lines)
+    assert installation._packages_of("x") == ["needed>=1"]
