@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 from starlette.websockets import WebSocket
+from websockets.frames import Close, Frame, Opcode
 from websockets.sync.client import connect
 
 from tests.support.patience import PATIENCE
@@ -65,3 +66,16 @@ def test_there_is_no_room_while_the_page_does_not_read_and_after_the_close():
         assert rooms.get(timeout=PATIENCE) is False
         assert set(map(len, page)) == {100_000}
         assert rooms.get(timeout=PATIENCE) is False
+
+
+def test_the_server_can_end_at_the_moment_at_which_a_page_closes():
+    """uvicorn sent a second close frame, and its exception ended the server before the other pages were closed."""
+    codes = queue.SimpleQueue()
+
+    async def end(websocket, direct):
+        direct.data_received(Frame(Opcode.CLOSE, Close(1001, "").serialize()).serialize(mask=True))
+        direct.shutdown()
+        codes.put((await websocket.receive())["code"])
+
+    with page_of(end):
+        assert codes.get(timeout=PATIENCE) == 1001

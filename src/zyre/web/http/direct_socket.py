@@ -40,6 +40,12 @@ class DirectSocket(WebSocketsSansIOProtocol):
         self._is_closed |= message["type"] == "websocket.close"  # now, because the close frame may have to wait
         await super().send(message)
 
+    def shutdown(self) -> None:
+        """Close the connection, because the server ends."""
+        # After a close frame of the page, uvicorn 0.58 sends one more, and websockets raises InvalidState.
+        if not self.transport.is_closing():
+            super().shutdown()
+
     def pause_writing(self) -> None:
         """Called when the page reads too slowly."""
         self._is_full = True
