@@ -81,6 +81,26 @@ def test_a_default_loses_against_an_older_value_that_arrives_late(lan, was_delet
     assert {(state["target"], state["mode"]) for state in states} == {(23, "day")}
 
 
+def test_defaults_of_a_task_that_reads_too_early_replace_and_repeat_nothing(port):
+    pytest.importorskip("pycrdt", reason="the extra documents is not installed")
+
+    async def join_late():
+        async with zyre.AsyncNode(port=0, interface="lo") as node:
+            state, copy = node.state("G"), node.document("notes", initial="one two")["text"]
+            assert (state.setdefault("a", 18), state.map("m").setdefault("b", 18), str(copy)) == (18, 18, "one two")
+            state["done"] = True
+            copy.insert(0, ">")
+            keeper.connect(node.endpoint)
+            await asyncio.to_thread(until, lambda: "done" in kept and kept == state and str(copy) == str(text))
+
+    with zyre.Node(port=0, interface="lo") as keeper:
+        kept, text = keeper.state("G"), keeper.document("notes", initial="one two")["text"]
+        kept["a"] = kept.map("m")["b"] = 23
+        del text[3:]
+        asyncio.run(join_late())
+        assert (kept["a"], kept.map("m")["b"], str(text)) == (23, 23, ">one")
+
+
 def test_a_stored_default_still_loses(port, tmp_path):
     with zyre.Node(port=port, interface="lo") as heating:
         (home := heating.state("HOME", store=tmp_path / "heating"))["target"] = 23
