@@ -10,13 +10,14 @@ from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.services.circles import Circles
 from zyre.web.stores.gateway_machine import GatewayMachine
-from zyre.web.stores.lineage import HEADER, Lineage, read_claim, write_claim
+from zyre.web.stores.lineage import HEADER, Lineage, Owner, read_claim, write_claim
 
 
 class Room:
     """Sites by name, with their stores in a folder. Messages of different senders arrive in random order."""
 
-    def __init__(self, folder, seed):
+    def __init__(self, folder, seed, keys=(), members=""):
+        self.keys, self.members = dict(keys), members
         self.folder, self.chance, self.sites, self.peers = folder, random.Random(seed), {}, {}
 
     def start(self, name, fresh=False, group="CLASS"):
@@ -26,7 +27,10 @@ class Room:
             write_claim(path, claim := claim.renewed())
         uuid, told = PeerId(f"{len(self.peers) + 1:032X}"), []
         self.peers[uuid] = Peer(uuid, name, "", {HEADER: "1"}, frozenset(), "beacon")
-        lineage = Lineage(claim, path, Circles(), lambda: Roster(self.peers), lambda *notice: told.append(notice[2]))
+        owner = Owner(uuid, self.keys.get(name, b""), lambda peer: self.peers[peer].name in self.members)
+        lineage = Lineage(
+            claim, path, Circles(), lambda: Roster(self.peers), lambda *notice: told.append(notice[2]), owner
+        )
         site = SimpleNamespace(uuid=uuid, lineage=lineage, machine=GatewayMachine(uuid, 0), told=told)
         site.machine.begin_lineage(lineage)
         for other in self.sites.values():
@@ -87,8 +91,28 @@ def test_sites_share_unless_one_has_data_from_before_a_fresh_start(history, shar
 
 
 def test_a_fresh_site_with_other_groups_changes_nothing(tmp_path):
-    site = Room(tmp_path, 0).play("a a+ B?").sites["a"]
+    site = Room(tmp_path, 0, members="ab").play("a a+ B?").sites["a"]
     assert (site.told, site.lineage.admits("CLASS", PeerId("F" * 32))) == ([], True)
+
+
+@pytest.mark.parametrize(
+    ("history", "keys", "members", "is_admitted"),
+    [
+        ("a a+ B", {}, "", True),
+        ("A B a+ B", {}, "", True),
+        ("a a+ B", {"a": b"1"}, "", True),
+        ("a a+ B", {"a": b"1", "b": b"2"}, "", True),
+        ("a a+ B c", {"a": b"1", "c": b"1"}, "", True),  # c only passes the neighbour's marks on
+        ("A B C a+ B", {}, "ac", True),
+        ("a a+ B", {"a": b"1", "b": b"1"}, "", False),
+        ("a a+ B b a", {"a": b"1", "b": b"1"}, "", False),
+        ("a a+ B", {}, "ab", False),
+    ],
+)
+def test_only_a_fresh_start_of_the_owner_shuts_new_programs_out(history, keys, members, is_admitted, tmp_path):
+    room = Room(tmp_path, 0, keys, members).play(history)
+    assert room.sites["a"].lineage.admits("CLASS", PeerId("F" * 32)) == is_admitted
+    assert not room.admits("a", "b")
 
 
 def test_a_conditional_write_does_not_wait_for_the_writes_of_a_site_that_stays_apart(tmp_path):

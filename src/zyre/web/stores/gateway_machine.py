@@ -7,7 +7,7 @@ Each message is one JSON object. Those of ``Directory`` have no field ``kind``, 
     people    whole, people: {uuid: fields or null}  all guests of the sender, or changes; see ``Person``
     ask       group, stamp, number                   the sender wants a turn; see ``Turns``
     permit    group, number, mark                    the answer to ``ask``
-    lineage   answer, marks, ended, names, data      the origin of the sender's data; see ``Lineage``
+    lineage   answer, and those of ``Claim.record``  the origin of the sender's data; see ``Lineage``
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class GatewayMachine(Directory):
 
     def _send_claim(self, peer: PeerId, wants_answer: bool = False) -> None:
         if self._lineage is not None and peer in self._lineage.others:
-            self._send_record(peer, {"kind": "lineage", "answer": wants_answer, **self._lineage.claim.record()})
+            self._send_record(peer, {"kind": "lineage", "answer": wants_answer, **self._lineage.record_for(peer)})
 
     def _on_claim(self, peer: PeerId, claim: Claim, wants_answer: bool) -> None:
         if (lineage := self._lineage) is not None and peer in lineage.others:

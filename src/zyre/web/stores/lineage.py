@@ -4,7 +4,8 @@ Each fresh start makes a random *mark*, and ends the marks that the site had. Si
 and then share their data. A site is *superseded* by one that has ended one of its marks, or has marks while it has
 none. Without data, it takes the newer marks in place of its own. With data, it stays apart. No clock takes part.
 
-Programs have no marks, and could carry data across. So a site that stays apart admits no further programs.
+Programs have no marks, and could carry data across. So a site admits no further programs once its owner has begun
+again on another computer. The fresh start of a neighbour shuts no program out.
 """
 
 from __future__ import annotations
@@ -20,8 +21,9 @@ from zyre.identity import PeerId
 from zyre.roster import Roster
 from zyre.services.circles import Circles
 from zyre.support.disk.checked_text import read_or_give_up, write_checked
+from zyre.web.access.ties import digest_of
 
-__all__ = ["HEADER", "Claim", "Lineage", "read_claim", "write_claim"]
+__all__ = ["HEADER", "Claim", "Lineage", "Owner", "read_claim", "write_claim"]
 
 #: The header of a node with a lineage. It arrives before any data, which a message of another service may not.
 HEADER: Final = "X-WEB-LINEAGE"
@@ -41,10 +43,15 @@ class Claim(NamedTuple):
     ended: tuple[str, ...] = ()
     names: frozenset[str] = frozenset()
     has_data: bool = False
+    has_begun: bool = False
+    """Whether the site has started fresh itself, and has not only taken the marks of another one."""
+    proof: str = ""
+    """In a message: see ``Owner.proof``."""
 
     def renewed(self) -> Claim:
         """Return the claim after a fresh start."""
-        return Claim(frozenset({secrets.token_hex(_MARK // 2)}), (*self.ended, *sorted(self.marks))[-_MOST:])
+        ended = (*self.ended, *sorted(self.marks))[-_MOST:]
+        return Claim(frozenset({secrets.token_hex(_MARK // 2)}), ended, has_begun=True)
 
     def supersedes(self, other: Claim) -> bool:
         """Whether the data of the other site is from before a fresh start of this one."""
@@ -59,18 +66,42 @@ class Claim(NamedTuple):
         """Return this claim with the marks of another site."""
         marks = frozenset(sorted(other.marks if other.supersedes(self) else self.marks | other.marks)[:_MOST])
         ended = tuple(dict.fromkeys((*other.ended, *self.ended)))[-_MOST:]
-        return self if marks == self.marks else self._replace(marks=marks, ended=ended)
+        has_begun = self.has_begun and not other.supersedes(self)
+        return self if marks == self.marks else self._replace(marks=marks, ended=ended, has_begun=has_begun)
+
+    def origin(self) -> dict[str, Any]:
+        """Return the part of ``record`` that outlasts a run."""
+        return {"marks": sorted(self.marks), "ended": self.ended, "begun": self.has_begun}
 
     def record(self) -> dict[str, Any]:
         """Return the claim as a JSON object."""
-        return {"marks": sorted(self.marks), "ended": self.ended, "names": sorted(self.names), "data": self.has_data}
+        return self.origin() | {"names": sorted(self.names), "data": self.has_data, "proof": self.proof}
 
     @classmethod
     def from_record(cls, record: Mapping[str, Any]) -> Claim:
         """Decode the result of ``record``. Raises TypeError."""
         marks, ended = ([str(mark)[:_MARK] for mark in record.get(field, ())] for field in ("marks", "ended"))
         names = [str(name) for name in record.get("names", ())]
-        return cls(frozenset(marks[:_MOST]), tuple(ended[-_MOST:]), frozenset(names[:_MOST]), bool(record.get("data")))
+        rest = bool(record.get("data")), bool(record.get("begun")), str(record.get("proof", ""))
+        return cls(frozenset(marks[:_MOST]), tuple(ended[-_MOST:]), frozenset(names[:_MOST]), *rest)
+
+
+class Owner(NamedTuple):
+    """Recognises the other sites of the same person: by the ``secret`` of a chosen key, or as full members of a secured
+    cluster. ``Ties`` cannot tell: it also trusts equal names, and its proofs arrive after stored data is opened."""
+
+    me: PeerId
+    secret: bytes
+    is_member: Callable[[PeerId], bool]
+
+    def proof(self, claim: Claim, sender: PeerId, receiver: PeerId) -> str:
+        """Return a proof of the secret that is valid only for these marks and nodes, or an empty text."""
+        return digest_of(self.secret, sender, receiver, json.dumps(claim.origin())).hex() if self.secret else ""
+
+    def has_begun_at(self, peer: PeerId, claim: Claim) -> bool:
+        """Whether the owner has started the site of a peer fresh."""
+        knows_secret = bool(self.secret) and claim.proof == self.proof(claim, peer, self.me)
+        return claim.has_begun and (knows_secret or self.is_member(peer))
 
 
 def read_claim(path: Path) -> Claim:
@@ -81,7 +112,7 @@ def read_claim(path: Path) -> Claim:
 
 def write_claim(path: Path, claim: Claim) -> None:
     """Store the marks of a claim. Raises OSError."""
-    write_checked(path, _TITLE, json.dumps({"marks": sorted(claim.marks), "ended": claim.ended}))
+    write_checked(path, _TITLE, json.dumps(claim.origin()))
 
 
 class Lineage:
@@ -95,8 +126,9 @@ class Lineage:
         circles: Circles,
         roster: Callable[[], Roster],
         report: Callable[[str, str, str], None],
+        owner: Owner,
     ) -> None:
-        self.claim = claim
+        self.claim, self._owner = claim, owner
         self.others: dict[PeerId, Claim | None] = {}
         """The present sites; None until a site has sent its claim."""
         self._path, self._circles, self._roster, self._report = path, circles, roster, report
@@ -105,9 +137,13 @@ class Lineage:
         self._verdicts: dict[PeerId, bool] = {}
         """Whether a site is admitted. An entry outlasts its peer, because other services may still have messages."""
         self._programs: dict[str, frozenset[PeerId]] = {}
-        """For each name that a newer site uses, the programs that may have the data of this one already. An entry
-        lasts for the whole run, because the newer site may only be restarting."""
+        """For each name that a newer site of the owner uses, the programs that may have the data of this one already.
+        An entry lasts for the whole run, because the newer site may only be restarting."""
         self._reported: set[str] = set()
+
+    def record_for(self, peer: PeerId) -> dict[str, Any]:
+        """Return the claim of this site for a message."""
+        return self.claim._replace(proof=self._owner.proof(self.claim, self._owner.me, peer)).record()
 
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of a group or a document with a peer."""
@@ -142,7 +178,7 @@ class Lineage:
         self._join(list(related.values()))
         self._store()
         for peer, claim in claims.items():
-            if self.claim.has_data and claim.supersedes(self.claim):
+            if self.claim.has_data and claim.supersedes(self.claim) and self._owner.has_begun_at(peer, claim):
                 self._withhold(claim.names)
             self._decide(peer, self.claim.agrees(claim))
             if peer in related:
@@ -185,7 +221,11 @@ class Lineage:
         if claim.has_data and self.claim.supersedes(claim):
             sentence = f"{name} has data from before --fresh, and stays apart until it starts with --fresh, too."
         elif self.claim.has_data and claim.supersedes(self.claim):
-            sentence = f"{name} has begun again, so this site keeps its data from it and from new programs."
+            sentence = f"{name} has begun again, so this site keeps its data from it"
+            if self._programs.keys().isdisjoint(claim.names):
+                sentence += ". A program that meets both merges their data; --cluster NAME prevents that."
+            else:
+                sentence += " and, until a restart, from new programs."
             sentence += " To delete that data and join, start with --fresh."
         else:
             return

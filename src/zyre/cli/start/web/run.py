@@ -23,7 +23,7 @@ from zyre.engine.security.secured_marks import FOLDER_MARK, using
 from zyre.support.plain_text import safe_join
 from zyre.web.access.link_history import LinkHistory, links_in_use
 from zyre.web.access.new_links import new_invitation, new_key
-from zyre.web.access.ties import ties_of
+from zyre.web.access.ties import has_every_group, ties_of
 from zyre.web.edition import Edition
 from zyre.web.files.app_pages import app_groups
 from zyre.web.files.page_sources import PAGE_TYPES
@@ -34,7 +34,7 @@ from zyre.web.site.page_routes import serve_pages
 from zyre.web.site.server import Link, Site, folder_ties, serve_folder
 from zyre.web.site.wifi import Wifi
 from zyre.web.stores.gateway_machine import begin_lineage
-from zyre.web.stores.lineage import HEADER, Lineage
+from zyre.web.stores.lineage import HEADER, Lineage, Owner
 
 __all__ = ["run_folder", "run_pages"]
 
@@ -183,7 +183,10 @@ def run_folder(
         invitation = new_invitation(groups, seconds=settings.seconds, guests=settings.guests, key=key, **options)
         ties = folder_ties(node, invitation, settings.key is not None)
         ties.report = screen.notice
-        begin_lineage(node, Lineage(kept.claim, kept.lineage, ties.circles, lambda: node._host.roster, screen.notice))
+        is_secured = bool(node.public_key)
+        owner = Owner(node.uuid, b"".join(ties.secrets), lambda peer: is_secured and has_every_group(node, peer))
+        lineage = Lineage(kept.claim, kept.lineage, ties.circles, lambda: node._host.roster, screen.notice, owner)
+        begin_lineage(node, lineage)
         more = {"files": files, "store": kept.data, "develop": develop}
         title = next(iter(app_groups(path)), path.stem)  # the folder of most apps is "dist"
         naming = Naming(title, "" if store else "\0".join([str(path), *sorted(groups)]), store)
