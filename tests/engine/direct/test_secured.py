@@ -132,7 +132,8 @@ def test_without_cryptography_only_plain_unix_sockets_are_used(cluster, monkeypa
 def test_a_recorder_in_the_network_finds_no_content(cluster, far, soon, monkeypatch, tmp_path, mode):
     """Messages and a file travel before, during and after changes of the way. The open cluster tests the recorder."""
     words = [b"short and confidential", b"long and confidential", b"a confidential file"]
-    (tmp_path / "file").write_bytes(words[2] * 200_000)
+    noise = random.Random(1).randbytes  # compression would hide the word in an open cluster, too
+    (tmp_path / "file").write_bytes(b"".join(words[2] + noise(4000) for _ in range(1000)))
     requests = await_data_connections(monkeypatch)
     with recording() as packets:
         alice, bob = cluster(mode)
