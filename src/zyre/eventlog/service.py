@@ -85,6 +85,10 @@ class EventLogs:
                 self._join(group)
             return log
 
+    def folder_unless_open(self, group: str) -> Path | None:
+        """Return the folder that ``open`` would read. Returns None without a store, and for an open log."""
+        return None if self._folder is None or group in self._logs else self._folder / file_name(group)
+
     def _check_order(self, order: str | None, votes: int) -> None:
         if order not in (None, "agreed"):
             raise InvalidConfig(

@@ -21,6 +21,7 @@ from zyre.web.stores.log_store import LogStore
 from zyre.web.stores.people_store import PeopleStore
 from zyre.web.stores.state_store import StateStore
 from zyre.web.stores.store import Store
+from zyre.web.stores.taken_over import keep_as_own, take_over
 
 __all__ = ["Stores", "state_file"]
 
@@ -87,6 +88,7 @@ class Stores:
             folder.on_upload = store.wake
             return store
         check_group(group)
+        self._check_stored(kind, group, foreign)
         if kind == "state":
             return StateStore(name, self._node, group, self._limits, self._path(group), self.edition)
         if kind == "log":
@@ -96,6 +98,24 @@ class Stores:
         if kind == "people":
             return PeopleStore(name, self._node, group, is_brief)
         raise UsageError(f"There is no store {kind!r}.")
+
+    def _check_stored(self, kind: str, group: str, foreign: Grant | None) -> None:
+        """Raise UsageError if a link would open stored data that is not meant for it."""
+        ties = self._access.site.ties
+        # Of all ties, only the name of a group is known to every neighbour.
+        if ties.is_own_cluster or not ties.is_named or (data := self._data_of(kind, group)) is None:
+            return
+        if foreign is None or any(own.permits(group) for own in tuple(self._access.invitations.values())):
+            keep_as_own(data)
+        else:
+            take_over(data, group)
+
+    def _data_of(self, kind: str, group: str) -> Path | None:
+        if kind == "log":
+            from zyre.eventlog.service import EventLogs  # most sites have no event logs
+
+            return self._node._service("eventlog", EventLogs).folder_unless_open(group)
+        return self._path(group) if kind == "state" else None
 
     def _visible_files(self, folder: SharedFolder, grant: Grant) -> list[dict[str, Any]]:
         try:
