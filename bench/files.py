@@ -9,6 +9,7 @@ source sends and that arrive twice. ``talk`` measures round trips of messages wi
 rsync copies the same file. ``faults`` resets connections and kills both programs during a transfer, and counts the
 bytes on the wire. ``first`` measures how soon a huge file begins to arrive. With ``--megabits``, each node has a
 network namespace with a link of that speed. The servers of rsync and scp are then in the namespace of the receiver.
+``released`` sends the files of ``large`` and ``small`` on one computer, in turns with the last release.
 
 Use a folder in memory to leave out the disk: zyre waits until the files are safely on disk, rsync and scp do not.
 The longest round trips of ``talk`` come from the kernel, which may write a whole piece before it runs another thread.
@@ -35,10 +36,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.lan.lab import Lab
-from tests.support.network import CLONE_NEWNET
+from tests.support.network import CLONE_NEWNET, enter_new_network
+from tests.support.releases import LAST, ROOT, released
 
 import zyre
-from bench.harness.children import running, spawn
+from bench.harness.children import Child, running, spawn
 from bench.harness.contest import free_port
 from bench.harness.network import enter_or_exit
 from bench.harness.stats import peak_memory
@@ -71,9 +73,15 @@ class Place(NamedTuple):
     computer: int | None = None
 
 
+class Unavailable(Exception):
+    """A tool for comparison cannot run here."""
+
+
 @contextmanager
 def _server(command: list[str], port: int, place: Place) -> Iterator[None]:
-    """Run a server until the end of the block."""
+    """Run a server until the end of the block. Raises Unavailable."""
+    if not shutil.which(program := command[0]):
+        raise Unavailable(f"{program} is not installed")
     if place.computer is not None:
         command = ["nsenter", f"--net=/proc/{place.computer}/ns/net", *command]
     with running(*command):
@@ -82,6 +90,8 @@ def _server(command: list[str], port: int, place: Place) -> Iterator[None]:
                 if probe.connect_ex((place.host, port)) == 0:
                     break
             time.sleep(0.05)
+        else:
+            raise Unavailable(f"{program} does not start")
         yield
 
 
@@ -227,7 +237,10 @@ def compare(title: str, source: Path, folder: Path, options: argparse.Namespace,
             if shutil.which(name):
                 keys = folder / name
                 keys.mkdir()
-                tools[name] = stack.enter_context(tool(keys, into, receivers.place))
+                try:
+                    tools[name] = stack.enter_context(tool(keys, into, receivers.place))
+                except Unavailable as reason:
+                    print(f"{title}: without {name}, because {reason}")
         for _ in range(options.rounds):
             for name, copy in tools.items():
                 began = time.perf_counter()
@@ -253,16 +266,62 @@ def small(folder: Path, options: argparse.Namespace) -> None:
     compare("10,000 files", _many_files(folder / "many", 10_000), folder, options, {"rsync": rsync})
 
 
+def beside_release(folder: Path, options: argparse.Namespace) -> None:
+    """Both kinds of files with this version and with the last release. Each goes first in every second round."""
+    sources = {
+        f"{options.size} MiB": _random_file(folder / "large.bin", options.size * _MIB),
+        "10,000 files": _many_files(folder / "many", 10_000),
+    }
+    with ExitStack() as stack:
+        senders = []
+        for number, code in enumerate((ROOT, released(LAST))):
+            environment = os.environ | {"PYTHONPATH": f"{code / 'src'}{os.pathsep}{ROOT}"}
+            command = sys.executable, "-m", "bench.files", "--send-into", folder / f"into{number}"
+            senders.append(sender := stack.enter_context(Child(*command, env=environment)))
+            stack.callback(sender.communicate, timeout=30)
+            assert Path(sender.hear().strip()).is_relative_to(code / "src")
+        for title, source in sources.items():
+            seconds: dict[Child, list[float]] = {sender: [] for sender in senders}
+            for number in range(options.rounds + 1):
+                for sender in reversed(senders) if number % 2 else senders:
+                    sender.tell(str(source))
+                    seconds[sender].append(float(sender.hear()))
+            ours, theirs = (times[1:] for times in seconds.values())  # the first round loads modules
+            ratios = [one / other for one, other in zip(ours, theirs, strict=True)]
+            print(
+                f"{title}: {statistics.median(ours):.2f} s, {LAST} {statistics.median(theirs):.2f} s, "
+                f"ratio {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})",
+                flush=True,
+            )
+
+
+def send_on_demand(into: Path) -> None:
+    """Print where zyre comes from. Then send each path of standard input, and print the seconds."""
+    enter_new_network()  # the nodes of the other version must not receive it
+    with ExitStack() as stack:
+        receivers = Receivers(stack, into)
+        print(zyre.__file__, flush=True)
+        for line in sys.stdin:
+            source, began = Path(line.strip()), time.perf_counter()
+            receivers.send(source)
+            seconds = time.perf_counter() - began
+            shutil.rmtree(into / source.name) if source.is_dir() else (into / source.name).unlink()
+            print(seconds, flush=True)
+
+
+def _in_own_process(function: Callable[..., None], *arguments: object) -> None:
+    """All nodes of a process share a thread, which stays in the network where it began."""
+    process = multiprocessing.get_context("spawn").Process(target=function, args=arguments)
+    process.start()
+    process.join()
+    assert process.exitcode == 0
+
+
 def swarm(folder: Path, options: argparse.Namespace) -> None:
-    """One file for groups of several sizes. Each has a process of its own, because all nodes of a process share a
-    thread, which stays in the network where it began."""
+    """One file for groups of several sizes."""
     source = _random_file(folder / "swarm.bin", options.size * _MIB // 4)
     for count in options.receivers:
-        arguments = (source, folder / "into", count, options.megabits)
-        process = multiprocessing.get_context("spawn").Process(target=send_to_group, args=arguments)
-        process.start()
-        process.join()
-        assert process.exitcode == 0
+        _in_own_process(send_to_group, source, folder / "into", count, options.megabits)
         shutil.rmtree(folder / "into")
 
 
@@ -386,6 +445,7 @@ def first(folder: Path, options: argparse.Namespace) -> None:
 MEASURES: dict[str, Callable[[Path, argparse.Namespace], None]] = {
     "large": large,
     "small": small,
+    "released": beside_release,
     "swarm": swarm,
     "talk": talk,
     "faults": faults,
@@ -396,17 +456,23 @@ MEASURES: dict[str, Callable[[Path, argparse.Namespace], None]] = {
 def main() -> None:
     """Enter a private network and run the measures."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", nargs="*", choices=list(MEASURES), default=list(MEASURES))
+    parser.add_argument(
+        "--only", nargs="*", choices=list(MEASURES), default=[name for name in MEASURES if name != "released"]
+    )
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--size", type=int, default=1024, help="size of the large file in MiB")
     parser.add_argument("--receivers", type=int, nargs="*", default=[1, 2, 5], help="sizes of the groups for swarm")
     parser.add_argument("--folder", default=None, help="where to write; default: the folder for temporary files")
     parser.add_argument("--megabits", type=int, help="speed of the link in Mbit/s; default: unlimited")
+    parser.add_argument("--send-into", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     enter_or_exit()
+    if options.send_into:
+        send_on_demand(options.send_into)
+        return
     for name in options.only:
         with tempfile.TemporaryDirectory(dir=options.folder) as folder:
-            MEASURES[name](Path(folder), options)
+            _in_own_process(MEASURES[name], Path(folder), options)
 
 
 if __name__ == "__main__":
