@@ -245,6 +245,27 @@ def test_a_film_waits_for_a_node_that_has_it(hall):
         assert response.read() == data
 
 
+def test_a_scan_waits_while_the_changes_of_peers_are_applied(tmp_path, monkeypatch):
+    """Scans of a half-renamed folder took a fifth of the receiver's CPU time."""
+    scan = SharedFolder._scan
+    with SteppedHall(tmp_path, monkeypatch) as hall:
+        hall.share("a")
+        (folder,) = hall.folders
+        would_pass = []
+
+        def wait(seconds):
+            would_pass.append(folder._between_plans.is_set())
+            raise InterruptedError
+
+        monkeypatch.setattr(folder._between_plans, "wait", wait)
+        monkeypatch.setattr(folder._keeper, "scan", lambda: pytest.fail("the scan has not waited"))
+        monkeypatch.setattr(folder._keeper, "plan", lambda: scan(folder))
+        for step in (SharedFolder._turn, scan):
+            with pytest.raises(InterruptedError):
+                step(folder)
+        assert would_pass == [False, True]
+
+
 def test_a_full_disk_pauses_and_goes_on_by_itself(hall, monkeypatch):
     """In LocalSend issue 2440 the transfer never continues."""
     write_at = Mock(wraps=fetching.write_at, side_effect=OSError(errno.ENOSPC, "full"))

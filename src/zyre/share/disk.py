@@ -386,13 +386,14 @@ class Disk:
         its folders."""
         if self.places.folds and folded(f"{new}/").startswith(folded(f"{path}/")):
             raise OSError(errno.ENOTSUP, "the names are equal here")
-        self.check(path, file)
         source, target = self.path(path), self.path(new)
+        if is_busy(source):
+            raise FileBusy.at(path)
         about = os.lstat(source)
         self._check(about, file)
         self._require(target, None)
         self._written.update((path, new))
-        self.trash.note_rename(source)
+        self.trash.note_rename(source, about)
         if self._put(new, source, target, is_new=True):
             about = _stat_of_written(target, about)
         self.removed.add(Path(source))

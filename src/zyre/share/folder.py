@@ -57,6 +57,9 @@ _log = logging.getLogger("zyre")
 _SCAN_WATCHED: Final = 60.0
 _SCAN: Final = 2.0
 _SCAN_SHARE: Final = 20
+#: Most seconds that a scan waits while the changes of peers are applied. Each of them wakes the scan, which would find
+#: only half-done work, and slow it down.
+_SCAN_DELAY: Final = 10.0
 #: Seconds between two regular requests to each peer for its changes. Normally, a peer gives notice of its changes, and
 #: is asked at once. The regular requests are only needed if a notice was lost.
 _POLL: Final = 30.0
@@ -116,6 +119,8 @@ class SharedFolder(Closing):
             self._claim.release()
             raise
         self._look, self._work = threading.Event(), threading.Event()
+        self._between_plans = threading.Event()
+        self._between_plans.set()
         self._files = node.files
         control, make_room = self.path / CONTROL, self._keeper.disk.trash.make_room
         self._fetcher = Fetcher(
@@ -320,6 +325,7 @@ class SharedFolder(Closing):
     def _scan(self) -> None:
         """Look for changes in the folder until sharing ends. Runs in its own thread."""
         while not self._closed.is_set():
+            self._between_plans.wait(_SCAN_DELAY)
             self._look.clear()
             was_lost = self._keeper.lost
             is_moving = self._persist(self._keeper.scan)
@@ -382,7 +388,11 @@ class SharedFolder(Closing):
         for digest in missing:
             keeper.lack(digest)
         if missing or not keeper.is_waiting or (keeper.is_outdated and not ready):
-            fetcher.want(keeper.plan())
+            self._between_plans.clear()
+            try:
+                fetcher.want(keeper.plan())
+            finally:
+                self._between_plans.set()
         self._notices.send()
         if not keeper.lost:
             keeper.disk.trash.rest()

@@ -84,10 +84,10 @@ class TrashBin:
                         remove_file(kept)
                 raise
 
-    def note_rename(self, file: str) -> None:
+    def note_rename(self, file: str, about: os.stat_result) -> None:
         """Keep the name of a file that is about to get another one, if the disk has hard links."""
         with self._guard, suppress(OSError):  # the content stays in the folder anyway
-            self._store(file, "renamed", "", os.lstat(file))
+            self._store(file, "renamed", "", about)
 
     def _take(self, file: str, kind: str, by: str) -> str:
         """Return the new path of a file, or an empty text if it is missing, or if the disk is full."""
