@@ -210,6 +210,23 @@ def test_a_large_disk_that_is_never_roomy_keeps_a_deleted_folder_for_a_week(tmp_
         assert len(kept(tmp_path)) == count
 
 
+@pytest.mark.parametrize("origin", ["edited", "restored"])
+def test_an_own_version_is_not_thinned_out_between_those_of_a_peer(tmp_path, monkeypatch, origin):
+    now = [1000.0]
+    monkeypatch.setattr("zyre.files.trash.trash_bin.time", Mock(monotonic=time.monotonic, time=lambda: now[0]))
+    monkeypatch.setattr("zyre.files.trash.space._BLOCK", 50 << 30)
+    trash = TrashBin(fill(tmp_path, {"plan": b"first"}))
+    for number in range(5):
+        now[0] += 60
+        with trash.replacing(tmp_path / "plan", "a restore" if (number, origin) == (1, "restored") else "bob"):
+            os.replace(fill(tmp_path, {"new": b"%d" % number}, time=now[0]) / "new", tmp_path / "plan")
+        if (number, origin) == (1, "edited"):
+            fill(tmp_path, {"plan": b"1"}, time=now[0] + 30)
+    disk_with(monkeypatch, 25 << 30, total=2000 << 30)
+    trash.rest()
+    assert {data for *_, data in kept(tmp_path)} == {b"first", b"1", b"3"}
+
+
 def test_a_file_on_another_disk_stays_if_its_copy_has_no_room(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "rename", Mock(side_effect=OSError(errno.EXDEV, "another disk")))
     disk_with(monkeypatch, MIB)

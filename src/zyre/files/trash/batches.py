@@ -20,7 +20,7 @@ from zyre.support.disk.damage import report_damage
 from zyre.support.folders.marks import CONTROL
 from zyre.support.folders.names import OWN
 
-__all__ = ["IN_CONTROL", "LIST", "PLAIN", "RESTORED", "Batch", "TrashedFile", "batches_in", "encode_line"]
+__all__ = ["BY_RESTORE", "IN_CONTROL", "LIST", "PLAIN", "RESTORED", "Batch", "TrashedFile", "batches_in", "encode_line"]
 
 #: The place of the trash in a shared folder, and in other folders.
 IN_CONTROL: Final = f"{CONTROL}/trash"
@@ -28,6 +28,8 @@ PLAIN: Final = ".zyre-trash"
 #: Tells a shared folder which files were restored, with one path in JSON on each line.
 RESTORED: Final = f"{CONTROL}/restored"
 LIST: Final = f"{OWN}list"
+#: Stands for the name of a node if a restore has replaced a file.
+BY_RESTORE: Final = "a restore"
 _BATCH: Final = re.compile(r"(\d{1,12})-[0-9a-f]{8}", re.ASCII)
 _TYPES: Final = (int, str, float, str, str, int, float, float)
 

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 from zyre.errors import InvalidConfig
 from zyre.files.names import free_name
-from zyre.files.trash.batches import IN_CONTROL, PLAIN, RESTORED, Batch, TrashedFile, batches_in
+from zyre.files.trash.batches import BY_RESTORE, IN_CONTROL, PLAIN, RESTORED, Batch, TrashedFile, batches_in
 from zyre.files.trash.trash_bin import TrashBin
 from zyre.support.disk.busy_files import remove_file, rename_file, replace_file
 from zyre.support.folders.left_out import reason_of
@@ -155,13 +155,13 @@ class Trash:
             rename_file(obstacle, free_name(obstacle))
         target.parent.mkdir(parents=True, exist_ok=True)
         if not has_other_names and file.content.stat().st_dev == target.parent.stat().st_dev:
-            with trash_bin.replacing(target, "a restore"):
+            with trash_bin.replacing(target, BY_RESTORE):
                 replace_file(file.content, target)
             return target
         draft = target.with_name(f".zyre-{os.urandom(6).hex()}.part")
         try:
             shutil.copy2(file.content, draft)
-            with trash_bin.replacing(target, "a restore"):
+            with trash_bin.replacing(target, BY_RESTORE):
                 replace_file(draft, target)
         finally:
             remove_file(draft)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from zyre.files.trash.batches import TrashedFile
+from zyre.files.trash.batches import BY_RESTORE, TrashedFile
 
 __all__ = ["ROOMY", "excess", "excess_files", "fewest_for", "in_between", "reserve", "weight"]
 
@@ -21,6 +21,8 @@ _RESERVED_BYTES: Final = 1 << 30
 _BLOCK: Final = 4096
 #: Largest number of files in a trash, because a restore has their list in memory.
 _MOST_FILES: Final = 1_000_000
+#: Seconds by which a peer's version may seem younger than its arrival, because FAT rounds times.
+_COARSE: Final = 2.0
 
 
 def weight(size: int) -> int:
@@ -48,10 +50,22 @@ def excess_files(count: int, trash: Path) -> int:
     return too_many
 
 
-def in_between(files: Sequence[TrashedFile]) -> set[TrashedFile]:
-    """Return the versions between the first and the last one of each path. ``files`` are in order of age."""
-    first, last = {file.path: file for file in reversed(files)}, {file.path: file for file in files}
-    return set(files).difference(first.values(), last.values())
+def in_between(history: Sequence[tuple[TrashedFile, bool]]) -> set[TrashedFile]:
+    """Return the versions that peers have brought between the first and the last one of each path. ``history`` has all
+    listed files in order of age, and whether each is still here."""
+    replaced: dict[str, float] = {}
+    last: dict[str, TrashedFile] = {}
+    brought = set()
+    for file, is_here in history:
+        arrival = replaced.pop(file.path, None)
+        if file.kind == "replaced" and file.by != BY_RESTORE:
+            replaced[file.path] = file.time
+        if is_here:
+            # A version that was written after the arrival may be a person's work on this computer.
+            if file.path in last and arrival is not None and file.since <= arrival + _COARSE:
+                brought.add(file)
+            last[file.path] = file
+    return brought.difference(last.values())
 
 
 def fewest_for(size: float, files: Iterable[TrashedFile]) -> list[TrashedFile]:

@@ -183,7 +183,7 @@ class TrashBin:
     def _limit_count(self, batches: list[Batch]) -> None:
         """The smallest files leave first, so that a flood of them displaces no photo."""
         if count := space.excess_files(sum(len(batch.names()) for batch in batches), self._trash):
-            between = space.in_between(files := self._files())
+            files, between = self._read()
             self._destroy(sorted(files, key=lambda file: (file not in between, file.size))[:count])
 
     def _thin_out(self, old_batches: set[Path]) -> None:
@@ -200,15 +200,18 @@ class TrashBin:
             if free < wanted and (self._size is None or space.excess(self._size, free, wanted)):
                 self._shrink(free, wanted, {batch.folder for batch in batches_in(self._trash)})
 
-    def _files(self) -> list[TrashedFile]:
-        return [file for batch in batches_in(self._trash) for file, is_here in batch.read() if is_here]
+    def _read(self) -> tuple[list[TrashedFile], set[TrashedFile]]:
+        """Return all files, and the versions in between."""
+        history = [pair for batch in batches_in(self._trash) for pair in batch.read()]
+        return [file for file, is_here in history if is_here], space.in_between(history)
 
     def _shrink(self, free: int, wanted: float, batches: set[Path]) -> None:
         """Delete the excess: versions in between first, so that a file that changes all the time displaces no other
         one, and then the oldest files of ``batches``."""
+        files, between = self._read()
         # Deleting a second name makes no room.
-        files = [file for file in self._files() if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
-        self._size, between = sum(space.weight(file.size) for file in files), space.in_between(files)
+        files = [file for file in files if file.kind != "renamed" or file.content.lstat().st_nlink == 1]
+        self._size = sum(space.weight(file.size) for file in files)
         spare = [file for file in files if file in between or file.content.parent in batches]
         spare.sort(key=lambda file: file not in between)
         self._destroy(space.fewest_for(space.excess(self._size, free, wanted), spare))
