@@ -210,5 +210,5 @@ def test_steady_changes_pass_a_broken_link(lan, monkeypatch, service, beacons):
     else:
         lan.out_of_range(*nodes[:2])
     copies[0][0](4)
-    lan.run_for((10 if beacons else SOON) + (service is eventlog))
+    lan.run_for(2.5 + 2 * (service is eventlog))  # an event log first asks the writer
     assert copies[1][1]() == 4

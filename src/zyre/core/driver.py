@@ -17,6 +17,7 @@ from zyre.core.effects import (
     AcceptDirect,
     AskRoom,
     Broadcast,
+    CheckDirect,
     CloseDirect,
     CloseLink,
     DeliverEvents,
@@ -839,3 +840,5 @@ class Driver:
             direct_links.expect(*effect)
         elif isinstance(effect, ReadDirect):
             direct_links.read(effect.link)
+        elif isinstance(effect, CheckDirect):
+            direct_links.check(effect.link)

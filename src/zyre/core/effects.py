@@ -15,6 +15,7 @@ __all__ = [
     "AcceptDirect",
     "AskRoom",
     "Broadcast",
+    "CheckDirect",
     "CloseDirect",
     "CloseLink",
     "DeliverEvents",
@@ -27,6 +28,7 @@ __all__ = [
     "DirectReady",
     "DirectReturned",
     "DirectShared",
+    "DirectStalled",
     "DirectWritten",
     "Discard",
     "Dropped",
@@ -231,6 +233,12 @@ class SwitchToDirect(NamedTuple):
     frames: Sequence[bytes]
 
 
+class CheckDirect(NamedTuple):
+    """Ask the operating system whether the bytes on a direct connection arrive. If not, DirectStalled follows."""
+
+    link: int
+
+
 class ReadDirect(NamedTuple):
     """Begin to read the direct connection to a peer, a plain socket that replaces ZeroMQ. Messages that have arrived
     before are still waiting in it."""
@@ -286,6 +294,7 @@ Effect: TypeAlias = (
     | ExpectDirect
     | SwitchToDirect
     | ReadDirect
+    | CheckDirect
     | CloseDirect
     | ReclaimDirect
     | CircuitEffect
@@ -307,6 +316,12 @@ class DirectAccepted(NamedTuple):
     link: int
     attempt: int
     acceptance: bytes
+
+
+class DirectStalled(NamedTuple):
+    """TCP waits in vain for an acknowledgement on a direct connection, or the system cannot tell."""
+
+    link: int
 
 
 class DirectWritten(NamedTuple):
@@ -569,6 +584,7 @@ Report: TypeAlias = (
     | Taken
     | DirectOffered
     | DirectAccepted
+    | DirectStalled
     | DirectWritten
     | DirectShared
     | DirectReady

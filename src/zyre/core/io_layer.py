@@ -83,6 +83,9 @@ class DirectLinks(Protocol):
     def read(self, link: int) -> None:
         """Begin to read messages from the direct connection."""
 
+    def check(self, link: int) -> None:
+        """Report DirectStalled soon, unless the peer's computer acknowledges the bytes on the direct connection."""
+
     def close(self, link: int) -> DirectClosed:
         """Close the direct connection to a peer, or withdraw the offer of one."""
 

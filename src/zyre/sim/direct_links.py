@@ -11,7 +11,15 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.effects import DirectClosed, DirectFailed, DirectLost, DirectReady, DirectReturned, LinkWritable
+from zyre.core.effects import (
+    DirectClosed,
+    DirectFailed,
+    DirectLost,
+    DirectReady,
+    DirectReturned,
+    DirectStalled,
+    LinkWritable,
+)
 from zyre.sim.links import RETRANSMIT, RETRANSMIT_MOST, RETRY, SimLink
 
 if TYPE_CHECKING:
@@ -64,6 +72,11 @@ class DirectEnd:
     def unarrived(self) -> Sequence[Sequence[bytes]]:
         """The sent messages that have not arrived."""
         return self._kept[self.arrived - self.confirmed :]
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether TCP would be resending a packet."""
+        return bool(self.unarrived) and (self._patience > 0 or self.is_broken or not self.other.is_open)
 
     def push(self, frames: Sequence[bytes]) -> bool:
         """Send a message. Returns False if too many are on their way."""
@@ -231,6 +244,11 @@ class SimDirectLinks:
         if link in self.ends:
             self.ends[link].is_read = True
             self.ends[link].other.depart()
+
+    def check(self, link: int) -> None:
+        if link in self.ends and self.ends[link].is_stalled:
+            agenda = self._host.network.agenda
+            agenda.at(agenda.now(), partial(self._host.tell, DirectStalled(link)))
 
     def close(self, link: int) -> DirectClosed:
         self.withdraw(link)

@@ -259,6 +259,9 @@ class _PaperDirectLinks:
     def expect(self, link: int, records: int) -> None:
         pass
 
+    def check(self, link: int) -> None:
+        pass
+
     def read(self, link: int) -> None:
         pass
 

@@ -7,6 +7,7 @@ when it sends a beacon.
 
 A question and its answer need more airtime than a change of shared data. So small messages of services on a direct
 connection, which loses none unnoticed, are asked for less often: the more peers there are, the longer is the pause.
+Meanwhile TCP's own acknowledgements show that the link works. If they stop, the pause ends.
 
 If the receiving application reads too slowly, its node delays the answers. The senders then reach their limit of
 unconfirmed messages, and keep further ones in their own queues, where messages of the protocol can overtake them.
@@ -19,7 +20,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from zyre.core.discovery.announcer import Announcer
-from zyre.core.effects import Dropped, Pressure
+from zyre.core.effects import CheckDirect, DirectStalled, Dropped, Pressure
 from zyre.core.messaging.chunks import ChunkedTransfers
 from zyre.core.messaging.link_speed import SLOWEST_RATE
 from zyre.core.messaging.reliable import Reliable
@@ -99,7 +100,7 @@ class DeliveryReports(Part):
         return {delivery_reports.TALLY: self._on_tally, delivery_reports.TALLIED: self._on_tallied}
 
     def report_handlers(self) -> Mapping[type, ReportHandler]:
-        return {Pressure: self._on_pressure, Dropped: self._on_dropped}
+        return {Pressure: self._on_pressure, Dropped: self._on_dropped, DirectStalled: self._on_stalled}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Question: self._on_due}
@@ -146,6 +147,7 @@ class DeliveryReports(Part):
         account = record.account
         if awaited is None or awaited.covered != account.tallied:
             if (awaited is None or account.tallied >= awaited.sent) and self._can_wait(record, now):
+                self._delivery.effects.append(CheckDirect(record.link))
                 return
             ahead = account.unsettled_weight + account.unsettled * _SMALL_SIZE
             ahead += self._transfers.unconfirmed(record.peer)
@@ -156,12 +158,21 @@ class DeliveryReports(Part):
         account.asked_at, account.unhurried = now, account.offered
         self.probe(record.peer)
 
+    def _on_stalled(self, report: DirectStalled, now: float) -> None:
+        """Ask the question that was put off."""
+        record = self._directory.at_link(report.link)
+        if record is not None and record.account.unsettled and record.link not in self._awaited:
+            record.account.asked_at = None
+            self._ask_if_due(record, None, now)
+
     def _can_wait(self, record: PeerRecord, now: float) -> bool:
         """Whether the last question is recent, and only small messages of services have followed it."""
         account = record.account
         if account.asked_at is None or account.unhurried != account.offered or account.unsettled_weight:
             return False
         if not _is_direct(record) or record.overlay is not None or record.congested:
+            return False
+        if record.circuit is not None:  # TCP acknowledges only the way to the relay
             return False
         pause = min(self._interval * len(self._directory.by_id), self._longest_pause)
         return now + self._interval / 2 < account.asked_at + pause

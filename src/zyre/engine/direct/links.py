@@ -23,6 +23,7 @@ from zyre.core.effects import (
     DirectLost,
     DirectReady,
     DirectReturned,
+    DirectStalled,
     DirectWritten,
     LinkWritable,
     Report,
@@ -40,7 +41,7 @@ from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, Se
 from zyre.engine.direct.opening import FEATURE, Meeting
 from zyre.engine.direct.readiness import Readiness
 from zyre.engine.direct.states import ACKNOWLEDGE, ALTERED, INTACT, REFUSED, WATCHED
-from zyre.engine.direct.streams import IS_LINUX, is_own_user, is_unix
+from zyre.engine.direct.streams import IS_LINUX, is_own_user, is_unix, may_be_stalled
 from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.fallback import optional
 from zyre.engine.transport.dealers import Dealers
@@ -317,6 +318,11 @@ class DirectLinks:
         self._by_descriptor[connection.fileno()] = connection
         with optional(FEATURE, lambda: self._engine.call_soon(partial(self._tell_locked, DirectLost(link)))):
             self._watcher.set_reading(connection, wanted=not self.is_muted)
+
+    def check(self, link: int) -> None:
+        connection = self.connections.get(link)
+        if connection is not None and connection.is_open and may_be_stalled(connection.socket):
+            self._engine.call_soon(partial(self._tell_locked, DirectStalled(link)))
 
     def close(self, link: int) -> DirectClosed:
         self._withdraw(link)

@@ -27,7 +27,7 @@ from zyre.support.system.socket_options import probe_when_idle, tune
 
 __all__ = [
     "IS_LINUX", "NOW", "WHOLE", "Buffer", "Reader", "Stream", "Writer", "is_own_user", "is_unix", "keep_alive",
-    "listen_tcp", "listen_unix", "stream_of", "unsent_in_kernel", "wait_for", "ways_to",
+    "listen_tcp", "listen_unix", "may_be_stalled", "stream_of", "unsent_in_kernel", "wait_for", "ways_to",
 ]  # fmt: skip
 
 Buffer: TypeAlias = "bytes | memoryview"
@@ -55,6 +55,8 @@ _USUAL_OVERFLOW_USER: Final = 65534
 _JOINED: Final = 16384
 #: The ``ioctl`` request of Linux for the bytes that TCP has accepted, but not sent yet (linux/sockios.h).
 _SIOCOUTQNSD: Final = 0x894B
+#: The option of Linux for ``struct tcp_info``.
+_TCP_INFO: Final = 11
 
 
 class Writer(Protocol):
@@ -168,6 +170,17 @@ def unsent_in_kernel(tcp: socket.socket) -> int | None:
         with suppress(OSError):
             return int.from_bytes(fcntl.ioctl(tcp, _SIOCOUTQNSD, bytes(4)), sys.byteorder)
     return None
+
+
+def may_be_stalled(connected: socket.socket) -> bool:
+    """Whether TCP resends a packet after a timeout, or cannot send one. True if the system cannot tell."""
+    if is_unix(connected):
+        return False
+    if unsent_in_kernel(connected) == 0:
+        with suppress(OSError):
+            _, _, timeouts = connected.getsockopt(socket.IPPROTO_TCP, _TCP_INFO, 3)
+            return timeouts > 0
+    return True
 
 
 def is_unix(connected: socket.socket) -> bool:

@@ -341,6 +341,9 @@ class _WatchedDirectLinks:
     def read(self, link: int) -> None:
         self._direct_links.read(link)
 
+    def check(self, link: int) -> None:
+        self._direct_links.check(link)
+
     def close(self, link: int) -> DirectClosed:
         closed = self._direct_links.close(link)
         self._recorder.note_answer(closed.received)
