@@ -390,6 +390,10 @@ class Host(ABC):
     def stop_soon(self) -> None:
         """Stop the node in the background, without waiting."""
 
+    def has_overtime(self, peers: Sequence[PeerId] | None) -> bool:
+        """Whether the process ends, and waits because bytes still move to one of the peers. None means any peer."""
+        return False
+
     # -- clocks and threads --------------------------------------------------------------------------------------
 
     @abstractmethod

@@ -13,7 +13,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from functools import partial
@@ -56,6 +56,7 @@ from zyre.engine.receiving.flight_recorder import new_flight_recorder
 from zyre.engine.receiving.inbox_reader import InboxReader
 from zyre.engine.receiving.loop_reader import AsyncParker
 from zyre.engine.receiving.subscribers import Subscribers
+from zyre.engine.sending.overtime import Overtime, acknowledged_bytes
 from zyre.engine.sending.sending import Calling, Sending
 from zyre.engine.sending.waiting_senders import FullLinks
 from zyre.engine.threads import ThreadParker, spawn
@@ -155,7 +156,7 @@ class NodeHost(Host):
             protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
         self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
-        self._black_holes = self._new_black_holes()
+        self._black_holes, self._overtime = self._new_black_holes(), Overtime(self._acknowledged_bytes)
         self._kept_identity = kept_identity
         self.seed_addresses = join
         """The addresses at which this node was told to find others (``join=``)."""
@@ -370,7 +371,7 @@ class NodeHost(Host):
         except Exception as defect:
             self._break(defect)
 
-    def stop(self, timeout: float, drain: float = 0.0) -> None:
+    def stop(self, timeout: float, drain: float = 0.0, *, is_exit: bool = False) -> None:
         """Say goodbye to all peers, close everything, and wake all waiting threads. Returns within ``timeout`` seconds.
         Queued messages may still be sent for up to ``drain`` seconds. A second call does nothing.
         """
@@ -378,7 +379,7 @@ class NodeHost(Host):
         try:
             if self.life is Life.RUNNING:
                 self._store_link.finish(timeout)
-                self.sending.drain(drain, deadline)
+                deadline = self.sending.drain(drain, deadline, self._overtime.is_granted if is_exit else None)
                 self._await_crash_checks(min(drain, deadline - time.monotonic()) / 2)
         finally:  # stop the node even if Ctrl-C has interrupted the wait
             self._stop(deadline, drain)
@@ -429,9 +430,17 @@ class NodeHost(Host):
         """Stop the node when the program ends. Only daemon threads can still wait for events then, and they end without
         a traceback.
         """
+        self._overtime.is_exiting = True
         self._send_last(timeout)
         self.event_queue.close(SystemExit())
-        self.stop(timeout)
+        self.stop(timeout, is_exit=True)
+
+    def has_overtime(self, peers: Sequence[PeerId] | None) -> bool:
+        with self._lock:
+            return self._overtime.is_granted(self.machine.directory.by_id if peers is None else peers)
+
+    def _acknowledged_bytes(self) -> Mapping[PeerId, int]:
+        return acknowledged_bytes(self.machine, self.transport.dealers.endpoints, self._direct)
 
     def _send_last(self, timeout: float) -> None:
         """Call ``before_exit`` once. A node that is dropped at the end of ``main`` gets here in two threads."""
@@ -506,7 +515,7 @@ class NodeHost(Host):
         """Stop a node that the program has dropped, or try again later if there is something left to send. This runs in
         the engine's background thread, which must not wait, because it sends the messages.
         """
-        in_time = self.life is Life.RUNNING and clock.now() < self._dropped_until
+        in_time = self.life is Life.RUNNING and (clock.now() < self._dropped_until or self._overtime.is_exiting)
         if in_time and (not self._store_link.finish(_LOOK) or self.sending.has_unsent()):
             self._dropping.set(clock.now() + _LOOK)
         else:

@@ -357,18 +357,24 @@ class Sending:
 
     # -- waiting for room ----------------------------------------------------------------------------------------
 
-    def drain(self, seconds: float, deadline: float) -> None:
+    def drain(self, seconds: float, deadline: float, overtime: Callable[[list[PeerId]], bool] | None = None) -> float:
         """Before the node stops, wait until libzmq has accepted all queued messages, and until the peers have received
         all messages that are reliable, durable, or so large that they are sent in pieces.
 
         Wait for queued messages for up to ``seconds`` seconds, or ``_DRAIN`` seconds if this is longer, and for the
-        others until ``deadline``.
+        others until ``deadline``. It moves while ``overtime`` is true for the receivers of reliable and large messages,
+        unless a thread sends further ones, as it could for ever. Returns the final deadline.
         """
         machine = self._driver.machine
         latest = deadline - _REST
         earliest = min(latest, time.monotonic() + max(seconds, _DRAIN))
         with self.in_order():
+            ledger = machine.counters.ledger
+            posted = ledger.posted
             while (receivers := machine.receivers()) or machine.durable.has_unsent or self._has_queued():
+                awaited = machine.transfers.waiting() + machine.reliable.waiting()
+                if overtime is not None and ledger.posted <= posted and overtime(awaited):
+                    latest = max(latest, time.monotonic() + _REST)
                 left = (latest if receivers or machine.durable.has_unsent else earliest) - time.monotonic()
                 if left <= 0:
                     break
@@ -378,6 +384,7 @@ class Sending:
         if receivers:
             names = ", ".join(receivers)
             _log.warning("messages to %s were cut off: stop(timeout=60) gives them more time", names)
+        return latest + _REST
 
     def flush_until(self, deadline: float) -> None:
         """Send the batches, and wait for the queues. Unlike ``drain``, this returns even if the lock is never free."""

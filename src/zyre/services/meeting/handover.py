@@ -55,7 +55,7 @@ class Handover:
             now = self._host.unadjusted_time()
             has_hope = [wait.has_hope(now) for wait in waits]
             # A program's own long timeout is for a slow link, and not for the search for a member.
-            is_patient = timeout < inf and any(wait.is_on_its_way for wait in waits)
+            is_patient = any(wait.is_on_its_way and (timeout < inf or wait.has_overtime()) for wait in waits)
             if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
                 break
             self._host.new_parker().park(CHECK)
@@ -88,6 +88,7 @@ class _Wait:
     def __init__(self, host: Host, writes: Writes) -> None:
         self._host, self.writes = host, writes
         self.is_sent = self._is_serving = self._is_taken = self._is_closed = False
+        self._takers: Sequence[PeerId] = ()
         self._greetings, self._copies = Search(host), Search(host)
         self._is_new = host.unadjusted_time() < host.started_at + _NEW
 
@@ -101,6 +102,10 @@ class _Wait:
         """Whether a member is getting writes that are still at risk."""
         return self.is_at_risk and (self.is_sent or self._is_serving)
 
+    def has_overtime(self) -> bool:
+        """Whether the ending process waits for the link to such a member."""
+        return self._host.has_overtime(None if self._is_serving else self._takers)
+
     def has_hope(self, now: float) -> bool:
         """Whether a member that needs the writes may take them soon."""
         try:
@@ -110,7 +115,7 @@ class _Wait:
             return False
 
     def _has_hope(self, answers: Answers, now: float) -> bool:
-        self.is_sent, self._is_serving = bool(answers.takers), answers.is_serving
+        self._takers, self.is_sent, self._is_serving = answers.takers, bool(answers.takers), answers.is_serving
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
         self._is_taken |= answers.was_taken or bool(confirmed)

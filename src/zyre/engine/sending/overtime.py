@@ -1,0 +1,81 @@
+"""Lets an ending process wait beyond its usual time while its last data cross a slow link.
+
+``stop`` promises to return within its timeout, so only nodes that run until the end of the process get this time.
+Progress is read from TCP, because a peer confirms only whole messages and pieces, which can take many seconds each.
+Only Linux shows it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from math import inf
+from typing import Final
+
+from zyre.core.node import NodeMachine
+from zyre.core.own_addresses import without_scope
+from zyre.endpoint import Endpoint
+from zyre.engine.direct.links import DirectLinks
+from zyre.engine.network.dns_lookup import without_mapping
+from zyre.engine.transport.black_holes import TcpState
+from zyre.engine.transport.tcp_options import each_connection, inode_of
+from zyre.identity import PeerId
+from zyre.support.signals import was_told_to_end
+
+__all__ = ["Overtime", "acknowledged_bytes"]
+
+#: Longest wait in seconds: 15 MB at 1 Mbit/s.
+_LONGEST: Final = 120.0
+#: Seconds without progress that end the wait. A dead peer gets the same time from ``stop``.
+_STALL: Final = 2.0
+#: Seconds between two measurements, and the bytes between them that are progress. Questions and heartbeats are fewer.
+_LOOK, _LEAST = 0.25, 1200
+
+
+class Overtime:
+    """Decides whether to go on waiting. A waiting thread asks it regularly, with the node's lock held.
+    ``measure`` returns the number of bytes that each peer's computer has acknowledged."""
+
+    def __init__(self, measure: Callable[[], Mapping[PeerId, int]]) -> None:
+        self.is_exiting = False
+        self._measure = measure
+        self._began, self._look_at = inf, -inf
+        self._bytes: Mapping[PeerId, int] = {}
+        self._until: dict[PeerId, float] = {}
+
+    def is_granted(self, peers: Iterable[PeerId]) -> bool:
+        """Whether the process ends without a signal, and bytes still move to one of the peers."""
+        if not self.is_exiting or was_told_to_end():
+            return False
+        if (now := time.monotonic()) >= self._look_at:
+            self._look(now)
+        return now < self._began + _LONGEST and any(now < self._until.get(peer, now) for peer in peers)
+
+    def _look(self, now: float) -> None:
+        self._began, self._look_at = min(self._began, now), now + _LOOK
+        before, self._bytes = self._bytes, self._measure()
+        for peer, count in self._bytes.items():
+            if count >= before.get(peer, inf) + _LEAST:
+                # The first bytes earn little time, because they may only fill the socket of a frozen peer.
+                self._until[peer] = now + min(_STALL, now - self._began)
+
+
+def acknowledged_bytes(
+    machine: NodeMachine, endpoints: Mapping[int, str], direct: DirectLinks | None
+) -> Mapping[PeerId, int]:
+    """For each peer on another computer, the bytes that TCP has delivered by ZeroMQ and on its direct connection."""
+    peers: dict[object, PeerId] = {}
+    for record in machine.directory.ready():
+        if record.is_remote and record.link in endpoints:
+            place = Endpoint.parse(endpoints[record.link])
+            peers[without_scope(place.host), place.port] = record.peer
+            if direct is not None and record.link in direct.connections:
+                peers[inode_of(direct.connections[record.link].fileno())] = record.peer
+    counts: Counter[PeerId] = Counter()
+    for inode, connection, (host, port) in each_connection() if peers else ():
+        if peer := peers.get(inode) or peers.get((without_mapping(host), port)):
+            with suppress(OSError):  # the connection has just ended
+                counts[peer] += TcpState.of(connection).acknowledged
+    return counts

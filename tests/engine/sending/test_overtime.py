@@ -1,0 +1,23 @@
+"""The time for which an ending process waits, on a virtual clock."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from zyre.engine.sending import overtime
+
+
+@pytest.mark.parametrize(
+    ("rate", "moves_until", "ends_at"),
+    [(16_000, 30, 32), (16_000, 999, 120), (1e6, 0.5, 2), (500, 999, 2), (0, 0, 2)],
+    ids=["slow", "endless", "frozen", "only heartbeats", "dead"],
+)
+def test_the_wait_ends_with_the_progress(monkeypatch, rate, moves_until, ends_at):
+    now = 0.0
+    monkeypatch.setattr(overtime, "time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr(overtime, "was_told_to_end", lambda: False)
+    wait = overtime.Overtime(lambda: {"awaited": rate * min(now, moves_until), "other": 1e6 * now})
+    wait.is_exiting = True
+    while (wait.is_granted(["awaited"]) or now < 2) and now < 999:
+        now += 0.125
+    assert now == ends_at
