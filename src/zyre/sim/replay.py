@@ -141,6 +141,8 @@ class Replay:
         """
         inputs = [record for record in group if record.kind >= Kind.SET_HEADER]
         host = self._host
+        # Earlier versions sent more, such as repeated pieces. Their refusals must not hit the calls of a later input.
+        host.refused.clear()
         for record in group:
             if record.kind is Kind.REFUSED:
                 host.refused[record.arguments[0]] = record.now
