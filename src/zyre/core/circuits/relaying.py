@@ -16,6 +16,7 @@ from zyre.core.circuits.rules import Rules
 from zyre.core.circuits.search import Search
 from zyre.core.circuits.table import CircuitTable
 from zyre.core.membership.membership import Membership
+from zyre.core.newest.wire import LIVE
 from zyre.core.own_addresses import is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -64,6 +65,7 @@ class Relaying(Component):
         self._most = shared.profile.config.limits.relayed_pairs
         self._membership, self._rules, self._table, self._search = membership, rules, table, search
         self._renewal = renewal
+        self._minds_restarts = LIVE in shared.profile.extensions  # journals of earlier versions have such circuits
 
     @property
     def is_full(self) -> bool:
@@ -101,7 +103,17 @@ class Relaying(Component):
         # If both ends open a circuit at once, that of the lower identity counts.
         if self._own < circuit.peer and any(one.position == 0 for one in self._table.recent(circuit.peer, now)):
             return False
+        if self._may_be_restart(circuit):
+            return False
         return self._table.has_room_for_end and self._rules.accepts(Endpoint.parse(circuit.contact).host)
+
+    def _may_be_restart(self, circuit: Circuit) -> bool:
+        """Whether another peer has the address of the far end, and has sent nothing since its connection was in doubt.
+        Its link may lead to that end, which would mix the messages of two links. A HELLO or a timeout clears this."""
+        other = self._directory.at_endpoint(Endpoint.parse(circuit.contact))
+        if other is None or other.peer == circuit.peer or not self._minds_restarts:
+            return False
+        return other.received == other.received_at_doubt
 
     def _extend(self, circuit: Circuit, sender: PeerRecord) -> None:
         following = self._directory.by_id[circuit.path[circuit.position + 1]]
@@ -126,7 +138,7 @@ class Relaying(Component):
         self._table.open(circuit)
         if circuit.peer is None:
             self._table.pass_on(circuit, Opened(circuit.token, self._table.door), record.peer)
-        elif self._search.lacks(circuit.peer):
+        elif self._search.lacks(circuit.peer) and not self._may_be_restart(circuit):
             endpoint = circuit.endpoint(Endpoint.parse(circuit.contact).key)
             self._membership.greet_at(circuit.peer, endpoint, "introduced", now)
         else:

@@ -75,6 +75,8 @@ class _RareAttributes:
     has a different value now, the peer has shown a sign of life."""
     answered_at = _LONG_AGO
     """When a test connection to the peer's endpoint last succeeded."""
+    received_at_doubt = -1
+    """Value of ``received`` when the peer's connection was last lost, or a test connection succeeded."""
     vouched_at = _LONG_AGO
     """When other nodes last heard the peer, according to their reports."""
     heard_mark = (0.0, 0)

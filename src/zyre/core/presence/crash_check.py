@@ -55,6 +55,7 @@ class Verification(Part):
     def _on_lost(self, report: LinkLost, now: float) -> None:
         record = self._directory.by_frame.get(report.identity)
         if record is not None and record.state is READY:
+            record.received_at_doubt = record.received
             self._failure_detector.doubt_link(record)
             self._probe(record)
 
@@ -92,7 +93,7 @@ class Verification(Part):
         record = self._directory.at_link(report.link)
         if record is not None and record.state is READY:
             is_news = record.phase is not ALIVE and record.answered_at < record.quiet_at
-            record.answered_at = now
+            record.answered_at, record.received_at_doubt = now, record.received
             record.verified_at = record.elsewhere_since = NEVER
             if doubted := record.doubted:
                 self._delivery.report_loss(record)
