@@ -14,7 +14,7 @@ import zyre
 from tests.engine.direct.helpers import SECRET, connected, connection_of
 from tests.engine.memory.helpers import SHARED, frame, mappings, place_of, shared_bytes, sharing, whispered
 from tests.support.nodes import drain, expect, in_threads, maker, meeting, until
-from tests.support.patience import PATIENCE, patience
+from tests.support.patience import PATIENCE
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.engine.memory import borrower, pool, shared_memory
 from zyre.engine.sending import batching
@@ -142,11 +142,6 @@ def test_a_burst_that_fits_into_the_event_queue_needs_no_reading_program():
 
 
 @pytest.mark.full
-@pytest.mark.xfail(
-    reason="a receiver with 32 MiB of unread messages withholds its report, so the rest stays at the sender",
-    raises=AssertionError,
-    strict=True,
-)
 def test_a_burst_that_fits_into_the_event_queue_reaches_a_busy_program():
     config = zyre.NodeConfig(limits=zyre.Limits(mailbox_patience=10 * PATIENCE), timing=zyre.Timing(tally=1000))
     with meeting("alice", "bob", config=config) as (alice, bob):
@@ -154,10 +149,10 @@ def test_a_burst_that_fits_into_the_event_queue_reaches_a_busy_program():
         drain(bob)
         for number in range(50):
             assert alice.whisper(bob, bytes(1 << 20))
-            if number < 32:  # decide the race: the queue is half full before the second request for a report arrives
+            if number < 32:  # decide the race: the queue is half full before the request for a report at 32 MiB
                 until(lambda number=number: len(bob._host.event_queue) > number)
                 bob._host._engine.call(lambda: None, PATIENCE)
-        until(lambda: not alice._host.sending.has_unsent(), "the burst has left", patience(2))
+        until(lambda: not alice._host.sending.has_unsent(), "the burst has left")
         assert all(expect(bob, zyre.Whisper) for _ in range(50))
 
 

@@ -562,11 +562,13 @@ class Delivery:
 
     def _count_bytes(self, record: PeerRecord, octets: int) -> None:
         """Count bytes sent to a peer. If they are limited, ask the peer what has arrived each time that half of the
-        limit was sent. More questions would cost more time, because each answer wakes
+        limit was sent, or a quarter with shared memory. More questions would cost more time, because each answer wakes
         up this node."""
         if octets and "tally" in record.extensions:
             account = record.account
-            if account.offered and account.unquestioned_weight >= self._byte_window(record) / 2:
+            # With shared memory, a burst ends one window after the last report before the event queue is half full.
+            questions = 4 if record.direct is not None and record.direct.shares and self._is_timed else 2
+            if account.offered and account.unquestioned_weight >= self._byte_window(record) / questions:
                 self._request_report(record)
             account.weight += octets
 
