@@ -778,7 +778,7 @@ class Delivery:
         is_full = account is not None and account.unsettled_weight >= self._byte_window(record)
         if record.pace is not None:
             self._count_paced(record, record.pace, 0)  # a question may have been taken back
-        # Without progress in between, questions could take all the room of a small connection for ever.
+        # Without progress in between, questions could take all the room of a small connection forever.
         is_owed = record.owes_question and record.account.offered != record.repeated_after
         if record.congested or is_full or is_owed:
             record.owes_question, record.repeated_after = False, record.account.offered

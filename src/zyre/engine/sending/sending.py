@@ -363,7 +363,7 @@ class Sending:
 
         Wait for queued messages for up to ``seconds`` seconds, or ``_DRAIN`` seconds if this is longer, and for the
         others until ``deadline``. It moves while ``overtime`` is true for the receivers of reliable and large messages,
-        unless a thread sends further ones, as it could for ever. Returns the final deadline.
+        unless a thread sends further ones, as it could forever. Returns the final deadline.
         """
         machine = self._driver.machine
         latest = deadline - _REST

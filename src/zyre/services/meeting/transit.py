@@ -25,7 +25,7 @@ __all__ = ["RECHECK", "Overdue", "Transit", "Verdict", "Waits", "slowest_time"]
 
 #: Seconds between two checks of an overdue answer. The peer's service has this time to answer a request that was late.
 RECHECK: Final = 1.0
-#: Longest wait in seconds. A program's own large messages can keep a link busy for ever.
+#: Longest wait in seconds. A program's own large messages can keep a link busy forever.
 _LONGEST: Final = 300.0
 #: Bytes of a burst between two requests for a delivery report. They take eight seconds on the slowest link.
 _BETWEEN_REPORTS: Final = 128 * 1024
