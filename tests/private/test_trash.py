@@ -18,6 +18,7 @@ import zyre.filemq
 from tests.cli.command import Command, run
 from tests.share.hall import content, fill
 from tests.support.nodes import until
+from tests.systems.left_out import only_on_linux
 from zyre.files import Trash
 from zyre.files.landing import hidden_name, take_name
 from zyre.files.trash.batches import LIST, encode_line
@@ -238,8 +239,9 @@ def test_a_file_on_another_disk_stays_if_its_copy_has_no_room(tmp_path, monkeypa
 @pytest.fixture
 def small_disk(tmp_path):
     """A real disk of 16 MiB with 1,200 inodes, which is mounted in the namespace of a child."""
+    only_on_linux("has no namespaces for mounts")
     if not shutil.which("unshare"):
-        pytest.skip("only Linux has namespaces for mounts")
+        pytest.skip("needs the program unshare")
     script = 'mount -t tmpfs -o size=16m,nr_inodes=1200 none "$0" && echo && exec cat'
     with subprocess.Popen(["unshare", "-rm", "sh", "-c", script, tmp_path], stdin=PIPE, stdout=PIPE) as holder:
         if not holder.stdout.readline():
