@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Container, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Literal, TypeAlias
 
@@ -133,7 +133,8 @@ class Locality:
     this computer)."""
     far_hosts: frozenset[str] = frozenset()
     """If ``restricted``: hosts outside of the interfaces' networks that get beacons, so that theirs count, too."""
-    wired: frozenset[str] = frozenset()
+    # The trace of a simulation hashes the repr, and the order of a set differs between processes.
+    wired: frozenset[str] = field(default=frozenset(), repr=False)
     """Names of the interfaces that are known to have a cable."""
 
     @property
