@@ -1,6 +1,8 @@
 """``zyre web --fresh`` beside other computers with the same site."""
 
 import secrets
+import signal
+import threading
 from contextlib import ExitStack
 
 import pytest
@@ -60,6 +62,21 @@ def test_a_computer_with_earlier_data_stays_apart_until_it_starts_fresh_too(star
     until(lambda: read(desk) == read(attic) == [{"new", "both"}] * 3)
     with Guest(desk.url) as guest:
         assert guest.welcome["gateways"]
+
+
+@pytest.mark.not_on_windows("cannot pause a process")
+def test_a_new_computer_joins_the_fresh_site_although_the_earlier_one_answers_first(start):
+    write(attic := start("attic"), "old")
+    write(desk := start("desk", "--fresh"), "new")
+    attic.record("apart")
+    desk.process.send_signal(signal.SIGSTOP)
+    try:
+        laptop = start("laptop")
+    finally:
+        threading.Timer(1, desk.process.send_signal, [signal.SIGCONT]).start()
+    write(laptop, "more")
+    assert "old" not in read(laptop)[0]
+    until(lambda: read(desk) == read(laptop) == [{"new", "more"}] * 3)
 
 
 def test_the_fresh_start_of_a_neighbour_shuts_no_program_out(start, port):

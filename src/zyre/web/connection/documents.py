@@ -21,7 +21,7 @@ from zyre.web.connection.hello import guest_uuid
 from zyre.web.connection.page_edits import PageEdits
 from zyre.web.connection.websocket import close_socket, read_frame, write_frame
 from zyre.web.connection.yjs_frames import ASK, Editor, Kind, decode_presence, decode_yjs, encode_presence, encode_yjs
-from zyre.web.stores.gateway_machine import note_names
+from zyre.web.stores.gateway_machine import note_opening
 
 if TYPE_CHECKING:
     import pycrdt
@@ -171,7 +171,7 @@ class Documents:
         await websocket.accept()
         try:
             invitation = self._admit(name, websocket)
-            note_names(self._gateway.node, name, has_data=True)  # an editor brings its text along
+            await asyncio.to_thread(note_opening, self._gateway.node, name, has_data=True)  # an editor brings its text
             document = await asyncio.to_thread(self._gateway.node.document, name)
         except (NotAdmitted, ZyreError) as error:
             await asyncio.sleep(_REFUSAL)

@@ -14,21 +14,23 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable
+from math import inf
 from typing import Any, Final
 
 from zyre.core.host import CHECK
+from zyre.groups.gathering import Gathering
 from zyre.identity import PeerId
 from zyre.node.base import BaseNode
 from zyre.services.circles import circles_of
 from zyre.services.machine import ANSWER_TIME, Frames
-from zyre.services.meeting.search import Search
+from zyre.services.meeting.search import HELD_UP
 from zyre.services.runner import Runner
 from zyre.web.access.other_gateways import Directory
 from zyre.web.stores.lineage import Claim, Lineage
 from zyre.web.stores.people import People
 from zyre.web.stores.turns import Turns
 
-__all__ = ["GatewayMachine", "begin_lineage", "note_names", "runner_of"]
+__all__ = ["GatewayMachine", "begin_lineage", "note_names", "note_opening", "runner_of"]
 
 #: A new gateway takes no turn for this number of seconds after it has met a peer, which may be a busy gateway. It waits
 #: like this only in its first seconds, because peers that come and go would otherwise stop all turns.
@@ -49,6 +51,13 @@ class GatewayMachine(Directory):
         self.turns.opens_at = now + ANSWER_TIME
         self._young_until = now + _YOUNG
         self._lineage: Lineage | None = None
+        self.meets_until = now + HELD_UP
+        """The time until which the first use of data may wait for other sites."""
+
+    @property
+    def lacks_claims(self) -> bool:
+        """Whether a present site has not told the origin of its data yet."""
+        return self._lineage is not None and None in self._lineage.others.values()
 
     def begin_lineage(self, lineage: Lineage) -> None:
         """Compare the origin of this node's data with that of other sites from now on."""
@@ -164,16 +173,32 @@ def runner_of(node: BaseNode) -> Runner[GatewayMachine]:
 def begin_lineage(node: BaseNode, lineage: Lineage) -> None:
     """Let a lineage decide about the data of a node, before any is opened. A site with stored data waits for the
     present sites, because it would otherwise give that data to the programs of a newer one."""
-    host, search = node._host, Search(node._host)
     circles_of(node).filter = lineage.admits
     with runner_of(node).use() as machine:
         machine.begin_lineage(lineage)
-    deadline = host.unadjusted_time() + _LONGEST_MEETING
-    while lineage.claim.has_data and (now := host.unadjusted_time()) < deadline:
-        if not search.may_meet(ANSWER_TIME, now):
-            with runner_of(node).use():
-                if None not in lineage.others.values():
-                    return
+    if lineage.claim.has_data:
+        _meet_sites(node, node._host.unadjusted_time() + _LONGEST_MEETING)
+
+
+def note_opening(node: BaseNode, name: str, has_data: bool = False) -> None:
+    """Call this in a thread before the content of a group or document is opened. A new site first waits for the present
+    ones: if it took the data of the quickest, it might stay apart from a fresh one. Raises NodeStopped."""
+    if circles_of(node).filter is not None:
+        with runner_of(node).use() as machine:
+            deadline = machine.meets_until
+        _meet_sites(node, deadline)
+        note_names(node, name, has_data=has_data)
+
+
+def _meet_sites(node: BaseNode, deadline: float) -> None:
+    host = node._host
+    if (now := host.unadjusted_time()) < deadline:
+        Gathering(node, "", deadline - now, settle=host.started_at + ANSWER_TIME - now).wait()
+    while host.unadjusted_time() < deadline:
+        with runner_of(node).use() as machine:
+            if not machine.lacks_claims:
+                machine.meets_until = -inf
+                return
         host.new_parker().park(CHECK)
 
 

@@ -25,7 +25,7 @@ from zyre.state.values import encode_value
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import WebLimits
-from zyre.web.stores.gateway_machine import note_names
+from zyre.web.stores.gateway_machine import note_names, note_opening
 from zyre.web.stores.record_ids import AgedRecords, record_id
 from zyre.web.stores.store import Follower, Store, Writer
 from zyre.web.stores.write_frames import read_batch
@@ -63,7 +63,7 @@ class LogStore(Store):
 
     async def serve(self) -> None:
         """Pass the records of the log to the pages."""
-        note_names(self._node, self._group)
+        await asyncio.to_thread(note_opening, self._node, self._group)
         log = await asyncio.to_thread(lambda: self._node.eventlog(self._group, keep_seconds=self._keep))
         await log.wait_complete_async(_PATIENCE)
         reading = log.read()

@@ -19,7 +19,7 @@ from zyre.state.guest_writes import DELETED, GuestBatch, Outcome, Room
 from zyre.web.edition import Edition
 from zyre.web.frames import Record, json_text
 from zyre.web.limits import WebLimits
-from zyre.web.stores.gateway_machine import note_names, runner_of
+from zyre.web.stores.gateway_machine import note_names, note_opening, runner_of
 from zyre.web.stores.store import Follower, Store, Writer
 from zyre.web.stores.write_frames import read_batch, read_refused, read_write
 
@@ -108,7 +108,7 @@ class StateStore(Store):
                 machine.turns.end(self._group)
 
     def _open(self) -> State:
-        note_names(self._node, self._group)
+        note_opening(self._node, self._group)
         try:
             return self._node.state(self._group, store=self._path)
         except InvalidConfig:  # the program keeps the state in a file of its own
