@@ -34,6 +34,18 @@ def test_nodes_edit_one_text(lan):
     assert alice.document("notes") is one
 
 
+@pytest.mark.parametrize(("first", "warnings"), [("# Minutes", 0), ("", 1), ("# Agenda", 2)])
+def test_an_initial_text_that_is_added_to_another_beginning_is_told(lan, caplog, first, warnings):
+    one = lan.node("alice").document("notes", initial=first)
+    one["text"] += " of Monday"
+    two = lan.node("bob").document("notes", initial="# Minutes")
+    lan.node("carol").document("notes")
+    lan.run_for(3)
+    assert text(one) == text(two)
+    assert text(one).count("# Minutes") == text(one).count(f"{first} of Monday") == 1
+    assert caplog.text.count("'notes' without this node's initial text") == warnings
+
+
 def test_functions_observe_a_text_that_the_program_does_not_keep(lan):
     """pycrdt forgot the functions together with the object that ``document["text"]`` had returned."""
     one, two = lan.node("alice").document("notes"), lan.node("bob").document("notes")

@@ -51,11 +51,14 @@ def first_update(text: str) -> bytes:
     depends on the text. Otherwise, different texts could be taken for the same edit, and the copies would stay
     different.
     """
-    digest = int.from_bytes(blake2b(text.encode(), digest_size=8).digest())
-    document: pycrdt.Doc[Any] = pycrdt.Doc(client_id=digest >> (64 - _WRITER_BITS))
+    document: pycrdt.Doc[Any] = pycrdt.Doc(client_id=_writer_of(text))
     content = document.get("text", type=pycrdt.Text)
     content += text
     return document.get_update()
+
+
+def _writer_of(initial: str) -> int:
+    return int.from_bytes(blake2b(initial.encode(), digest_size=8).digest()) >> (64 - _WRITER_BITS)
 
 
 def blank_update(writer: int, count: int) -> bytes:
@@ -69,10 +72,12 @@ def blank_update(writer: int, count: int) -> bytes:
 
 class DocReplica:
     """Implements zyre.documents.machine.Replica for a document of pycrdt. Only one thread may use it, except for
-    ``note_change``. ``on_edit`` is called with each edit of the program, or with several edits together."""
+    ``note_change``. ``on_edit`` is called with each edit of the program, or with several edits together.
+    ``initial`` is the initial text, if this node has just inserted one."""
 
-    def __init__(self, document: SharedDoc, on_edit: Callable[[bytes], None]) -> None:
+    def __init__(self, document: SharedDoc, on_edit: Callable[[bytes], None], initial: str = "") -> None:
         self._document = document
+        self._initial_writer = _writer_of(initial) if initial else None
         self._copy: pycrdt.Doc[Any] = pycrdt.Doc()
         self._copy.apply_update(document.get_update())
         self._on_edit = on_edit
@@ -130,7 +135,22 @@ class DocReplica:
 
     def missing(self, state: bytes) -> bytes:
         """Return the operations that another copy lacks. ``state`` comes from the method ``state`` of that copy."""
-        return self._copy.get_update(state)
+        update = self._copy.get_update(state)
+        if self._initial_writer is not None:
+            self._check_beginning(state)
+        return update
+
+    def _check_beginning(self, state: bytes) -> None:
+        """Warn if the first other copy with edits lacks the initial text. That text is not dropped, because it may be
+        the content of a file that the program overwrites later."""
+        if writers := list(_numbers(state))[1::2]:
+            if self._initial_writer not in writers:
+                _log.warning(
+                    "another node has begun the document %r without this node's initial text, so it now has the texts "
+                    "of both. To avoid that, let all nodes begin with the same text",
+                    self._document._name,
+                )
+            self._initial_writer = None
 
     def apply(self, update: bytes) -> None:
         """Add the edits of a peer to the program's copy and to that of the protocol."""

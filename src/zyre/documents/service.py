@@ -170,9 +170,10 @@ class Documents:
             if store is not None:
                 self._keep(name, document, store)
             if is_new:
-                if initial and document.is_empty:
+                initial = initial if document.is_empty else ""
+                if initial:
                     document.apply_update(first_update(initial))
-                replica = DocReplica(document, partial(self._send_edit, name))
+                replica = DocReplica(document, partial(self._send_edit, name), initial)
 
                 def on_change(event: TransactionEvent) -> None:
                     replica.note_change(event.update)
