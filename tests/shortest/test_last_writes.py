@@ -117,7 +117,7 @@ def test_the_timeout_of_stop_includes_the_wait(lan):
 
 
 PROGRAM = """
-import multiprocessing, sys, zyre
+import multiprocessing, signal, sys, zyre
 def main():
     node = zyre.Node(port=int(sys.argv[1]), interface="lo")
     node.start()
@@ -129,6 +129,8 @@ def main():
 ENDS = {
     "return": PROGRAM.format("") + "main()",
     "exit": PROGRAM.format("sys.exit()") + "main()",
+    "SIGTERM": PROGRAM.format("signal.raise_signal(signal.SIGTERM); raise AssertionError")
+    + "signal.signal(signal.SIGTERM, lambda *_: sys.exit()); main()",
     "fork": PROGRAM.format("") + "multiprocessing.get_context('fork').Process(target=main).start()",
 }
 

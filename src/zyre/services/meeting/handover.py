@@ -76,7 +76,7 @@ class Handover:
             self._has_finished = True
             _log.warning(
                 "no other member has taken the last writes of %r to %s, so they are lost. Let a program that uses the "
-                "same data run meanwhile; on a slow link, end with stop(timeout=60). A state, a document or an event "
+                "same data run beside it; on a slow link, end with stop(timeout=60). A state, a document or an event "
                 "log can also be kept in a file, with store=",
                 *(self._host.machine.name, ", ".join(self._lost) + (" and more" if self._has_lost_more else "")),
             )
