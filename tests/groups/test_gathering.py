@@ -85,3 +85,23 @@ def test_a_command_does_not_report_what_was_not_confirmed(port, words, monkeypat
     with zyre.Node("ann", port=port, interface="lo", groups=["LAB"]):
         code, _, error = run(*words, "text", "--port", port, "--interface", "lo")
     assert (code, "no answer from ann" in error) == (1, True)
+
+
+#: Opens a new link right after the messages, as when a relay takes over.
+NEW_LINK = """
+from zyre.core.driver import Driver
+def ask(driver, peers, ask=Driver.ask_for_reports):
+    for record in map(driver.machine.directory.by_id.get, peers):
+        driver.machine._membership.reopen(record, record.endpoint)
+    return ask(driver, peers)
+Driver.ask_for_reports = ask
+"""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("words", [("shout", "LAB"), ("whisper", "ann")])
+def test_a_new_link_does_not_confirm_the_messages_of_the_former_one(port, words, monkeypatch):
+    monkeypatch.setattr("zyre.core.messaging.delivery_reports.DeliveryReports._answer", lambda *_: None)
+    with zyre.Node("ann", port=port, interface="lo", groups=["LAB"]):
+        code, _, error = run(*words, "text", "--port", port, "--interface", "lo", first=NEW_LINK)
+    assert (code, "no answer from ann" in error) == (1, True)

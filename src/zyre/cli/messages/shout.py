@@ -7,7 +7,7 @@ from functools import partial
 import click
 
 import zyre
-from zyre.cli.common.confirmations import wait_for_confirmations
+from zyre.cli.common.confirmations import links_of, wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
 from zyre.cli.common.output import counted, make_output
@@ -47,11 +47,11 @@ def shout(
         if wait_for(node, lambda: len(node.peers_in(group)) >= wanted or None, timeout) is None:
             raise NoResult(_missing(node, group, wanted, timeout))
         unmet = meet_members(node, group, timeout)
-        members = node.peers_in(group)
+        members, links = node.peers_in(group), links_of(node)
         sent, complete = send_all(node, texts, partial(node.shout, group))
         # Members come and go during a stream, so only those that have stayed must have its end.
         stayed = [peer for peer in members if sent == 1 or peer in node.peers_in(group)]
-        receivers = wait_for_confirmations(node, stayed, min(sent, 1), timeout)
+        receivers = wait_for_confirmations(node, stayed, links, min(sent, 1), timeout)
     if not complete:
         raise NoResult(f"all members left {group!r} after {sent} messages")
     reached, missed = len(members) - len(receivers.missed), unmet + receivers.missed

@@ -6,7 +6,7 @@ from functools import partial
 
 import click
 
-from zyre.cli.common.confirmations import wait_for_confirmations
+from zyre.cli.common.confirmations import links_of, wait_for_confirmations
 from zyre.cli.common.errors_and_exit_codes import NoResult
 from zyre.cli.common.find_peer import find_peer
 from zyre.cli.common.options import NodeSettings, node_options, timeout_option
@@ -37,8 +37,9 @@ def whisper(settings: NodeSettings, peer: str, texts: tuple[str, ...], timeout: 
             here = ", ".join(sorted(other.name for other in node.peers))
             others = f"available: {here}" if here else "no other node is connected"
             raise NoResult(f"no node {peer!r} was found within {timeout:g} s; {others}")
+        links = links_of(node)
         sent, complete = send_all(node, texts, partial(node.whisper, target))
-        missed = wait_for_confirmations(node, [target], min(sent, 1), timeout if complete else 0).missed
+        missed = wait_for_confirmations(node, [target], links, min(sent, 1), timeout if complete else 0).missed
     if not complete:
         raise NoResult(f"{peer!r} left or stopped reading after {sent} messages")
     if missed:
