@@ -81,6 +81,8 @@ BANNED_MODULES = {
     "asyncio", "datetime", "logging", "multiprocessing", "os", "queue", "random", "secrets", "select", "selectors",
     "socket", "subprocess", "sys", "tempfile", "threading", "time", "uuid", "zmq",
 }  # fmt: skip
+#: Standard modules that some of the supported versions lack.
+OF_SOME_PYTHONS = {"_sha2", "_sha256"}
 BANNED_CALLS = {"open", "print", "input", "eval", "exec", "__import__", "breakpoint", "hash"}
 
 LONGEST_FUNCTION = 70
@@ -186,7 +188,7 @@ def impurities(module, source):
         top = name.split(".")[0]
         if layer in PURE_LAYERS and top in BANNED_MODULES:
             found.append(f"layer {layer} imports {top}")
-        elif top != "zyre" and top not in sys.stdlib_module_names:
+        elif top != "zyre" and top not in sys.stdlib_module_names and top not in OF_SOME_PYTHONS:
             found.append(f"layer {layer} imports the third-party package {top}")
     if layer in PURE_LAYERS:
         found += [f"layer {layer} calls {name}() in line {line}" for name, line in _plain_calls(source)]

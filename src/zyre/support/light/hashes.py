@@ -1,0 +1,28 @@
+"""Hashes without OpenSSL, which ``hashlib``, ``hmac`` and ``secrets`` load, and which takes 4 MB.
+
+These are CPython's own functions. ``hashlib.blake2b`` is the same one, and the others serve in builds without OpenSSL.
+For more than a few kilobytes, ``hashlib.sha256`` is much faster.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING
+
+__all__ = ["blake2b", "compare_digest", "sha256"]
+
+if TYPE_CHECKING:
+    from hashlib import blake2b, sha256
+    from hmac import compare_digest
+else:
+    try:
+        from _blake2 import blake2b
+        from _operator import _compare_digest as compare_digest
+
+        if sys.version_info >= (3, 12):
+            from _sha2 import sha256
+        else:
+            from _sha256 import sha256
+    except ImportError:  # some distributions build Python without them
+        from hashlib import blake2b, sha256
+        from hmac import compare_digest
