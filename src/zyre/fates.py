@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import astuple
 from enum import StrEnum
+
+from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["Fate", "Fates", "MODES"]
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import inspect
 import threading
 from collections.abc import Callable, Coroutine
-from dataclasses import replace
 from functools import wraps
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, overload
 
 from zyre.calls.readable import readable
 from zyre.config import NodeConfig
@@ -18,6 +17,8 @@ from zyre.identity import PeerId
 from zyre.payload import Codec, encode_content
 from zyre.statistics import Statistics
 from zyre.support.deadline import require_seconds
+from zyre.support.light.dataclasses import replace
+from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group, check_service
 
 if TYPE_CHECKING:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from zyre.identity import PeerId
 from zyre.payload import Payload
+from zyre.support.light.dataclasses import dataclass
 from zyre.support.plain_text import safe
 
 __all__ = ["Reply", "Request"]

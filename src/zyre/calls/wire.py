@@ -9,9 +9,10 @@ import struct
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from types import MappingProxyType
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_dictionary, pack_longstr, pack_string
 
 __all__ = [

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.config import (
     DISCOVERY_PORT,
@@ -19,6 +19,7 @@ from zyre.config import (
 )
 from zyre.errors import InvalidConfig
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
 
 __all__ = ["NodeProfile"]

@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.watchers import POSSIBLE
@@ -21,6 +21,7 @@ from zyre.engine.security.arguments_and_environment import check_key
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import make_folder_of, user_path
 from zyre.support.environment import from_environment, warn_of_misspelt_variables
+from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.core.host import Host

@@ -15,7 +15,6 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
@@ -70,6 +69,7 @@ from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.roster import Peer, Roster
 from zyre.statistics import Statistics
+from zyre.support.light.dataclasses import replace
 
 if TYPE_CHECKING:
     from zyre.engine.discovery.known_peers import KnownPeers

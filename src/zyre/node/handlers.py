@@ -10,12 +10,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from types import TracebackType
-from typing import Final, Literal, NamedTuple, TypeVar
+from typing import Final, Literal, TypeVar
 
 from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.support.haste import handling
+from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 
 __all__ = ["HANDLED", "Handlers", "Registering", "Registrar", "call_handlers", "matcher", "require_kinds"]

@@ -6,10 +6,10 @@ The decoder of pyzmq is not used, because it accepts invalid text: five characte
 from __future__ import annotations
 
 import struct
-from dataclasses import dataclass
 from typing import Final
 
 from zyre.errors import InvalidKey
+from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["KEY_TEXT", "KeyPair", "decode_key", "encode_key", "is_key", "same"]
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import ctypes
 import sys
-from typing import Final, NamedTuple
+from typing import Final
+
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Kernel", "read_kernel"]
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Sequence
 from itertools import accumulate, chain
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, TypeAlias
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.zre import HEADER_SIZE
 

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import Cursor
 from zyre.wire.zre import HEADER_SIZE
 

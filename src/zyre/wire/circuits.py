@@ -5,9 +5,10 @@ All have the id CIRCUIT. After the header follows one message of ``CODEC``.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, NamedTuple, TypeAlias
+from typing import Annotated, Final, TypeAlias
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Count, Form, Number2, ShortStr, raw
 
 __all__ = [

@@ -29,22 +29,11 @@ import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from types import NoneType, UnionType
-from typing import (
-    Annotated,
-    Any,
-    Final,
-    Generic,
-    NamedTuple,
-    TypeAlias,
-    TypeVar,
-    Union,
-    get_args,
-    get_origin,
-    get_type_hints,
-)
+from typing import Annotated, Any, Final, Generic, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from zyre.errors import DecodeError, UsageError
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.fields import pack_longstr, pack_string, short_text
 
 __all__ = [

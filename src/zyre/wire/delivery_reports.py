@@ -6,9 +6,10 @@ Specified in docs/topics/wire-delivery.md.
 from __future__ import annotations
 
 import struct
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = [

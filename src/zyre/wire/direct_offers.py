@@ -9,9 +9,10 @@ Specified in docs/topics/links.md.
 from __future__ import annotations
 
 import struct
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "GREETING", "KEY_PART_SIZE", "SECRET_SIZE", "SECURED_GREETING", "Acceptance", "Offer", "SecuredOffer",

@@ -7,9 +7,10 @@ Specified in docs/topics/wire-delivery.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8
 
 __all__ = ["EXTENSION", "MESSAGE_NAMES", "TOTAL", "TOTAL_OK", "Total", "TotalOk"]

@@ -6,8 +6,9 @@ Specified in docs/topics/wire-membership.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = [

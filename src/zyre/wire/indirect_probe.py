@@ -5,9 +5,10 @@ Specified in docs/topics/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4
 
 __all__ = ["ENQUIRE", "SEEN", "Enquire", "Seen"]

@@ -5,9 +5,10 @@ Specified in docs/topics/wire-roster.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, NamedTuple, TypeAlias
+from typing import Annotated, Final, TypeAlias
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Layout, Number4, Number8, ShortStr, raw
 from zyre.wire.gaps import Total
 

@@ -8,7 +8,6 @@ libzyre, does not check that.)
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Final
 
@@ -24,6 +23,7 @@ from zyre.events import Refused
 from zyre.identity import NOBODY, PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import is_key
+from zyre.support.light.dataclasses import replace
 
 __all__ = ["FAILURES", "VIOLATIONS", "AccessControl"]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
@@ -16,6 +15,7 @@ from zyre.errors import DecodeError, InvalidEndpoint, InvalidName
 from zyre.identity import PeerId
 from zyre.security.keys import KEY_TEXT
 from zyre.support.frozen_dict import FrozenDict
+from zyre.support.light.dataclasses import dataclass
 from zyre.valid_names import check_group
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import CLUSTER_HEADER

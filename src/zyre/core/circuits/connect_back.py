@@ -7,7 +7,7 @@ its HELLO has no answer. It tries the peer's door, keeps a connection waiting th
 from __future__ import annotations
 
 from enum import Enum
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.circuits.circuit import Circuit
@@ -23,6 +23,7 @@ from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.security.keys import is_key
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.circuits import CODEC, Offer
 

@@ -10,7 +10,9 @@ A link to the endpoint ``circuit://TOKEN`` leads to the other end, and so does t
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
+
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "AddressRulesSet", "CircuitEffect", "CircuitReport", "CloseDoor", "DoorOpened", "DropCircuit", "Hop", "OpenDoor",

@@ -7,7 +7,7 @@ of this HELLO. So a relay cannot draw a working link to itself, because it canno
 from __future__ import annotations
 
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.beacon import FoundPeer
 from zyre.core.circuits.circuit import Circuit
@@ -25,6 +25,7 @@ from zyre.core.states import READY
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.circuits import Closed, Open, Opened, Renew
 
 __all__ = ["Relaying", "Request"]

@@ -5,7 +5,6 @@ A round has two steps: ask neighbours, and choose among their answers. The pause
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
@@ -18,6 +17,7 @@ from zyre.core.states import ALIVE, PENDING, READY
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.circuits import MOST_PEERS, MOST_RELAYS, Open, Seek, Way, Ways
 from zyre.wire.discovery.introductions import LONGEST_ENDPOINT
 

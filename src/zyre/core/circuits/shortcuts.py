@@ -6,8 +6,6 @@ another node, to which a HELLO would do harm. If only one end reaches the other,
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from zyre.core.circuits.circuit import Circuit
 from zyre.core.circuits.connect_back import ConnectBack, Hidden
 from zyre.core.circuits.effects import PathWorks, TryPath
@@ -19,6 +17,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.security.key_rotation import KeyRotation
 from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.circuits import MOST_HOSTS, Addresses, Offer
 
 __all__ = ["Shortcuts"]

@@ -9,7 +9,6 @@ services also keep the pairs of dead peers. A withdrawn pair does not remove a c
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
@@ -22,6 +21,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.errors import InvalidEndpoint, InvalidPeer
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.discovery.envelope import gossip_key
 
 __all__ = ["GossipDiscovery", "ReportedPeer"]

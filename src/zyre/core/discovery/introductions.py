@@ -9,7 +9,6 @@ peers on the same computer.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from enum import Enum
 from typing import Final
 
@@ -21,6 +20,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.endpoint import Endpoint
 from zyre.errors import DecodeError, InvalidEndpoint
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import replace
 from zyre.wire.discovery.introductions import (
     ASK,
     INTRODUCE,

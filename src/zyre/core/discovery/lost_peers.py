@@ -8,7 +8,6 @@ to their hosts, which finds a node that was restarted with another port or key.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
@@ -22,6 +21,7 @@ from zyre.core.timers import NEVER
 from zyre.endpoint import Endpoint
 from zyre.events import Exit
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass, replace
 
 __all__ = ["LONGEST_DELAY", "LostPeers", "retry_delay"]
 

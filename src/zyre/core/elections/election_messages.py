@@ -11,7 +11,7 @@ members after a crash (RecentlyDeparted).
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.elections.election import Ballot, Election
 from zyre.core.elections.terms import Terms
@@ -23,6 +23,7 @@ from zyre.core.peers.reach import Reach
 from zyre.core.states import Violation
 from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
 __all__ = ["Elections", "ElectionTimeout", "RecentlyDeparted"]

@@ -10,11 +10,11 @@ Two majorities always share a voter. So a lease never has two holders at once, a
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Claim", "VoterState", "count_of", "token_of"]
 

@@ -11,7 +11,7 @@ for the duration of the requested lease, because a lease that it granted before 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
 from zyre.core.elections.terms import Terms
@@ -24,6 +24,7 @@ from zyre.core.timers import NEVER
 from zyre.events import Leader, Leaderless
 from zyre.identity import PeerId
 from zyre.roster import Leadership
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.elections import leases
 from zyre.wire.extensions import decode_extension, encode_extension
 

@@ -17,8 +17,7 @@ known.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.elections.lease_state import count_of, token_of
 from zyre.core.own_addresses import Locality
@@ -28,6 +27,8 @@ from zyre.core.peers.reach import Reach
 from zyre.events import Leader
 from zyre.identity import PeerId
 from zyre.roster import Leadership
+from zyre.support.light.dataclasses import dataclass, field
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 from zyre.wire.elections import terms
 from zyre.wire.extensions import decode_extension, encode_extension

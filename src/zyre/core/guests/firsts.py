@@ -7,10 +7,11 @@ membership. So it asks the sender, which has noted the place of each stream when
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.guests.numbers import Mark, Numbers
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Number4, Number8, ShortStr
 from zyre.wire.services import FIRSTS, MARK
 

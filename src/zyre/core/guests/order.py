@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
 from heapq import heappop, heappush
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.guests.firsts import Answer, Question
 from zyre.core.guests.numbers import MOST_STREAMS, Stream, missed_between, place_of, process_of
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Order"]
 

@@ -20,7 +20,7 @@ import struct
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from zyre.config import ClusterConfig, Limits, NodeConfig, Timing
 from zyre.core.journal.inputs import Kind, decode_payload, encode_answer, input_encoders
@@ -29,6 +29,7 @@ from zyre.errors import DecodeError, UsageError
 from zyre.events import Enter, Event, Shout, Updated, Whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "BLOCK",

@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum, auto
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.effects import (
     AcceptDirect,
@@ -50,6 +50,7 @@ from zyre.core.part import Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY, Violation
 from zyre.roster import SHARED_MEMORY
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct import LinkMessage, Step, decode_link, encode_link
 
 __all__ = ["EXTENSION", "DirectCheck", "DirectLink", "DirectLinks", "Phase"]

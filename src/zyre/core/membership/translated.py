@@ -7,7 +7,7 @@ HELLO replaces no other peer, and its sender enters only when it has shown that 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.admission.hello import ReceivedHello
 from zyre.core.membership.membership import Membership
@@ -16,6 +16,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, READY
 from zyre.roster import Peer
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
 __all__ = ["HeldHello", "TranslatedHellos"]

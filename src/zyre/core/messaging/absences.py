@@ -5,11 +5,10 @@ Such a peer may only be paused or cut off. It may never have removed this node, 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import NamedTuple
-
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Absences", "CutOff"]
 

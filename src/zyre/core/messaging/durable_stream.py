@@ -17,11 +17,12 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.messaging.reliable_stream import OpenQuestions
 from zyre.fates import Fates
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.batch import Parcel
 
 __all__ = ["DurableInbox", "DurableMessage", "DurableOutbox", "MessageRun"]

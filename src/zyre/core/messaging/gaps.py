@@ -13,7 +13,6 @@ The counts outlast an Exit event for as long as ``Absences`` remembers the peer.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import TypeAlias
 
 from zyre.core.messaging.absences import Absences, CutOff
@@ -25,6 +24,7 @@ from zyre.core.timers import NEVER
 from zyre.events import Event, ExitReason, Gap
 from zyre.identity import PeerId
 from zyre.roster import Peer
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.gaps import EXTENSION, TOTAL, TOTAL_OK, Total, TotalOk
 

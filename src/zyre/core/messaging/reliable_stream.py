@@ -14,9 +14,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.batch import Batch, Parcel
 from zyre.wire.reliable import FIRST_MESSAGES, FIRST_OCTETS, Ack
 

@@ -13,11 +13,11 @@ a distant reader supplied. It ends when an acknowledgement is overdue, so nothin
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.bundle import Content
 
 __all__ = ["Flow"]

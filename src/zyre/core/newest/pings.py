@@ -7,7 +7,6 @@ The answers have no numbers, and heartbeats cause some, too. Therefore a round e
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final
 
 from zyre.core.messaging.chunks import ChunkedTransfers
@@ -15,6 +14,7 @@ from zyre.core.messaging.queue_position import Position, position_of
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire import zre
 
 __all__ = ["PingRounds"]

@@ -9,9 +9,10 @@ Specified in docs/topics/wire-delivery.md.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.peers.lag import MARKS
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = [

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 from urllib.parse import quote, unquote
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["WISHES_HEADER", "Wish", "covered", "format_wishes", "read_wishes"]
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Final, cast, get_args
 
@@ -20,6 +19,7 @@ from zyre.events import Enter, Event, ExitReason, Join
 from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.extensions import application_headers
 from zyre.wire.roster import Details, Member, State, decode_member, encode_member, extensions_of
 

@@ -7,7 +7,6 @@ connection may close only when they have no message for it.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
 
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.gaps import Gaps
@@ -19,6 +18,7 @@ from zyre.core.overlay.opening import Opening
 from zyre.core.overlay.table import Table
 from zyre.core.part import Shared
 from zyre.endpoint import Endpoint
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Members", "new_members"]
 

@@ -6,7 +6,6 @@ Messages wait until the peer has answered, because another process may have its 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Final
 
 from zyre.core.admission.hello import HelloFields
@@ -22,6 +21,7 @@ from zyre.core.states import READY
 from zyre.endpoint import Endpoint
 from zyre.events import Returned
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import replace
 from zyre.wire import roster, zre
 
 __all__ = ["Opening"]

@@ -10,10 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.peers.peer import PeerRecord
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Arrival", "Departure", "Groups"]
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final
 
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.services import FIRSTS, MARK, RELAY
 
 __all__ = ["MARKS", "Lag", "is_urgent"]

@@ -14,9 +14,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from math import inf
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.config import Limits
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = [
     "SMALL",

@@ -6,8 +6,9 @@ the sender times its requests for delivery reports, and keeps the other messages
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import Final
+
+from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["Pace"]
 

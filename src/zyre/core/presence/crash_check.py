@@ -15,7 +15,6 @@ that is marked as an answer: the old process ignores it, but a new one replies a
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
 
 from zyre.core.effects import LinkAnswered, LinkLost, LinkRefused, Probe
 from zyre.core.part import Part, ReportHandler, Shared
@@ -23,6 +22,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.presence.failure_detector import FailureDetector
 from zyre.core.states import ALIVE, READY, Input
 from zyre.core.timers import NEVER
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
 
 __all__ = ["Recheck", "Verification"]

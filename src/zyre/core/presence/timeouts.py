@@ -10,12 +10,11 @@ the next state could begin, and is set again if the peer was heard since.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from zyre.config import Timing
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import ALIVE, Phase
 from zyre.core.timers import NEVER
+from zyre.support.light.dataclasses import dataclass
 
 __all__ = ["SilencePhases", "Silence"]
 

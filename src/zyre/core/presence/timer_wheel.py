@@ -6,7 +6,9 @@ has no timer. Removing a peer only clears ``record.watched``; its entry in the s
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
+
+from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.core.peers.peer import PeerRecord

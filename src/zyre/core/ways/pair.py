@@ -6,13 +6,13 @@ accepts it, so a trial also succeeds while the peer's process is busy or paused.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import Final
 
 from zyre.core.own_addresses import Interface, Locality, is_link_local, without_scope
 from zyre.core.timers import NEVER
 from zyre.core.ways.wire import MOST_HOSTS, OTHER, VPN, WIRED, Address, Ways
 from zyre.endpoint import Endpoint
+from zyre.support.light.dataclasses import dataclass, field
 
 __all__ = ["GAP", "Pair", "Way", "interface_at"]
 

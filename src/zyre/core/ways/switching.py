@@ -7,7 +7,6 @@ replaced by ``KeyRotation.move``, as when a pair leaves its relay. Peers with a 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from enum import Enum
 from typing import Final
 
@@ -24,6 +23,7 @@ from zyre.core.timers import NEVER
 from zyre.core.ways.pair import GAP, Pair, Way, interface_at
 from zyre.core.ways.wire import ANSWER, EXTENSION, LAYOUT, MOVE, TELL
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import replace
 from zyre.wire import zre
 from zyre.wire.direct import LinkMessage, Step
 

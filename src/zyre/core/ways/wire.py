@@ -5,8 +5,9 @@ Specified in docs/topics/ways.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, NamedTuple
+from typing import Annotated, Final
 
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Count, Layout, Number1, ShortStr
 
 __all__ = ["ANSWER", "EXTENSION", "LAYOUT", "MOST_HOSTS", "MOVE", "OTHER", "TELL", "VPN", "WIRED", "Address", "Ways"]

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import hmac
 import secrets
-from typing import NamedTuple
 
 from zyre.engine.direct.ciphers import agree, ciphers, fastest_cipher
 from zyre.errors import DecodeError
 from zyre.security.direct_keys import PROOF_SIZE, derive_keys, prove
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_offers import (
     GREETING,
     KEY_PART_SIZE,

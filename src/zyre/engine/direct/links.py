@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from zyre.config import NodeConfig
 from zyre.core.effects import (
@@ -46,6 +46,7 @@ from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.fallback import optional
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
+from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import interruptible
 from zyre.support.system.processors import usable_processors
 from zyre.wire.door import DIRECT

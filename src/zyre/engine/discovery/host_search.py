@@ -6,9 +6,10 @@ These are the hosts in the routing tables, and those of lost peers. A node that 
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.core.discovery.lost_peers import LONGEST_DELAY, retry_delay
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["HostSearch"]
 

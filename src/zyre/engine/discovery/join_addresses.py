@@ -17,7 +17,6 @@ import logging
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import Final, Protocol, TypeAlias
 
@@ -29,6 +28,7 @@ from zyre.engine.network.dns_lookup import look_up, look_up_services
 from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped
 from zyre.support.environment import from_environment
 from zyre.support.installation import how_to_install
+from zyre.support.light.dataclasses import dataclass
 from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_collection
 

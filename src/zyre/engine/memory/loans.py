@@ -7,9 +7,10 @@ import os
 import weakref
 from collections import deque
 from itertools import count
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from zyre.engine.memory.segments import slot_type
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_stream import INHERITED
 
 __all__ = ["Loans", "PeerSegment", "Usage"]

@@ -14,7 +14,6 @@ import re
 import socket
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
 from typing import Final, TypeAlias
@@ -35,6 +34,7 @@ from zyre.engine.network.interface_kinds import (
 from zyre.engine.network.routes import own_address_toward
 from zyre.errors import InvalidConfig, NetworkError, NoInterface
 from zyre.support.environment import from_environment
+from zyre.support.light.dataclasses import dataclass
 from zyre.valid_names import check_collection
 
 __all__ = [

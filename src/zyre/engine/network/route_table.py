@@ -7,7 +7,9 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
-from typing import Final, NamedTuple
+from typing import Final
+
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Route", "narrow_routes"]
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from zyre.engine import clock
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["LogLine", "lines", "watch"]
 

@@ -19,7 +19,6 @@ import secrets
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
 from itertools import chain, count
 from pathlib import Path
 from typing import Final
@@ -47,6 +46,7 @@ from zyre.security.revocation import MOST_REVOKED, NONE_REVOKED, Revocations, re
 from zyre.support.disk.damage import DamagedSettings, give_up, report_damage
 from zyre.support.disk.filelock import lock
 from zyre.support.folders.walk import files_in
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.zpl import Setting
 
 __all__ = [

@@ -10,8 +10,7 @@ from __future__ import annotations
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 import zmq
 
@@ -38,6 +37,8 @@ from zyre.roster import Peer, Roster
 from zyre.security.access_rules import ANYONE, Access, groups_of, judge, judge_key
 from zyre.security.certificate import Certificate
 from zyre.security.keys import KeyPair, encode_key
+from zyre.support.light.dataclasses import replace
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.security.zap import ZapRequest
 
 __all__ = ["LOOK_AGAIN", "CertificateProtection", "Protection", "AccessDecision"]

@@ -19,7 +19,7 @@ import time
 from collections import OrderedDict
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final
 
 import zmq
 
@@ -61,6 +61,7 @@ from zyre.security.credential import (
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
 from zyre.support.folders.changes import file_state
+from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.dates import local_time
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE

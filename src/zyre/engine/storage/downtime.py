@@ -4,10 +4,10 @@ the past, and gets the right date later."""
 from __future__ import annotations
 
 import time
-from typing import NamedTuple
 
 from zyre.engine import clock
 from zyre.support.kernel_clock import read_kernel
+from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.identifiers import boot_id
 
 __all__ = ["Moment", "downtime", "this_moment"]

@@ -14,9 +14,10 @@ import time
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import NetworkError
+from zyre.support.light.tuples import NamedTuple
 
 try:
     import resource

@@ -11,7 +11,9 @@ import re
 import struct
 import zlib
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Final
+
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["Damage", "packed", "read_entries"]
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.discovery.zgossip import read_key
 from zyre.wire.fields import Cursor, pack_longstr, pack_string
 

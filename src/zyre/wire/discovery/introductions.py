@@ -6,8 +6,9 @@ Specified in docs/topics/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Annotated, Final, NamedTuple
+from typing import Annotated, Final
 
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Count, ShortStr, raw
 
 __all__ = [

@@ -5,8 +5,9 @@ Specified in docs/topics/wire-membership.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
 __all__ = ["MESSAGE_NAMES", "SEEN", "TERM", "GroupTerm"]

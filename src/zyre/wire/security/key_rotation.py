@@ -6,8 +6,9 @@ Specified in docs/topics/wire-security.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4
 
 __all__ = ["MESSAGE_NAMES", "PARK", "PARKED", "PAUSE", "PAUSED", "Pause"]

@@ -5,9 +5,10 @@ Specified in docs/topics/wire-security.md.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8
 from zyre.wire.zre import HEADER_SIZE
 

@@ -7,9 +7,10 @@ reply    "1.0"  id  status code  status text  user id  metadata
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["ALLOWED", "DENIED", "ZapRequest", "decode_zap_request", "encode_zap_reply"]
 
