@@ -44,7 +44,6 @@ from zyre.core.messaging.send_queue import Delivery
 from zyre.core.messaging.slow_peers import SlowPeers
 from zyre.core.newest.receiver import NewestReceiver
 from zyre.core.newest.sender import NewestSender
-from zyre.core.newest.wire import LIVE
 from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.members import Members, new_members
 from zyre.core.overlay.overlay import Overlay
@@ -119,9 +118,7 @@ class NodeMachine:
         self.deadlines = self._timers = Deadlines[object]()
         self.directory = Directory(profile.config.limits.peers, proven=profile.proven)
         self._own_hello = OwnHello(profile, groups)
-        self._delivery = Delivery(
-            profile.config.limits, self.counters, self.asides, is_timed=LIVE in profile.extensions
-        )
+        self._delivery = Delivery(profile.config.limits, self.counters, self.asides, is_timed=profile.has_new_rules)
         shared = Shared(
             profile,
             self._own_hello,

@@ -54,6 +54,15 @@ class NodeProfile(NamedTuple):
     proven: bool = False
     """Whether received messages include the CURVE key with which their sender has encrypted them."""
 
+    @property
+    def has_new_rules(self) -> bool:
+        """False in journals up to release 8a5a45de, which must replay without the behaviour that was added later.
+
+        A profile has no version, so this looks for an extension that all those releases lack. A node that has
+        switched it off keeps the former rules, too.
+        """
+        return "live" in self.extensions
+
     @classmethod
     def make(
         cls,

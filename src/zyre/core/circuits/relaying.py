@@ -16,7 +16,6 @@ from zyre.core.circuits.rules import Rules
 from zyre.core.circuits.search import Search
 from zyre.core.circuits.table import CircuitTable
 from zyre.core.membership.membership import Membership
-from zyre.core.newest.wire import LIVE
 from zyre.core.own_addresses import is_reachable_address
 from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
@@ -66,7 +65,7 @@ class Relaying(Component):
         self._most = shared.profile.config.limits.relayed_pairs
         self._membership, self._rules, self._table, self._search = membership, rules, table, search
         self._renewal = renewal
-        self._minds_restarts = LIVE in shared.profile.extensions  # journals of earlier versions have such circuits
+        self._minds_restarts = shared.profile.has_new_rules  # journals of earlier versions have such circuits
 
     @property
     def is_full(self) -> bool:

@@ -7,7 +7,7 @@ when it sends a beacon.
 
 A question and its answer need more airtime than a change of shared data. So small messages of services on a direct
 connection, which loses none unnoticed, are asked for less often: the more peers there are, the longer is the pause.
-Meanwhile TCP's own acknowledgements show that the link works. If they stop, the pause ends.
+During the pause, TCP's own acknowledgements show that the link works. If they stop, the pause ends.
 
 If the receiving application reads too slowly, its node delays the answers. The senders then reach their limit of
 unconfirmed messages, and keep further ones in their own queues, where messages of the protocol can overtake them.
