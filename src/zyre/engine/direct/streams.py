@@ -7,7 +7,6 @@ gives a non-blocking socket the same behaviour."""
 from __future__ import annotations
 
 import os
-import secrets
 import select
 import selectors
 import socket
@@ -15,7 +14,6 @@ import struct
 import sys
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Any, Final, Protocol, TypeAlias
 
 from zyre.endpoint import Endpoint
@@ -23,7 +21,7 @@ from zyre.engine.network.dns_lookup import socket_address
 from zyre.engine.network.taken_ports import refuse_overlap
 from zyre.engine.transport.probing import socket_for
 from zyre.engine.transport.tcp_options import set_retry_delay
-from zyre.support.system.socket_options import probe_when_idle, tune
+from zyre.support.system.socket_options import TCP_INFO, probe_when_idle, tune
 
 __all__ = [
     "IS_LINUX", "NOW", "WHOLE", "Buffer", "Reader", "Stream", "Writer", "is_own_user", "is_unix", "keep_alive",
@@ -49,14 +47,12 @@ _SO_RCVTIMEO_NEW: Final = 66
 _TIMEVAL: Final = struct.Struct("qq" if socket.SO_RCVTIMEO == _SO_RCVTIMEO_NEW else "ll")
 _CREDENTIALS: Final = struct.Struct("iII")
 #: Linux shows this user instead of all users that the user namespace of a process does not know.
-_OVERFLOW_USER: Final = Path("/proc/sys/kernel/overflowuid")
+_OVERFLOW_USER: Final = "/proc/sys/kernel/overflowuid"
 _USUAL_OVERFLOW_USER: Final = 65534
 #: Without ``sendmsg``, pieces below this size in bytes are joined, because a copy is cheaper than a system call.
 _JOINED: Final = 16384
 #: The ``ioctl`` request of Linux for the bytes that TCP has accepted, but not sent yet (linux/sockios.h).
 _SIOCOUTQNSD: Final = 0x894B
-#: The option of Linux for ``struct tcp_info``.
-_TCP_INFO: Final = 11
 
 
 class Writer(Protocol):
@@ -178,7 +174,7 @@ def may_be_stalled(connected: socket.socket) -> bool:
         return False
     if unsent_in_kernel(connected) == 0:
         with suppress(OSError):
-            _, _, timeouts = connected.getsockopt(socket.IPPROTO_TCP, _TCP_INFO, 3)
+            _, _, timeouts = connected.getsockopt(socket.IPPROTO_TCP, TCP_INFO, 3)
             return timeouts > 0
     return True
 
@@ -193,7 +189,8 @@ def is_own_user(connected: socket.socket) -> bool:
         return False
     _, user, _ = _CREDENTIALS.unpack(connected.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
     try:
-        unknown = int(_OVERFLOW_USER.read_bytes())
+        with open(_OVERFLOW_USER, "rb") as file:
+            unknown = int(file.read())
     except OSError:
         unknown = _USUAL_OVERFLOW_USER
     return bool(user == os.geteuid() != unknown)
@@ -201,7 +198,7 @@ def is_own_user(connected: socket.socket) -> bool:
 
 def listen_unix() -> tuple[socket.socket, str]:
     """Listen on a Unix domain socket with a random name. Only Linux can do this. Raises OSError."""
-    name = f"zyre-{secrets.token_hex(8)}"
+    name = f"zyre-{os.urandom(8).hex()}"
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         listener.bind("\0" + name)

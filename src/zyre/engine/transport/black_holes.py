@@ -28,6 +28,7 @@ from zyre.engine.transport.tcp_options import each_connection, set_retry_delay
 from zyre.engine.transport.trials import Trials
 from zyre.support.light.dataclasses import dataclass, field
 from zyre.support.light.tuples import NamedTuple
+from zyre.support.system.socket_options import TCP_INFO
 
 __all__ = ["BlackHoles", "Places", "Suspicion", "TcpState"]
 
@@ -51,8 +52,8 @@ _REPEAT: Final = 600.0
 
 _COUNTERS: Final = "/proc/self/net/snmp"
 #: The fields of ``TcpState`` in ``struct tcp_info`` of Linux 5.4.
-_TCP_INFO: Final = struct.Struct("=2xB65xI48xQ20xI48xQQ12xI")
-_TCP_INFO_OPTION, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT = 11, 10, 0
+_STATE_FIELDS: Final = struct.Struct("=2xB65xI48xQ20xI48xQQ12xI")
+_IP_MTU_DISCOVER, _IP_PMTUDISC_DONT = 10, 0
 
 _log = logging.getLogger("zyre")
 
@@ -72,8 +73,8 @@ class TcpState(NamedTuple):
     @classmethod
     def of(cls, connection: socket.socket) -> TcpState:
         """Raises OSError. Fields that an older kernel lacks are 0, so its connections are never stuck."""
-        info = connection.getsockopt(socket.IPPROTO_TCP, _TCP_INFO_OPTION, _TCP_INFO.size)
-        return cls(*_TCP_INFO.unpack(info.ljust(_TCP_INFO.size, b"\0")))
+        info = connection.getsockopt(socket.IPPROTO_TCP, TCP_INFO, _STATE_FIELDS.size)
+        return cls(*_STATE_FIELDS.unpack(info.ljust(_STATE_FIELDS.size, b"\0")))
 
     @property
     def is_stuck(self) -> bool:

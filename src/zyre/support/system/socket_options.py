@@ -11,8 +11,10 @@ import sys
 from contextlib import suppress
 from typing import Final
 
-__all__ = ["can_limit_resends", "probe_when_idle", "share_port", "tune"]
+__all__ = ["TCP_INFO", "can_limit_resends", "probe_when_idle", "share_port", "tune"]
 
+#: The option of Linux for ``struct tcp_info``. Python has no name for it on some other systems.
+TCP_INFO: Final = 11
 #: The number of this option on Windows. Python has no name for it.
 _TCP_MAXRT: Final = 5
 
