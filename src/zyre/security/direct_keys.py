@@ -5,9 +5,10 @@ All values are keyed BLAKE2b (RFC 7693). Each purpose has its own ``person``, so
 
 from __future__ import annotations
 
-import hashlib
 import struct
 from typing import Final
+
+from zyre.support.light.hashes import blake2b
 
 __all__ = ["PROOF_SIZE", "derive_keys", "next_key", "prove"]
 
@@ -28,7 +29,7 @@ def derive_keys(
     member's name, but it cannot receive the other secret.
     """
     context = b"".join(uuids) + _ATTEMPT_AND_CIPHER.pack(attempt, cipher)
-    keys = hashlib.blake2b(context, key=b"".join(secrets), digest_size=2 * _KEY_SIZE, person=b"zyre direct 2").digest()
+    keys = blake2b(context, key=b"".join(secrets), digest_size=2 * _KEY_SIZE, person=b"zyre direct 2").digest()
     return keys[:_KEY_SIZE], keys[_KEY_SIZE:]
 
 
@@ -36,9 +37,9 @@ def prove(key: bytes, may_be_plain: bool) -> bytes:
     """Return the proof that a node has its sending key. ``may_be_plain``: the system vouches that the connection leads
     to a process of the same user. The proof covers this flag, so that no attacker can switch the encryption off."""
     flag = bytes([may_be_plain])
-    return flag + hashlib.blake2b(flag, key=key, digest_size=_MAC_SIZE, person=b"zyre proof").digest()
+    return flag + blake2b(flag, key=key, digest_size=_MAC_SIZE, person=b"zyre proof").digest()
 
 
 def next_key(key: bytes) -> bytes:
     """Return the key that replaces ``key`` after a number of records. The old key cannot be computed from it."""
-    return hashlib.blake2b(key=key, digest_size=_KEY_SIZE, person=b"zyre next key").digest()
+    return blake2b(key=key, digest_size=_KEY_SIZE, person=b"zyre next key").digest()

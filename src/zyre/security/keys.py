@@ -10,6 +10,7 @@ from typing import Final
 
 from zyre.errors import InvalidKey
 from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.hashes import compare_digest
 
 __all__ = ["KEY_TEXT", "KeyPair", "decode_key", "encode_key", "is_key", "same"]
 
@@ -86,7 +87,4 @@ def is_key(text: str) -> bool:
 
 def same(one: str, other: str) -> bool:
     """Compare two secret texts. The duration does not reveal at which character they differ."""
-    # Imported here because it loads OpenSSL, which takes long, and nodes without encryption do not need it.
-    from hmac import compare_digest
-
     return compare_digest(one.encode(), other.encode())

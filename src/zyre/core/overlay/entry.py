@@ -20,6 +20,7 @@ from zyre.identity import PeerId
 from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.hashes import blake2b
 from zyre.wire.extensions import application_headers
 from zyre.wire.roster import Details, Member, State, decode_member, encode_member, extensions_of
 
@@ -63,8 +64,6 @@ class Entry:
 
 
 def _hash(data: bytes, size: int) -> bytes:
-    from hashlib import blake2b  # imported here because it loads OpenSSL, and most clusters are small
-
     return blake2b(data, digest_size=size).digest()
 
 

@@ -17,7 +17,6 @@ import logging
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from importlib.util import find_spec
 from typing import Final, Protocol, TypeAlias
 
 from zyre.core.timers import NEVER
@@ -27,7 +26,6 @@ from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.network.dns_lookup import look_up, look_up_services
 from zyre.errors import InvalidConfig, InvalidEndpoint, NodeStopped
 from zyre.support.environment import from_environment
-from zyre.support.installation import how_to_install
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.system.command_lines import quote
 from zyre.valid_names import check_collection
@@ -101,6 +99,10 @@ def _refuse(word: object) -> Seed:
 
 def _parse(word: str) -> Seed:
     if word.startswith(_SRV):
+        from importlib.util import find_spec
+
+        from zyre.support.installation import how_to_install
+
         if find_spec("dns") is None:
             raise InvalidConfig(f"{word!r} needs dnspython; {how_to_install('dns')}")
         if ":" in (name := word.removeprefix(_SRV)):
@@ -155,14 +157,20 @@ class Seeds:
     ``close``, it does nothing.
     """
 
-    def __init__(self, seeds: tuple[Seed, ...], node: _Finder, beacons: Callable[[], _HasTargets | None]) -> None:
+    def __init__(
+        self,
+        seeds: tuple[Seed, ...],
+        node: _Finder,
+        beacons: Callable[[], _HasTargets | None],
+        requested: set[Endpoint] | None = None,
+    ) -> None:
         self.alarm = EngineAlarm(self._start_look_up)
         self._seeds = seeds
         self._node = node
         self._beacons = beacons
         self._lock = threading.Lock()
         self._connected_to: set[Endpoint] = set()
-        self.requested: set[Endpoint] = set()
+        self.requested = set() if requested is None else requested
         """Endpoints to which the program has connected the node. They stay even if a name in ``join=`` loses them."""
         self._found: dict[Seed, tuple[Endpoint, ...]] = {}
         """The latest result for each name."""

@@ -10,7 +10,7 @@ import io
 import logging
 import os
 import re
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from zyre.endpoint import Endpoint
@@ -18,7 +18,6 @@ from zyre.errors import InvalidConfig, InvalidEndpoint, InvalidKey
 from zyre.security.keys import decode_key
 from zyre.support.disk.textfiles import decode_text, not_utf8, read_bytes, user_path
 from zyre.support.environment import from_environment, misspelt_variables
-from zyre.support.folders.changes import file_state
 
 if TYPE_CHECKING:
     from zyre.core.profile import NodeProfile
@@ -52,7 +51,7 @@ _SECURITY_VARIABLES = {
     SECRET_FILE_VARIABLE: "the path of a file with the secret",
     MEMBERSHIP_VARIABLE: "the directory of the membership",
 }
-_ASSIGNMENT = re.compile(r"(export\s+)?ZYRE_SECRET\s*=")
+_ASSIGNMENT = r"(export\s+)?ZYRE_SECRET\s*="
 
 _log = logging.getLogger("zyre")
 
@@ -95,9 +94,12 @@ class SecretFile:
     """
 
     def __init__(self, path: str, variable: str = SECRET_FILE_VARIABLE) -> None:
+        from zyre.support.folders.changes import file_state  # only here, because most nodes have no secret
+
         self._variable = variable
         self._path = os.path.abspath(user_path(path))
-        self._state = file_state(self._path)
+        self._read_state = partial(file_state, self._path)
+        self._state = self._read_state()
         self.secrets: tuple[str, ...] = ()
         self.secrets = self._read()
 
@@ -109,7 +111,7 @@ class SecretFile:
         file now, for example because an editor replaces it. Raises InvalidConfig if the file is invalid or cannot be
         read.
         """
-        state = file_state(self._path)
+        state = self._read_state()
         if state in (self._state, ()):
             return ()
         before, self.secrets = self.secrets, self._read()
@@ -187,7 +189,7 @@ def _warn_of_quotes(secret: str, place: str) -> None:
     ``docker run --env-file`` does not. They are not removed here, because other nodes may use them, too.
     """
     text = secret.strip()
-    if _ASSIGNMENT.match(text):
+    if re.match(_ASSIGNMENT, text):
         found = "begins with 'ZYRE_SECRET=', which is taken as a part of the secret"
     elif len(text) > 1 and text[0] == text[-1] and text[0] in "\"'":
         found = "is in quotes, which are taken as a part of the secret"
