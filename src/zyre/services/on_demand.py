@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
+from zyre.support.light.late_imports import delaying_forks
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -67,7 +68,8 @@ class OnDemand:
         if node is None:
             return
         try:
-            responder = self._start(node)
+            with delaying_forks():
+                responder = self._start(node)
         except NodeStopped:
             return
         except Exception:  # a question of a peer must not disturb the program
