@@ -1,7 +1,6 @@
 """Which interfaces a node uses."""
 
 import errno
-from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +9,7 @@ from tests.support.network import set_link
 from zyre.core.effects import RouteFound
 from zyre.core.own_addresses import Interface, Locality
 from zyre.endpoint import Endpoint
+from zyre.engine.network.address_table import Address
 from zyre.engine.network.interfaces import (
     INTERFACE_VARIABLE,
     ChoiceReason,
@@ -193,7 +193,7 @@ def test_without_netlink_an_error_names_the_remedy(monkeypatch):
     def refuse():
         raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
 
-    monkeypatch.setattr("zyre.engine.network.interfaces.ifaddr.get_adapters", refuse)
+    monkeypatch.setattr("zyre.engine.network.interfaces.system_addresses", refuse)
     with pytest.raises(zyre.NetworkError, match=r"RestrictAddressFamilies=.*AF_NETLINK"):
         zyre.Node("service", interface="lo").start()
     with zyre.Gossip("hub") as hub, pytest.raises(zyre.NetworkError, match="AF_NETLINK"):
@@ -217,15 +217,10 @@ def test_the_smallest_network_with_a_broadcast_has_four_addresses():
 
 
 def test_a_global_ipv6_address_is_no_interface():
-    assert _interface("eth0", ("fd00::1", 0, 0), 64) is None
+    assert _interface("eth0", "fd00::1", 64) is None
 
 
 def test_an_interface_with_a_broadcast_comes_first(monkeypatch):
-    adapters = [
-        SimpleNamespace(
-            name=name, nice_name=name, ips=[SimpleNamespace(ip="10.0.0.1", network_prefix=prefix, nice_name=name)]
-        )
-        for name, prefix in (("tun0", 32), ("eth0", 24))
-    ]
-    monkeypatch.setattr("ifaddr.get_adapters", lambda: adapters)
+    addresses = [Address("tun0", "10.0.0.1", 32), Address("eth0", "10.0.0.1", 24)]
+    monkeypatch.setattr("zyre.engine.network.interfaces.system_addresses", lambda: addresses)
     assert [one.name for one in list_interfaces()] == ["eth0", "tun0"]

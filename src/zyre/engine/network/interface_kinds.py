@@ -48,16 +48,14 @@ _ARPHRD_ETHER: Final = 1
 _MOBILE_DRIVERS: Final = frozenset({"ipheth", "rndis_host", "cdc_mbim", "qmi_wwan", "huawei_cdc_ncm"})
 #: Drivers of tunnels that look like Ethernet. "tun" also drives the tap devices of ZeroTier and OpenVPN.
 _TUNNEL_DRIVERS: Final = frozenset({"tun", "wireguard", "vxlan", "geneve", "gretap"})
-# In both patterns, the first part has names of Linux and macOS, and the second words of Windows.
+# Both patterns are for lower case. The first part has names of Linux and macOS, and the second words of Windows.
 _VPN_NAME: Final = re.compile(
     r"^((u?tun|tap|wg|ipsec|ppp|feth|ham|nebula)\d|wg-|zt)"
-    r"|vpn|wireguard|wintun|tailscale|zerotier|tap-win|hamachi|nordlynx|anyconnect|pangp|fortinet|cloudflare ?warp",
-    re.IGNORECASE,
+    r"|vpn|wireguard|wintun|tailscale|zerotier|tap-win|hamachi|nordlynx|anyconnect|pangp|fortinet|cloudflare ?warp"
 )
 _CONTAINERS_NAME: Final = re.compile(
     r"^(docker|podman|virbr|lx[cd]br|incusbr|cni|flannel|cilium_|kube-|vboxnet|vmnet|vnic|bridge1\d\d|br-[\da-f]{12})"
-    r"|vethernet \((wsl|default switch|nat|docker)|virtualbox host-only|vmware virtual ethernet",
-    re.IGNORECASE,
+    r"|vethernet \((wsl|default switch|nat|docker)|virtualbox host-only|vmware virtual ethernet"
 )
 
 
@@ -85,7 +83,7 @@ def default_routes() -> list[DefaultRoute]:
 
 def kind_of(name: str, description: str = "") -> InterfaceKind:
     """Where an interface leads. ``description`` is the name of its adapter, which on Windows names the maker."""
-    words = f"{name} {description}"
+    words = f"{name} {description}".lower()
     name = name.partition(":")[0]  # eth0:1 is a second address of eth0
     if is_internal(name) or (_CONTAINERS_NAME.search(words) and not _has_default_route(name)):
         return "containers"

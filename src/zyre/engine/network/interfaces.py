@@ -13,14 +13,13 @@ import ipaddress
 import re
 import socket
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from enum import StrEnum
 from functools import cache
 from typing import Final, TypeAlias
 
-import ifaddr
-
 from zyre.core.own_addresses import Interface, InterfaceKind, is_link_local, ranked
+from zyre.engine.network.address_table import system_addresses
 from zyre.engine.network.interface_kinds import (
     bridge_of,
     default_routes,
@@ -80,7 +79,7 @@ _MOST_IPV6_INTERFACES: Final = 32
 _FAR_AWAY: Final = "203.0.113.1"
 
 #: Names that operating systems and VPNs usually give to interfaces, such as eth0, enp3s0, wlan0, wg0 or en0.
-_USUAL_NAME: Final = re.compile(
+_USUAL_NAME: Final = (
     r"(eth|wlan|wwan|usb|ppp|tun|tap|utun|wg|tailscale|br|virbr|docker|bond|team|bat|can|ib|en|wl|ww)\d+([.:]\d+)?"
     r"|(en|wl|ww|ib|sl)[bcdopsuvx]\w+|zt\w+|(br|wg)-[\w-]+|(Ethernet|Wi-Fi)( \d+)?"
 )
@@ -127,20 +126,12 @@ def list_interfaces() -> tuple[Interface, ...]:
     Raises NetworkError if the system does not list its interfaces.
     """
     try:
-        adapters = ifaddr.get_adapters()
+        addresses = system_addresses()
     except OSError as error:
         raise NetworkError(_why_unlisted(error)) from error
     kinds = cache(kind_of)  # a switch is examined once, not for each of its hundreds of containers
-    found = [interface for adapter in adapters for interface in _interfaces_of(adapter, kinds)]
-    return ranked(_by_default_route(found))
-
-
-def _interfaces_of(adapter: ifaddr.Adapter, kinds: Callable[[str, str], InterfaceKind]) -> Iterator[Interface]:
-    for ip in adapter.ips:
-        name = _name_of(adapter, ip)
-        kind = kinds(bridge_of(name), adapter.nice_name if sys.platform == "win32" else "")
-        if (interface := _interface(name, ip.ip, ip.network_prefix, kind)) is not None:
-            yield interface
+    found = (_interface(name, ip, prefix, kinds(bridge_of(name), make)) for name, ip, prefix, make in addresses)
+    return ranked(_by_default_route([interface for interface in found if interface is not None]))
 
 
 def _by_default_route(found: list[Interface]) -> list[Interface]:
@@ -170,20 +161,11 @@ def _why_unlisted(error: OSError) -> str:
     )
 
 
-def _name_of(adapter: ifaddr.Adapter, ip: ifaddr.IP) -> str:
-    """Return the name by which users know an interface. On Windows, this is the name of the address, such as Ethernet,
-    because the name of the adapter is a GUID.
-    """
-    return str(ip.nice_name if sys.platform == "win32" else adapter.name)
-
-
-def _interface(
-    name: str, address: str | tuple[str, int, int], prefix: int, kind: InterfaceKind = "lan"
-) -> Interface | None:
-    if not isinstance(address, str):
+def _interface(name: str, address: str, prefix: int, kind: InterfaceKind = "lan") -> Interface | None:
+    if ":" in address:
         # sockets of Windows do not accept addresses with an interface name
-        usable = is_link_local(address[0]) and sys.platform != "win32" and not _APPLE_ONLY.fullmatch(name)
-        return Interface(name, f"{address[0]}%{name}", prefix, None, kind) if usable else None
+        usable = is_link_local(address) and sys.platform != "win32" and not _APPLE_ONLY.fullmatch(name)
+        return Interface(name, f"{address}%{name}", prefix, None, kind) if usable else None
     broadcast = None
     if prefix <= _LONGEST_PREFIX:
         network = ipaddress.IPv4Network(f"{address}/{prefix}", strict=False)
@@ -246,7 +228,7 @@ def is_awaited(wanted: Selection) -> bool:
 
 
 def _may_come(word: str) -> bool:
-    if word == _LOOPBACK or any(character in word for character in "*?[") or _USUAL_NAME.fullmatch(word):
+    if word == _LOOPBACK or any(character in word for character in "*?[") or re.fullmatch(_USUAL_NAME, word):
         return True
     try:
         ipaddress.ip_network(word, strict=False)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import ctypes
 import socket
 import struct
 import sys
+from array import array
 from collections.abc import Collection, Sequence
 from typing import Final, TypeAlias
 
@@ -66,8 +66,8 @@ def drop_everything(receiver: socket.socket) -> bool:
 def _attach(receiver: socket.socket, instructions: Sequence[_Instruction]) -> bool:
     if sys.platform != "linux":
         return False
-    program = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*one) for one in instructions))
-    description = struct.pack("@HP", len(instructions), ctypes.addressof(program))
+    program = array("B", b"".join(_INSTRUCTION.pack(*one) for one in instructions))
+    description = struct.pack("@HP", len(instructions), program.buffer_info()[0])
     try:
         receiver.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, description)
     except OSError:
