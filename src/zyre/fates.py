@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple
 from enum import StrEnum
 
-from zyre.support.light.dataclasses import dataclass
+from zyre.support.light.dataclasses import dataclass, field_names
 
 __all__ = ["Fate", "Fates", "MODES"]
 
@@ -66,7 +65,7 @@ class Fates:
     """Messages that are queued, on their way, or have arrived but are not yet confirmed."""
 
     def __add__(self, other: Fates) -> Fates:
-        return Fates(*(mine + theirs for mine, theirs in zip(astuple(self), astuple(other), strict=True)))
+        return Fates(*(getattr(self, name) + getattr(other, name) for name in field_names(Fates)))
 
     @property
     def balanced(self) -> bool:

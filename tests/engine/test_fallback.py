@@ -86,8 +86,8 @@ def test_a_connection_that_cannot_be_read_after_the_peer_has_switched(check, sid
 
 @any_error
 @sides(
-    ("opening.listen_tcp", "links.SecuredOffering", "handshakes.SecuredOffering.accept", "factory.RecordWriter"),
-    ("streams.socket_for", "links.SecuredAccepting", "factory.keep_alive", "factory.RecordReader"),
+    ("opening.listen_tcp", "links.SecuredOffering", "handshakes.SecuredOffering.accept", "records.RecordWriter"),
+    ("streams.socket_for", "links.SecuredAccepting", "factory.keep_alive", "records.RecordReader"),
 )
 def test_encrypted_connections_over_tcp(check, monkeypatch, side, step, error):
     monkeypatch.setattr("zyre.engine.direct.links.IS_LINUX", False)

@@ -63,6 +63,7 @@ LATER = [
     "security.access_rules", "security.beacon_seal", "security.certificate", "security.credential",
     "security.revocation",
     "security.secret", "sim", "sockets", "streams", "testing", "arrays",
+    "engine.discovery.join_addresses", "engine.direct.records", "node.waiting", "support.installation",
 ]  # fmt: skip
 
 #: What comes with a program's first node, not with the package.
@@ -72,7 +73,6 @@ WITH_A_NODE = [
     "engine.background_thread",
     "engine.node_host",
     "engine.network.interfaces",
-    "engine.discovery.join_addresses",
 ]
 
 #: The standard library's that we load for few, and late. (Python or pyzmq may have loaded them, as do other versions.)
@@ -154,7 +154,9 @@ def test_a_plain_node_loads_no_unused_modules():
 @pytest.mark.slow
 def test_a_program_with_a_loop_loads_the_machine_before_the_loop_runs():
     (late,) = run(IN_A_LOOP)
-    assert not {f"zyre.{name}" for name in [*WITH_A_NODE, "node.async_node"]} & set(late.split()), late
+    assert not {f"zyre.{name}" for name in [*WITH_A_NODE, "node.async_node", "engine.discovery.join_addresses"]} & set(
+        late.split()
+    ), late
 
 
 @pytest.mark.slow

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import threading
 from collections.abc import Callable, Coroutine
 from functools import wraps
@@ -130,6 +129,8 @@ class Offering:
 
         def register(function: Service) -> Service:
             require_function(f"node.service({name!r})", function)
+            import inspect  # only here, because it takes long to load
+
             in_loop = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
             if in_loop and not self._has_loop:
                 raise UsageError(f"{function!r} is a coroutine function: use zyre.AsyncNode to run it")

@@ -9,7 +9,7 @@ The driver is not thread-safe. The I/O layer holds the node's lock during each c
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias, TypeVar
 
 from zyre.core.beacon import Source
 from zyre.core.circuits.effects import CircuitEffect
@@ -50,7 +50,6 @@ from zyre.core.effects import (
     Warn,
 )
 from zyre.core.host import SendBatch
-from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links, Store, Transport
 from zyre.core.messaging.bundles import expand
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.newest.wire import is_skippable
@@ -69,6 +68,9 @@ from zyre.roster import Peer, Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.wire.bundle import Content
 from zyre.wire.guests import GuestState
+
+if TYPE_CHECKING:
+    from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links, Store, Transport
 
 __all__ = ["Driver", "GuestData", "Sink", "Tap"]
 

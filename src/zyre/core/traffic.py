@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
-from zyre.core.io_layer import Links
+if TYPE_CHECKING:
+    from zyre.core.io_layer import Links
 
 __all__ = ["Traffic"]
 

@@ -9,12 +9,10 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from zyre.endpoint import Endpoint
 from zyre.engine.direct.watchers import POSSIBLE
-from zyre.engine.discovery.join_addresses import parse_seeds
 from zyre.engine.network.interfaces import Selection
 from zyre.engine.node_host import NodeHost
 from zyre.engine.security.arguments_and_environment import check_key
@@ -26,6 +24,7 @@ from zyre.support.light.tuples import NamedTuple
 if TYPE_CHECKING:
     from zyre.core.host import Host
     from zyre.core.profile import NodeProfile
+    from zyre.engine.discovery.join_addresses import Seed
     from zyre.engine.discovery.known_peers import KnownPeers
     from zyre.engine.security.curve_protection import Protection
     from zyre.engine.storage.durable_messages import SqliteStore
@@ -71,7 +70,7 @@ def open_host(
         from zyre.engine.storage.journal_file import Recorder
 
         record = partial(Recorder, _writable(journal.path), profile, contents=journal.contents, limit=journal.limit)
-    seeds = parse_seeds(join)
+    seeds = _seeds_of(join)
     for seed in seeds:
         if isinstance(seed, Endpoint):
             check_key(protection, seed)
@@ -85,6 +84,15 @@ def open_host(
         known_peers=_known_peers(remember),
         kept_identity=kept_identity,
     )
+
+
+def _seeds_of(join: str | Iterable[str] | None) -> tuple[Seed, ...]:
+    if join is None and not from_environment("ZYRE_JOIN"):
+        return ()
+    # imported only here, because most nodes find each other by broadcast
+    from zyre.engine.discovery.join_addresses import parse_seeds
+
+    return parse_seeds(join)
 
 
 def _writable(path: str | os.PathLike[str]) -> str:
@@ -112,6 +120,8 @@ def _known_peers(path: str | os.PathLike[str] | None) -> Callable[[Host], KnownP
     if not os.fspath(path):
         return None
     # imported only here, because most nodes do not store the addresses of peers
+    from pathlib import Path
+
     from zyre.engine.discovery.known_peers import KnownPeers
 
     full = Path(path).expanduser().absolute()  # the program may change its folder later

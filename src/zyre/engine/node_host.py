@@ -39,7 +39,6 @@ from zyre.engine.direct.links import DirectLinks, OtherEnd
 from zyre.engine.direct.states import CLOSED, NOTHING
 from zyre.engine.discovery.beacon_reader import BeaconReception
 from zyre.engine.discovery.beacon_sockets import Datagram
-from zyre.engine.discovery.join_addresses import Seed, Seeds
 from zyre.engine.earlier_nodes import warn_of_namesake
 from zyre.engine.exit_and_fork import register, unregister
 from zyre.engine.fallback import optional
@@ -72,6 +71,7 @@ from zyre.statistics import Statistics
 from zyre.support.light.dataclasses import replace
 
 if TYPE_CHECKING:
+    from zyre.engine.discovery.join_addresses import Seed, Seeds
     from zyre.engine.discovery.known_peers import KnownPeers
     from zyre.engine.security.curve_protection import Protection
     from zyre.engine.storage.durable_messages import SqliteStore
@@ -139,8 +139,7 @@ class NodeHost(Host):
         config = self.config = profile.config
         self.endpoint, self.protection = "", protection
         self.machine = NodeMachine(profile)
-        self._limits = config.limits
-        self._crash_check = _CRASH_CHECK * config.timing.verify
+        self._limits, self._crash_check = config.limits, _CRASH_CHECK * config.timing.verify
         self._lock, self._ending = threading.Lock(), threading.Lock()
         self._engine = shared_engine()
         self._backpressure = Backpressure(
@@ -154,7 +153,7 @@ class NodeHost(Host):
         self.transport = self._new_transport(profile, interface, protection)
         if protection is not None:
             protection.attach(self._report_soon, lambda: self.roster.nodes, self._waiting_peers)
-        self.circuits = NodeCircuits(self.transport, report=self._report_soon, nudge=self._nudge_soon)
+        self.circuits = NodeCircuits(self.transport, self._lock, report=self._report_soon, nudge=self._nudge_soon)
         self._direct = self._new_direct_links(profile)
         self._black_holes, self._overtime = self._new_black_holes(), Overtime(self._acknowledged_bytes)
         self._kept_identity = kept_identity
@@ -185,7 +184,8 @@ class NodeHost(Host):
             *(self._driver, self._lock, config.limits.batch, self._guarded, self._learn_routes),
             samples=self.machine.overlay.samples_beacons,
         )
-        self._seeds = Seeds(join, self, lambda: self.transport.beacons)
+        self._requested: set[Endpoint] = set()
+        self._seeds = self._new_seeds() if join else None
         self.gossip = NodeGossip(profile, protection, self.on_gossip, self.transport.endpoint_toward)
         self._known_peers = None if known_peers is None else known_peers(self)
         self._address_choice = AddressChoice(config.timing.handshake / 2)
@@ -196,10 +196,16 @@ class NodeHost(Host):
         self._alarms = [self._alarm, self._closing, self._dropping, *self._alarms_of_parts()]
 
     def _alarms_of_parts(self) -> list[EngineAlarm]:
-        timed = (self._backpressure, self.event_reader, self._seeds, self._beacon_reception, self.sending)
-        present = (part for part in (self._known_peers, self.protection, self.flight_recorder) if part is not None)
+        timed = (self._backpressure, self.event_reader, self._beacon_reception, self.sending)
+        rare = (self._seeds, self._known_peers, self.protection, self.flight_recorder)
+        present = (part for part in rare if part is not None)
         alarms = [part.alarm for part in (*timed, *present, self._backpressure.drop_notices, self.transport.trials)]
         return [*alarms, *(() if self._direct is None else self._direct.alarms)]
+
+    def _new_seeds(self) -> Seeds:
+        from zyre.engine.discovery.join_addresses import Seeds  # takes no time: it has parsed the addresses
+
+        return Seeds(self.seed_addresses, self, lambda: self.transport.beacons, self._requested)
 
     def _new_reader(self) -> InboxReader:
         return InboxReader(
@@ -278,7 +284,7 @@ class NodeHost(Host):
 
     @property
     def is_hidden(self) -> bool:
-        seeks = self.machine.port or self.seed_addresses or self._seeds.requested or self.gossip.running
+        seeks = self.machine.port or self.seed_addresses or self._requested or self.gossip.running
         return not (seeks or self._known_peers is not None or self.config.endpoint or self.config.peer_port)
 
     @property
@@ -336,7 +342,8 @@ class NodeHost(Host):
         register(self)
         warn_of_namesake(self)
         self._engine.call(partial(self._guarded, self._watch))
-        self._seeds.open(self._engine)
+        if self._seeds is not None:
+            self._seeds.open(self._engine)
         if self._known_peers is not None:
             self._known_peers.open()
         self.gossip.announce(self.endpoint)
@@ -409,7 +416,8 @@ class NodeHost(Host):
             self._full_links.release()
         self.event_queue.close()
         self._subscribers.end(self.event_queue.defect)
-        self._seeds.close()
+        if self._seeds is not None:
+            self._seeds.close()
         self.gossip.close(deadline - time.monotonic())
         if was is Life.RUNNING:
             unregister(self)
@@ -617,7 +625,7 @@ class NodeHost(Host):
         If the endpoint has a host name, the protocol code also gets the addresses of the host. With these addresses, it
         recognizes the peer if the peer connects first.
         """
-        self._seeds.requested.add(endpoint)
+        self._requested.add(endpoint)
         self._connect(endpoint, peer)
 
     def connect_seed(self, endpoint: Endpoint) -> None:

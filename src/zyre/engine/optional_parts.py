@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 from zyre.core.circuits.effects import CircuitEffect
 from zyre.core.driver import Driver
 from zyre.core.effects import Report, Restored
-from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links
 from zyre.core.node import NodeMachine
 from zyre.engine.background_thread import shared_engine
 from zyre.engine.clock import MonotonicClock
@@ -21,6 +20,7 @@ from zyre.engine.transport.transport import ZmqTransport
 from zyre.events import Collision, Event
 
 if TYPE_CHECKING:
+    from zyre.core.io_layer import Alarm, Clock, DirectLinks, Links
     from zyre.engine.storage.durable_messages import SqliteStore
     from zyre.engine.storage.journal_file import Recorder
     from zyre.engine.store_link import StoreLink

@@ -15,7 +15,8 @@ from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, overload
 
-# Import this now. It takes time, and would block the event loop if the first node imported it.
+# Import these now. They take time, and would block the event loop if the first node imported them.
+import zyre.engine.discovery.join_addresses
 import zyre.engine.factory  # noqa: F401
 from zyre.calls.async_services import new_runner
 from zyre.calls.interface import AsyncCaller
@@ -25,8 +26,8 @@ from zyre.core.messaging.outcome import Outcome
 from zyre.errors import NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Event
 from zyre.identity import NOBODY, PeerId
+from zyre.node.async_bulk import AsyncBulk
 from zyre.node.base import BaseNode
-from zyre.node.bulk import AsyncBulk
 from zyre.node.handlers import HANDLED, call_handlers
 from zyre.node.receipts import REFUSED, TAKEN, Receipt, Receipts, taken_by
 from zyre.node.waiting import (

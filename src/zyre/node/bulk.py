@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import warnings
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
@@ -11,14 +10,12 @@ from typing import Any, Final
 from zyre.calls.readable import readable
 from zyre.core.host import Host, identify
 from zyre.identity import PeerId
-from zyre.node.receipts import Receipt, Receipts
 from zyre.node.sending import Sends
-from zyre.node.waiting import checkpoint, identify_in_task, new_async_parker
 from zyre.payload import encode_frames
 from zyre.valid_names import check_group
 from zyre.wire.bundle import MOST_FRAMES, Content
 
-__all__ = ["AsyncBulk", "Bulk", "batches"]
+__all__ = ["BatchSend", "Bulk", "batches", "encoder_for"]
 
 #: Limits of a batch that is sent as one network message: number of messages, and number of bytes.
 _BATCH_MESSAGES: Final = 512
@@ -60,14 +57,14 @@ def batches(
         yield batch
 
 
-def _encoder(host: Host, peer: PeerId | None, group: str = "") -> Callable[[tuple[Any, ...]], Content]:
+def encoder_for(host: Host, peer: PeerId | None, group: str = "") -> Callable[[tuple[Any, ...]], Content]:
     """Return the function that encodes a message. In a cluster with guests, it checks that they can read it."""
     if not host.machine.guests.is_used:
         return encode_frames
     return lambda frames: readable(host, frames, encode_frames(frames), peer, group)
 
 
-class _BatchSend:
+class BatchSend:
     """A batch for one peer. If the peer's queue is full, the batch is sent in parts as soon as there is room."""
 
     def __init__(self, host: Host, peer: PeerId, group: str, contents: list[Content]) -> None:
@@ -108,7 +105,7 @@ class Bulk(Sends):
         the exceptions of ``whisper``.
         """
         target = identify(self._host, peer, waits=True)
-        encode = _encoder(self._host, target)
+        encode = encoder_for(self._host, target)
         if (chosen := self._mode(mode)) != "best_effort":
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum(bool(self._assured(self._sending.post, target, "", content, chosen, None)) for content in each)
@@ -127,7 +124,7 @@ class Bulk(Sends):
         sending, counted once for each member. Raises the exceptions of ``shout``.
         """
         check_group(group)
-        encode = _encoder(self._host, None, group)
+        encode = encoder_for(self._host, None, group)
         if (chosen := self._mode(mode, group)) != "best_effort":
             each = chain.from_iterable(batches(messages, encode=encode))
             return sum(self._assured_to_all(self._sending.post, group, content, chosen, None) for content in each)
@@ -140,7 +137,7 @@ class Bulk(Sends):
         return sent
 
     def _wait_and_send(self, peer: PeerId, group: str, contents: list[Content]) -> int:
-        sending = _BatchSend(self._host, peer, group, contents)
+        sending = BatchSend(self._host, peer, group, contents)
         while True:
             parker = self._host.new_parker()
             self._sending.on_room(parker.wake)
@@ -148,70 +145,5 @@ class Bulk(Sends):
                 return sending.sent
             if (left := sending.patience) > 0:
                 parker.park(left)
-            else:
-                sending.give_up()
-
-
-class AsyncBulk(Sends, ABC):
-    """The methods of ``AsyncNode`` that send many messages."""
-
-    @abstractmethod
-    async def whisper(self, peer: object, *frames: Any, mode: str | None = None) -> Receipt:
-        """Send a message to one peer."""
-
-    @abstractmethod
-    async def shout(self, group: str, *frames: Any, mode: str | None = None) -> Receipts:
-        """Send a message to all members of a group."""
-
-    async def whisper_many(self, peer: object, messages: Iterable[Any], mode: str | None = None) -> int:
-        """Send many messages to one peer, in order. This is much faster than calling ``whisper`` for each message.
-
-        Each message is a frame as in ``whisper``, or a tuple of frames. Returns how many messages were accepted for
-        sending. While the peer's queue is full, only this task waits. Raises the exceptions of ``whisper``.
-        """
-        target = await identify_in_task(self._host, peer)
-        encode = _encoder(self._host, target)
-        if (chosen := self._mode(mode)) != "best_effort":
-            each = chain.from_iterable(batches(messages, encode=encode))
-            return sum([bool(await self.whisper(target, *content, mode=chosen)) for content in each])
-        sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window, encode):
-            await checkpoint()
-            settled, now_sent = self._sending.bundle_nowait(target, "", contents)
-            sent += now_sent
-            if settled < len(contents):
-                sent += await self._wait_and_send(target, "", contents[settled:])
-        return sent
-
-    async def shout_many(self, group: str, messages: Iterable[Any], mode: str | None = None) -> int:
-        """Send many messages to all members of a group, in order. This is much faster than many calls of ``shout``.
-
-        Each message is a frame as in ``whisper``, or a tuple of frames. Returns how many messages were accepted for
-        sending, counted once for each member. While the queue of a member is full, only this task waits. Raises the
-        exceptions of ``shout``.
-        """
-        check_group(group)
-        encode = _encoder(self._host, None, group)
-        if (chosen := self._mode(mode, group)) != "best_effort":
-            each = chain.from_iterable(batches(messages, encode=encode))
-            return sum([await self.shout(group, *content, mode=chosen) for content in each])
-        sent = 0
-        for contents in batches(messages, self._modes.limits.chunk_window, encode):
-            await checkpoint()
-            now_sent, behind = self._sending.shout_many_nowait(group, contents)
-            sent += now_sent
-            for peer, settled in behind:
-                sent += await self._wait_and_send(peer, group, contents[settled:])
-        return sent
-
-    async def _wait_and_send(self, peer: PeerId, group: str, contents: list[Content]) -> int:
-        sending = _BatchSend(self._host, peer, group, contents)
-        while True:
-            parker = new_async_parker()
-            self._sending.on_room(parker.wake)
-            if sending.done():
-                return sending.sent
-            if (left := sending.patience) > 0:
-                await parker.park(left)
             else:
                 sending.give_up()

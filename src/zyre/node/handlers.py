@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
 import threading
 import types
 from collections.abc import Callable, Iterable
-from dataclasses import fields, is_dataclass
 from enum import Enum
 from types import TracebackType
 from typing import Final, Literal, TypeVar
@@ -16,6 +14,7 @@ from zyre.errors import InvalidConfig, InvalidPeer, UsageError, require_function
 from zyre.events import Event
 from zyre.identity import PeerId
 from zyre.support.haste import handling
+from zyre.support.light.dataclasses import field_names
 from zyre.support.light.tuples import NamedTuple
 from zyre.valid_names import check_group
 
@@ -50,7 +49,9 @@ def _require_group(kinds: tuple[type, ...]) -> None:
     group would never be called.
     """
     without = [
-        kind.__name__ for kind in kinds if is_dataclass(kind) and all(field.name != "group" for field in fields(kind))
+        kind.__name__
+        for kind in kinds
+        if isinstance(kind, type) and (names := field_names(kind)) and "group" not in names
     ]
     if without:
         raise UsageError(
@@ -84,7 +85,7 @@ def call_handlers(handlers: Iterable[Callable[..., object]], event: Event) -> No
             handling.is_active = was_active
         if result is HANDLED:
             return
-        if inspect.iscoroutine(result):
+        if isinstance(result, types.CoroutineType):
             result.close()
             raise UsageError(
                 f"{handler!r} is a coroutine function, which recv_nowait, streams and zyre.Node cannot await: "

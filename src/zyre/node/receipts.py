@@ -12,7 +12,6 @@ from typing import Any, Final, cast
 from zyre.core.host import Host
 from zyre.fates import Fate
 from zyre.identity import PeerId
-from zyre.node.waiting import new_async_parker
 from zyre.support.deadline import deadline_of, seconds_until
 
 __all__ = ["REFUSED", "TAKEN", "Receipt", "Receipts", "taken_by"]
@@ -124,6 +123,8 @@ class Receipt:
         return self.stored
 
     async def _wait_async(self, done: Callable[[], bool]) -> None:
+        from zyre.node.waiting import new_async_parker  # only programs with an event loop need it
+
         while not done():
             parker = new_async_parker()
             self._wakers.append(parker.wake)

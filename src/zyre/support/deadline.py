@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import queue
 import sys
 import threading
 import time
@@ -10,9 +9,12 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from math import inf
 from numbers import Real
-from typing import Final, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from zyre.errors import InvalidConfig, InvalidType
+
+if TYPE_CHECKING:
+    import queue
 
 __all__ = ["deadline_of", "piece_of", "require_seconds", "seconds_until", "take_from", "wait_in_pieces"]
 
@@ -53,10 +55,11 @@ def wait_in_pieces(wait: Callable[[float | None], object], timeout: float | None
 
 def take_from(items: queue.Queue[_Item] | queue.SimpleQueue[_Item], timeout: float | None) -> _Item:
     """Wait for the next item. Raises queue.Empty after the timeout, InvalidType, InvalidConfig."""
+    empty = sys.modules["queue"].Empty  # the caller has loaded it, and a plain node does not need it
     for piece in _pieces(timeout):
-        with suppress(queue.Empty):
+        with suppress(empty):
             return items.get(timeout=piece)
-    raise queue.Empty
+    raise empty
 
 
 def _pieces(timeout: float | None) -> Iterator[float | None]:

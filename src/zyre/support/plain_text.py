@@ -14,7 +14,7 @@ __all__ = ["SafeText", "command_below", "counted", "safe", "safe_join", "safe_js
 #: Characters that control a terminal, end a line, reverse the text around them, or cannot be encoded. Many others that
 #: Python calls unprintable are ordinary: Japanese and French spaces, and the joiners of emoji and Persian words.
 _KEPT_BY_JSON: Final = "\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069"
-_CONTROLS: Final = re.compile(f"[\0-\x1f{_KEPT_BY_JSON}\ud800-\udfff]")
+_CONTROLS: Final = f"[\0-\x1f{_KEPT_BY_JSON}\ud800-\udfff]"
 
 _own_commands: Final[set[str]] = set()
 
@@ -34,8 +34,8 @@ def safe(text: str) -> str:
         return text
     message, _, last = text.rpartition("\n")
     if last in _own_commands:
-        return f"{_CONTROLS.sub(_escape, message)}\n{last}"
-    return _CONTROLS.sub(_escape, text)
+        return f"{re.sub(_CONTROLS, _escape, message)}\n{last}"
+    return re.sub(_CONTROLS, _escape, text)
 
 
 def _escape(found: re.Match[str]) -> str:

@@ -33,7 +33,7 @@ from typing import Annotated, Any, Final, Generic, TypeAlias, TypeVar, Union, ge
 
 from zyre.errors import DecodeError, UsageError
 from zyre.identity import PeerId
-from zyre.support.light.tuples import NamedTuple
+from zyre.support.light.tuples import NamedTuple, field_types
 from zyre.wire.fields import pack_longstr, pack_string, short_text
 
 __all__ = [
@@ -299,7 +299,7 @@ class Layout(Generic[M]):
     def __init__(self, message: type[M], start: int = 0) -> None:
         self.message = message
         self._start = start
-        hints = get_type_hints(message, include_extras=True)
+        hints = field_types(message)
         names: tuple[str, ...] = message._fields  # type: ignore[attr-defined]
         self._fields = [f"{message.__name__}.{name}" for name in names]
         forms = [_form_of_field(field, hints[name]) for field, name in zip(self._fields, names, strict=True)]

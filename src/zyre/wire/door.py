@@ -6,12 +6,12 @@ Specified in docs/topics/relays.md.
 
 from __future__ import annotations
 
-import hashlib
 import struct
 from enum import IntEnum
 from typing import Final
 
 from zyre.errors import DecodeError
+from zyre.support.light.hashes import sha256
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.circuits import TOKEN_SIZE
 
@@ -54,5 +54,5 @@ def decode_call(data: bytes) -> Call:
 
 def trial_words(token: str, *, of_last: bool) -> tuple[str, bytes]:
     """The question to one end of a circuit, and the answer that proves this end."""
-    digest = hashlib.sha256(bytes((of_last,)) + bytes.fromhex(token)).digest()
+    digest = sha256(bytes((of_last,)) + bytes.fromhex(token)).digest()
     return digest[:TOKEN_SIZE].hex(), digest[TOKEN_SIZE:]

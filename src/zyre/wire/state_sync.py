@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Final, TypeAlias
 
+from zyre.support.light.hashes import blake2b
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Dictionary, Number1, Number8, raw
 from zyre.wire.fields import pack_longstr, pack_strings
@@ -75,8 +76,6 @@ class Tell(NamedTuple):
 def digest_of(groups: Iterable[str], headers: Mapping[str, str]) -> bytes:
     """A hash of groups and headers. Their order does not matter."""
     # Imported here because it loads OpenSSL, which takes long, and only a node with peers needs it.
-    from hashlib import blake2b
-
     digest = blake2b(pack_strings(sorted(groups)), digest_size=_DIGEST_SIZE)
     for name in sorted(headers):
         digest.update(pack_longstr(name) + pack_longstr(headers[name]))

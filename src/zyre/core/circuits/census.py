@@ -7,7 +7,6 @@ with different digests exchange lists. A node that turns out to be needed as a r
 
 from __future__ import annotations
 
-import hashlib
 from enum import Enum
 from typing import Final
 
@@ -19,6 +18,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.support.light.hashes import sha256
 from zyre.wire.circuits import DIGEST_SIZE, MOST_PEERS, Census, Known
 
 __all__ = ["CensusDue", "Comparison"]
@@ -113,7 +113,7 @@ class Comparison(Component):
 
     def _digest(self) -> bytes:
         peers = sorted((self._own, *(record.peer for record in self._rules.participants())))
-        return hashlib.sha256(b"".join(peer.octets for peer in peers)).digest()[:DIGEST_SIZE]
+        return sha256(b"".join(peer.octets for peer in peers)).digest()[:DIGEST_SIZE]
 
     def on_census(self, record: PeerRecord, message: Census) -> None:
         if self._is_scheduled:

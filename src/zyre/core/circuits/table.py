@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from enum import Enum
 from typing import Final
 
@@ -12,6 +11,7 @@ from zyre.core.part import Component, Shared
 from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.identity import PeerId
+from zyre.support.light.hashes import sha256
 from zyre.wire.circuits import CIRCUIT, CODEC, TOKEN_SIZE, Closed, Message
 
 __all__ = ["CircuitTable", "Upkeep"]
@@ -81,7 +81,7 @@ class CircuitTable(Component):
 
     def new_token(self) -> str:
         self._tokens += 1
-        return hashlib.sha256(f"{self._tokens} {self._seed}".encode()).digest()[:TOKEN_SIZE].hex()
+        return sha256(f"{self._tokens} {self._seed}".encode()).digest()[:TOKEN_SIZE].hex()
 
     @property
     def transits(self) -> int:

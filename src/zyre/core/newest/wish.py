@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import Final
-from urllib.parse import quote, unquote
 
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
@@ -36,10 +36,21 @@ def covered(wishes: Sequence[Wish], peer: PeerId, name: str, groups: Iterable[st
     return [group for group in sorted({"", *groups}) if any(wish.covers(peer, name, group) for wish in wishes)]
 
 
+def _quote(text: str) -> str:
+    """Percent-encoding. ``urllib.parse`` is too large to load it in every node."""
+    return re.sub(rb"[^\w.~/-]", lambda found: b"%%%02X" % found[0][0], text.encode(errors="replace")).decode()
+
+
+def _unquote(text: str) -> str:
+    return re.sub(
+        r"(?:%[0-9A-Fa-f]{2})+", lambda found: bytes.fromhex(found[0].replace("%", "")).decode(errors="replace"), text
+    )
+
+
 def format_wishes(wishes: Iterable[Wish], longest: int) -> str:
     """As many wishes as fit, such as ``s,frames,,;w,,,camera;``."""
     text = "".join(
-        ",".join(quote(part, errors="replace") for part in ("w" * whispers + "s" * shouts, group, uuid, name)) + ";"
+        ",".join(_quote(part) for part in ("w" * whispers + "s" * shouts, group, uuid, name)) + ";"
         for whispers, shouts, group, uuid, name in wishes
     )
     return text[: text.rfind(";", 0, min(longest, _LONGEST)) + 1]
@@ -48,4 +59,4 @@ def format_wishes(wishes: Iterable[Wish], longest: int) -> str:
 def read_wishes(text: str) -> list[Wish]:
     """The opposite of ``format_wishes``. Malformed wishes are left out."""
     items = (item.split(",") for item in text[:_LONGEST].split(";")[:-1])
-    return [Wish("w" in kinds, "s" in kinds, *map(unquote, rest)) for kinds, *rest in items if len(rest) == 3]
+    return [Wish("w" in kinds, "s" in kinds, *map(_unquote, rest)) for kinds, *rest in items if len(rest) == 3]

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-import secrets
+import os
 import socket
+import sys
+import threading
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -13,7 +16,9 @@ from zyre.core.circuits import effects
 from zyre.core.effects import Report
 from zyre.endpoint import Endpoint
 from zyre.engine.fallback import optional
+from zyre.engine.threads import spawn
 from zyre.engine.transport.transport import ZmqTransport
+from zyre.support.light.late_imports import delaying_forks
 
 if TYPE_CHECKING:
     from zyre.engine.circuits.door import Door
@@ -21,18 +26,26 @@ if TYPE_CHECKING:
 __all__ = ["NodeCircuits"]
 
 
+def _is_door_loaded() -> bool:
+    return hasattr(sys.modules.get("zyre.engine.circuits.door"), "Door")
+
+
 class NodeCircuits:
     """``report`` passes a report to the node from any thread. ``nudge`` lets the inbox be read soon. Callers hold the
-    node's lock, except for ``wait_closed``."""
+    node's ``lock``, except for ``wait_closed``."""
 
     def __init__(
         self,
         transport: ZmqTransport,
+        lock: threading.Lock,
         *,
         report: Callable[[Report], object],
         nudge: Callable[[], object],
     ) -> None:
         self._transport, self._report, self._nudge = transport, report, nudge
+        self._lock = lock
+        self._is_loading = False
+        """Whether the door is to open when its code is loaded."""
         self._ports = peer_ports(transport.beacon_port)
         self.door: Door | None = None
         self.on_direct: Callable[[socket.socket], object] = socket.socket.close
@@ -42,7 +55,11 @@ class NodeCircuits:
     def perform(self, effect: effects.CircuitEffect) -> None:
         match effect:
             case effects.OpenDoor():
-                self._open()
+                self._is_loading = not _is_door_loaded() and spawn(self._load_and_open)
+                if not self._is_loading:
+                    self._open()
+            case effects.CloseDoor() if self._is_loading:
+                self._is_loading = False
             case effects.Reply():
                 self._transport.replies.append(effect)
                 self._nudge()
@@ -66,12 +83,21 @@ class NodeCircuits:
                 self.door = None
                 door.close()
 
+    def _load_and_open(self) -> None:
+        """Runs in a thread of its own, because the door needs asyncio, and that import would stall the node."""
+        with delaying_forks(), suppress(Exception):  # ``_open`` tries again, and reports the failure
+            import zyre.engine.circuits.door  # noqa: F401
+        with self._lock:
+            if self._is_loading:
+                self._is_loading = False
+                self._open()
+
     def _open(self) -> None:
         with optional("relays"):
-            from zyre.engine.circuits.door import Door  # it loads asyncio, which most nodes do not need
+            from zyre.engine.circuits.door import Door
 
             self.door = Door(self._transport.listening_hosts(), self._ports, self._transport.port, self.on_direct)
-        self._report(effects.DoorOpened(0 if self.door is None else self.door.port, secrets.token_hex()))
+        self._report(effects.DoorOpened(0 if self.door is None else self.door.port, os.urandom(32).hex()))
 
     def _entrance_of(self, link: int, circuit: Endpoint) -> Endpoint | None:
         entrance = None
@@ -93,6 +119,7 @@ class NodeCircuits:
             self.door.follow(self._transport.listening_hosts())
 
     def close(self) -> None:
+        self._is_loading = False
         if self.door is not None:
             self.door.close(self._linger)
 

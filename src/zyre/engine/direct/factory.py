@@ -8,11 +8,8 @@ from typing import Final
 
 from zyre.engine.direct.byte_writer import ByteWriter
 from zyre.engine.direct.connection import PUSH_TIMEOUT, Connection
-from zyre.engine.direct.encrypted_connection import EncryptedConnection
-from zyre.engine.direct.encrypted_reader import EncryptedReader
 from zyre.engine.direct.handshakes import Keys
 from zyre.engine.direct.message_reader import MessageReader
-from zyre.engine.direct.records import BURST, RecordReader, RecordWriter
 from zyre.engine.direct.streams import Stream, is_unix, keep_alive, stream_of
 from zyre.support.system.socket_options import tune
 
@@ -46,6 +43,11 @@ def new_connection(
     if keys is None:
         reader = MessageReader(stream, identity, longest)
         return Connection(link, connected, ByteWriter(stream), reader, limits, on_unsent)
+    # takes no time: a secured node has loaded them with its ``DirectLinks``
+    from zyre.engine.direct.encrypted_connection import EncryptedConnection
+    from zyre.engine.direct.encrypted_reader import EncryptedReader
+    from zyre.engine.direct.records import BURST, RecordReader, RecordWriter
+
     records = RecordWriter(stream, keys.cipher, keys.sending, BURST)
     reader = EncryptedReader(stream, identity, longest, RecordReader(stream, keys.cipher, keys.receiving))
     return EncryptedConnection(link, connected, records, reader, limits, on_unsent)

@@ -5,12 +5,12 @@ Each object serves one attempt. So new secrets make new keys, and no key ever en
 
 from __future__ import annotations
 
-import hmac
-import secrets
+import os
 
 from zyre.engine.direct.ciphers import agree, ciphers, fastest_cipher
 from zyre.errors import DecodeError
 from zyre.security.direct_keys import PROOF_SIZE, derive_keys, prove
+from zyre.support.light.hashes import compare_digest
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.direct_offers import (
     GREETING,
@@ -58,7 +58,7 @@ class Offering:
     """After ``answer``, the keys of the connection; None if it is not encrypted."""
 
     def __init__(self) -> None:
-        self._id, self._secret = secrets.token_bytes(SECRET_SIZE), secrets.token_bytes(SECRET_SIZE)
+        self._id, self._secret = os.urandom(SECRET_SIZE), os.urandom(SECRET_SIZE)
 
     def offer(self, port: int, name: str) -> bytes:
         """The offer to connect to this TCP port or Unix domain socket."""
@@ -75,7 +75,7 @@ class Offering:
     def is_meant_by(self, greeting: bytes) -> bool:
         """Whether a greeting belongs to this offer. Takes constant time, so that no secret can be guessed byte by
         byte."""
-        return hmac.compare_digest(greeting, GREETING + self._id)
+        return compare_digest(greeting, GREETING + self._id)
 
     def answer(self, greeting: bytes, *, is_own_user: bool) -> bytes:
         """The answer to a greeting that belongs to this offer; empty if the connection must be closed."""
@@ -101,7 +101,7 @@ class Accepting:
 
     def check(self, answer: bytes) -> bool:
         """Whether the answer comes from the node that has made the offer."""
-        return hmac.compare_digest(answer, self._open_offer.answer)
+        return compare_digest(answer, self._open_offer.answer)
 
 
 class SecuredOffering(Offering):
@@ -111,7 +111,7 @@ class SecuredOffering(Offering):
 
     def __init__(self, parties: Parties) -> None:
         self._parties = parties
-        self._id, self._secret = secrets.token_bytes(SECRET_SIZE), secrets.token_bytes(KEY_PART_SIZE)
+        self._id, self._secret = os.urandom(SECRET_SIZE), os.urandom(KEY_PART_SIZE)
         self._derived: Keys | None = None
 
     def offer(self, port: int, name: str) -> bytes:
@@ -129,7 +129,7 @@ class SecuredOffering(Offering):
         return self._derived is not None
 
     def is_meant_by(self, greeting: bytes) -> bool:
-        return hmac.compare_digest(greeting[:-PROOF_SIZE], SECURED_GREETING + self._id)
+        return compare_digest(greeting[:-PROOF_SIZE], SECURED_GREETING + self._id)
 
     def answer(self, greeting: bytes, *, is_own_user: bool) -> bytes:
         assert self._derived is not None
@@ -147,7 +147,7 @@ class SecuredAccepting(Accepting):
 
     def __init__(self, parties: Parties) -> None:
         self._parties = parties
-        self._secret = secrets.token_bytes(KEY_PART_SIZE)
+        self._secret = os.urandom(KEY_PART_SIZE)
         self.acceptance = encode_acceptance(Acceptance(fastest_cipher(), self._secret))
 
     def take(self, offer: bytes) -> tuple[int, str]:
@@ -174,7 +174,7 @@ def _keys_after(proof: bytes, derived: Keys, *, is_own_user: bool) -> Keys | Non
     """Check the peer's proof. Returns the keys, or None if the system has vouched for the other end to both nodes.
     Raises DecodeError if the proof is wrong, or if the connection needs a cipher and the nodes have none in common."""
     is_vouched_for = proof[:1] == b"\x01"
-    if not hmac.compare_digest(proof, prove(derived.receiving, is_vouched_for)):
+    if not compare_digest(proof, prove(derived.receiving, is_vouched_for)):
         raise DecodeError("the proof on a direct connection is wrong")
     if is_vouched_for and is_own_user:
         return None

@@ -35,7 +35,6 @@ from zyre.engine import clock
 from zyre.engine.background_thread import Engine, EngineAlarm
 from zyre.engine.direct.ciphers import fastest_cipher
 from zyre.engine.direct.connection import Connection
-from zyre.engine.direct.encrypted_connection import EncryptedConnection
 from zyre.engine.direct.factory import new_connection
 from zyre.engine.direct.handshakes import Accepting, Keys, Offering, Parties, SecuredAccepting, SecuredOffering
 from zyre.engine.direct.opening import FEATURE, Meeting
@@ -46,6 +45,7 @@ from zyre.engine.direct.watchers import Found, Watcher, new_watcher
 from zyre.engine.fallback import optional
 from zyre.engine.transport.dealers import Dealers
 from zyre.engine.transport.descriptor_budget import budget
+from zyre.support.light.late_imports import delaying_forks
 from zyre.support.light.tuples import NamedTuple
 from zyre.support.signals import interruptible
 from zyre.support.system.processors import usable_processors
@@ -53,6 +53,7 @@ from zyre.wire.door import DIRECT
 
 if TYPE_CHECKING:
     from zyre.engine.circuits.door import Door
+    from zyre.engine.direct.encrypted_connection import EncryptedConnection
     from zyre.engine.memory.shared_memory import SharedMemory
 
 __all__ = ["DirectLinks", "OtherEnd"]
@@ -96,6 +97,12 @@ class OtherEnd(NamedTuple):
     """Whether both nodes have the extension ``memory``."""
     has_switched: bool = False
     """Whether the peer has announced that it sends on the new connection."""
+
+
+def _load_encryption() -> tuple[type[EncryptedConnection], ...]:
+    from zyre.engine.direct.encrypted_connection import EncryptedConnection
+
+    return (EncryptedConnection,)
 
 
 class DirectLinks:
@@ -142,6 +149,8 @@ class DirectLinks:
         self._lock = lock
         self._report = report
         self._is_secured = is_secured
+        self._encrypted = _load_encryption() if is_secured else ()
+        """The classes of encrypted connections."""
         self._needs_unix = is_secured and not fastest_cipher()
         """Whether this node cannot encrypt, but would have to over TCP."""
         self._other_end = other_end
@@ -275,7 +284,7 @@ class DirectLinks:
         self._meeting.accept(link, acceptance)
 
     def expect(self, link: int, records: int) -> None:
-        if isinstance(connection := self.connections.get(link), EncryptedConnection):
+        if isinstance(connection := self.connections.get(link), self._encrypted):
             connection.expected = records
 
     def switch(self, link: int, frames: Sequence[bytes]) -> bool:
@@ -432,7 +441,8 @@ class DirectLinks:
                 self._report(DirectReady(connection.link))
 
     def _allow_memory(self, connection: Connection, identity: bytes) -> None:
-        from zyre.engine.memory.shared_memory import SharedMemory  # only here, because it needs Linux
+        with delaying_forks():
+            from zyre.engine.memory.shared_memory import SharedMemory  # only here, because it needs Linux
 
         self.memory = self.memory or SharedMemory(self.limits, self._memory_alarm, self._report)
         self.memory.attach(connection, identity)
@@ -458,7 +468,7 @@ class DirectLinks:
         with self._lock:
             is_reading = not self.is_muted and not self._is_paused()
             for link, connection in tuple(self.connections.items()):
-                if not isinstance(connection, EncryptedConnection) or not connection.is_open:
+                if not isinstance(connection, self._encrypted) or not connection.is_open:
                     continue
                 self._check_alarm.set(clock.now() + _CHECK)
                 if connection.is_stalled(is_reading=is_reading and connection.life is WATCHED):

@@ -15,7 +15,7 @@ import time
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from zyre.config import Limits
 from zyre.core.host import Closed, Empty, Interceptor, Waker
@@ -25,7 +25,6 @@ from zyre.core.newest.slots import Slot, Slots
 from zyre.engine.receiving.durable_event import DurableEvent
 from zyre.engine.receiving.event_sizes import FRAME, KEPT, MESSAGE, measure, weight_of
 from zyre.engine.receiving.flight_recorder import FlightRecorder
-from zyre.engine.receiving.held_events import HeldEvents
 from zyre.engine.receiving.outdated_events import remove_outdated
 from zyre.engine.receiving.shared_iterator import shared_iterator
 from zyre.engine.threads import HAS_GIL, ThreadParker
@@ -35,6 +34,9 @@ from zyre.identity import PeerId
 from zyre.large_content import LARGE
 from zyre.support.deadline import deadline_of
 from zyre.support.wakeup import Signal
+
+if TYPE_CHECKING:
+    from zyre.engine.receiving.held_events import HeldEvents
 
 __all__ = ["EventQueue"]
 

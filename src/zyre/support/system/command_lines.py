@@ -11,16 +11,16 @@ from typing import Final
 __all__ = ["command_line", "in_double_quotes", "quote", "split_command"]
 
 #: A word that cmd.exe and PowerShell both take as it is.
-_PLAIN: Final = re.compile(r"[\w+:./\\~-]+")
+_PLAIN: Final = r"[\w+:./\\~-]+"
 #: Characters that one of them obeys even between double quotes. They have no escape in common. A single "%" is
 #: harmless, and so are the escapes of a URL.
-_ACTIVE: Final = re.compile(r'["\u201c-\u201e`\r\n]|\$(?=[^\\ ])|%(?![0-9A-F]{2}|[^%]*$)')
+_ACTIVE: Final = r'["\u201c-\u201e`\r\n]|\$(?=[^\\ ])|%(?![0-9A-F]{2}|[^%]*$)'
 
 
 def quote(word: str) -> str:
     """A text as one word of a command that people copy. On Windows, ``?`` replaces what no quotes make harmless."""
     if sys.platform == "win32":
-        return word if _PLAIN.fullmatch(word) else in_double_quotes(_ACTIVE.sub("?", word))
+        return word if re.fullmatch(_PLAIN, word) else in_double_quotes(re.sub(_ACTIVE, "?", word))
     return shlex.quote(word)
 
 

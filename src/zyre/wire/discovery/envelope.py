@@ -10,6 +10,8 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import Final
 
+from zyre.support.light.hashes import sha256
+
 __all__ = ["CLUSTER_HEADER", "CLUSTER_START", "ENVELOPE_SIZE", "envelope_of", "gossip_key", "open_envelope"]
 
 CLUSTER_START: Final = b"ZYC\x01"
@@ -26,8 +28,6 @@ def envelope_of(name: str) -> bytes:
     """The bytes that a node puts before each beacon, to identify its cluster; empty for a cluster without a name."""
     if not name:
         return b""
-    from hashlib import sha256  # imported here because it loads OpenSSL, and most clusters have no name
-
     return CLUSTER_START + sha256(_DOMAIN + name.encode()).digest()[:_TAG_SIZE]
 
 
