@@ -75,7 +75,6 @@ class Tell(NamedTuple):
 
 def digest_of(groups: Iterable[str], headers: Mapping[str, str]) -> bytes:
     """A hash of groups and headers. Their order does not matter."""
-    # Imported here because it loads OpenSSL, which takes long, and only a node with peers needs it.
     digest = blake2b(pack_strings(sorted(groups)), digest_size=_DIGEST_SIZE)
     for name in sorted(headers):
         digest.update(pack_longstr(name) + pack_longstr(headers[name]))
