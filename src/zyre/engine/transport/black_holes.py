@@ -50,7 +50,7 @@ _JITTER: Final = 40_000
 #: Seconds until the warning about a host may be repeated.
 _REPEAT: Final = 600.0
 
-_COUNTERS: Final = "/proc/self/net/snmp"
+_COUNTERS: Final = "/proc/self/net/netstat"
 #: The fields of ``TcpState`` in ``struct tcp_info`` of Linux 5.4.
 _STATE_FIELDS: Final = struct.Struct("=2xB65xI48xQ20xI48xQQ12xI")
 _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT = 10, 0
@@ -113,6 +113,18 @@ class Suspicion:
         return self.trials >= _ENOUGH_TRIALS and self.resends >= _ENOUGH_RESENDS
 
 
+@dataclass(slots=True)
+class _LastLook:
+    """The latest look of any node. Each visits all descriptors of the process, so its nodes share the pauses."""
+
+    at: float = -NEVER
+    processor_time: float = 0.0
+    resends: bytes = b""
+
+
+_last_look: Final = _LastLook()
+
+
 class BlackHoles:
     """Watches the connections of one node, in the engine's thread. These lead to one of its ``places``, have one of the
     cluster's ``ports``, or have an inode of ``direct``. The program's own connections are left alone."""
@@ -122,13 +134,14 @@ class BlackHoles:
     ) -> None:
         self._trials, self._places, self._ports, self._direct = trials, places, ports, direct
         self._look_at = clock.now() + _USUAL_PAUSE[0] if sys.platform == "linux" else NEVER
-        self._resends = b""
+        self._resends = _last_look.resends
         self._suspicions: dict[str, Suspicion] = {}
         self._warned_at: dict[str, float] = {}
 
     @property
     def is_due(self) -> bool:
-        return clock.now() >= self._look_at
+        _, factor = _SHORT_PAUSE if self._suspicions else _USUAL_PAUSE
+        return clock.now() >= max(self._look_at, _last_look.at + factor * _last_look.processor_time)
 
     def look(self) -> None:
         """Examine the connections, but only if this computer has resent a packet."""
@@ -138,7 +151,9 @@ class BlackHoles:
         if self._suspicions or before != self._resends:
             self._search(self._places(), now)
         pause, factor = _SHORT_PAUSE if self._suspicions else _USUAL_PAUSE
-        self._look_at = now + max(pause, factor * (time.thread_time() - began))
+        _last_look.at, _last_look.processor_time = clock.now(), time.thread_time() - began
+        _last_look.resends = self._resends
+        self._look_at = now + max(pause, factor * _last_look.processor_time)
 
     def _search(self, places: Places, now: float) -> None:
         by_host = {without_scope(place.host): place for place in places}
@@ -184,8 +199,9 @@ def _on_trial(suspicion: Suspicion, trial: socket.socket) -> None:
 
 
 def _count_resends() -> bytes:
-    """The digits of the number of TCP segments that this computer has resent; empty if it does not tell."""
+    """The digits of the number of TCP's resends after a timeout on this computer; empty if it does not tell. Other
+    resends are frequent on a busy computer."""
     with suppress(OSError, ValueError), open(_COUNTERS, "rb") as counters:
-        names, values = (line.split() for line in counters if line.startswith(b"Tcp:"))
-        return values[names.index(b"RetransSegs")]
+        names, values = (line.split() for line in counters if line.startswith(b"TcpExt:"))
+        return values[names.index(b"TCPTimeouts")]
     return b""
