@@ -143,6 +143,10 @@ class Engine:
         """Number of watched file descriptors."""
         return len(self._selector.get_map())
 
+    @property
+    def users(self) -> int:
+        return self._users
+
     def wake(self) -> None:
         """Interrupt the wait of the background thread."""
         try:

@@ -99,6 +99,10 @@ _CRASH_CHECK = 5
 #: Seconds between two checks whether something listens at an inproc endpoint.
 _LISTENER_PAUSE = 0.05
 
+#: From this number of nodes in a process on, only the background thread reads for those of a large cluster. Their own
+#: threads would compete for Python's lock at each system call, which triples the cost of a message.
+_CROWD = 16
+
 _log = logging.getLogger("zyre")
 
 
@@ -904,6 +908,7 @@ class NodeHost(Host):
         with self._lock:
             if self.life is Life.RUNNING:
                 self._driver.on_alarm()
+        self.event_reader.is_crowded = self._engine.users >= _CROWD and self.machine.overlay.density.is_sparse
         if self._black_holes.is_due:
             with optional("the check for dropped packets"):
                 self._black_holes.look()

@@ -29,7 +29,7 @@ from zyre.engine.receiving.outdated_events import remove_outdated
 from zyre.engine.receiving.shared_iterator import shared_iterator
 from zyre.engine.threads import HAS_GIL, ThreadParker
 from zyre.errors import ForkedNodeError
-from zyre.events import DurableShout, DurableWhisper, Event, Exit, Gap, Shout, Whisper
+from zyre.events import DurableShout, DurableWhisper, Enter, Event, Exit, Gap, Join, Shout, Whisper
 from zyre.identity import PeerId
 from zyre.large_content import LARGE
 from zyre.support.deadline import deadline_of
@@ -55,6 +55,8 @@ _GRACE: Final = 0.02
 #: When more batches than this are waiting, outdated events are removed for the first time. Until then, a program that
 #: reads late still gets every event.
 _MANY_BATCHES: Final = 10_000
+#: A thousand nodes that meet get two million of these events.
+_ARRIVALS: Final = frozenset({Enter, Join})
 
 
 def _nothing() -> _Batch:
@@ -210,6 +212,8 @@ class EventQueue:
             return
         messages = nbytes = 0
         for event in items:  # the code of ``measure``, repeated here because a call would slow down each message
+            if type(event) in _ARRIVALS:
+                continue
             if type(event) is Whisper or type(event) is Shout or isinstance(event, KEPT):
                 messages += 1
                 self._senders.add(event.peer)

@@ -89,6 +89,8 @@ class InboxReader:
         self._direct_links = direct_links
         self._engine: Engine
         self._leader = 0
+        self.is_crowded = False
+        """Whether threads that wait for events leave the socket to the background thread."""
         self.wants_event = False
         """Whether the thread that reads the socket will return the next event of the node to the program."""
         self.may_wait = False
@@ -394,6 +396,7 @@ class InboxReader:
                 not self._open
                 or self._event_queue.has_descriptor
                 or not self.POSSIBLE
+                or self.is_crowded
                 or not self.reading.acquire(False)
             ):
                 return self._event_queue.get(None if deadline is None else deadline - time.monotonic())
