@@ -69,6 +69,7 @@ PEER_PORTS: Final = 64
 #: use an extension only with peers that list it.
 #: ``bulletin``     members of a cluster with an authority exchange the latest list of revoked keys
 #: ``bundle``       several small messages are sent as one
+#: ``calm``         most neighbours in a large cluster send rare signs of life while all is well
 #: ``chunk``        large messages are sent in pieces, with other messages between them
 #: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/topics/relays.md
 #: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
@@ -96,7 +97,7 @@ SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways", "live"),
+        *("memory", "newest", "roll", "ways", "live", "calm"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:
