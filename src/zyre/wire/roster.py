@@ -19,6 +19,7 @@ from zyre.wire.codec import Dictionary, Layout, Number1, Number4, Number8, Rest,
 from zyre.wire.zre import HEADER_SIZE
 
 __all__ = [
+    "CALM",
     "CHOSEN",
     "KEEP",
     "MESSAGE_NAMES",
@@ -31,8 +32,10 @@ __all__ = [
     "SHORT",
     "SPARSE",
     "STATUS",
+    "TRUSTS",
     "WANTS_WHOLE",
     "WHOLE",
+    "WORRIED",
     "Details",
     "Member",
     "Resting",
@@ -70,20 +73,25 @@ WANTS_WHOLE: Final = 64
 #: Flag of STATUS: the sender has too few descriptors to connect to all peers.
 SHORT: Final = 128
 
+#: The extension with two further flags of STATUS. They are the highest bits of the byte with the depth.
+CALM: Final = "calm"
+#: Flag of STATUS: a neighbour of the sender is silent.
+WORRIED: Final = 64 << 8
+#: Flag of STATUS: the sender needs only rare signs of life from the receiver.
+TRUSTS: Final = 128 << 8
+_DEPTH: Final = 63
+
 SEPARATOR: Final = b"\n"
 
 #: The extension for each bit of ``Details.extensions``, from the lowest. New names go to the end.
 _EXTENSIONS: Final = (
     *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
     *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms", "private", "same-uuid"),
-    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live"),
+    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm"),
 )
 
 _STATUS: Final = struct.Struct(">BIQ16sB")
 _ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size
-
-#: Encodes the fields of STATUS before its entries: flags, members, digest, root and depth.
-pack_status: Final = _STATUS.pack
 
 
 class State(IntEnum):
@@ -143,6 +151,11 @@ def decode_member(entry: bytes) -> Member:
     return _MEMBER.decode(entry.replace(b"\x1b2", SEPARATOR).replace(b"\x1b1", b"\x1b"))
 
 
+def pack_status(flags: int, members: int, digest: int, root: bytes, depth: int) -> bytes:
+    """Encode the fields of STATUS before its entries."""
+    return _STATUS.pack(flags & 0xFF, members, digest, root, depth | flags >> 8)
+
+
 def decode_size(frame: bytes) -> tuple[int, int]:
     """Return the flags and the number of members in a STATUS. Raises DecodeError."""
     if len(frame) < _ENTRIES_AT:
@@ -156,7 +169,8 @@ def decode_status(frame: bytes) -> tuple[int, int, int, bytes, int, list[bytes]]
         raise DecodeError("STATUS is truncated")
     flags, members, digest, root, depth = _STATUS.unpack_from(frame, HEADER_SIZE)
     entries = frame[_ENTRIES_AT:]
-    return flags, members, digest, root, depth, entries.split(SEPARATOR) if entries else []
+    flags |= (depth & ~_DEPTH) << 8
+    return flags, members, digest, root, depth & _DEPTH, entries.split(SEPARATOR) if entries else []
 
 
 def extension_bits(extensions: Iterable[str]) -> int:

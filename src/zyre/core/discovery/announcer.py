@@ -48,6 +48,7 @@ class Announcer(Part):
         "_octets",
         "_port",
         "_is_enabled",
+        "awake_at",
         "companions",
         "discovery",
         "pause",
@@ -74,6 +75,8 @@ class Announcer(Part):
         self._fast_beacons = 0
         self.pause = 0.0
         """Average seconds between two beacons in a large cluster, where beacons are no signs of life; otherwise 0."""
+        self.awake_at = 0.0
+        """When a node of a large cluster has its next check. A timer for rare beacons shares that wake-up."""
         self._sent_at = 0.0
         self.companions: list[Callable[[float], None]] = []
         """Functions to call with each beacon. Periodic checks run here, because the process is awake anyway."""
@@ -118,7 +121,8 @@ class Announcer(Part):
         if not self.pause or self._is_turn(now):
             self._delivery.effects.append(Broadcast(self._beacon))
         self._sent_at = now
-        self._timers.add(now + self._next_interval(), timer)
+        due = now + self._next_interval()
+        self._timers.add(self.awake_at if self.pause and self.awake_at > now else due, timer)
         for look in self.companions:
             look(now)
 

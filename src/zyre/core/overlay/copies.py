@@ -57,6 +57,10 @@ class Copies(Component):
         """Counts the progress of all streams. A link's ``heads_told`` is the value at its last HEADS."""
         self._swept_at = 0.0
 
+    @property
+    def has_any(self) -> bool:
+        return bool(self._stored)
+
     def stream(self, name: bytes, head: int, source: PeerId, lived: float) -> Stream | None:
         """The stream of another node, of which ``source`` has the shout with the number ``head``."""
         stream = self.streams.get(name)

@@ -7,8 +7,8 @@ further member costs two dictionary items, and ten thousand simulated nodes fit 
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
-from functools import lru_cache, partial
+from collections.abc import Sequence
+from functools import lru_cache
 from typing import Final, cast, get_args
 
 from zyre.core.admission.hello import is_group
@@ -110,17 +110,25 @@ def _endpoint_of(details: Details) -> Endpoint:
     return endpoint
 
 
-@lru_cache(maxsize=8)
-def _cached_decoder(ours: frozenset[str]) -> Callable[[bytes], Entry]:
-    return lru_cache(maxsize=_CACHED)(partial(_decode, ours))
+class _Decoded(dict[bytes, Entry]):
+    """A cache that starts again when it is full. A meeting has millions of hits, and keeping their order is slow."""
+
+    def __init__(self, ours: frozenset[str]) -> None:
+        self._ours = ours
+
+    def __missing__(self, octets: bytes) -> Entry:
+        entry = _decode(self._ours, octets)
+        if len(self) >= _CACHED:
+            self.clear()
+        return self.setdefault(octets, entry) if len(octets) <= _LONGEST_CACHED else entry
+
+
+_decoded: Final = lru_cache(maxsize=8)(_Decoded)
 
 
 def entries_of(encoded: Sequence[bytes], ours: frozenset[str]) -> list[Entry]:
     """Decode entries for a node with the extensions ``ours``. Raises DecodeError."""
-    decode = _cached_decoder(ours)
-    if max(map(len, encoded), default=0) <= _LONGEST_CACHED:
-        return list(map(decode, encoded))
-    return [decode(one) if len(one) <= _LONGEST_CACHED else _decode(ours, one) for one in encoded]
+    return list(map(_decoded(ours).__getitem__, encoded))
 
 
 def entry_of(member: Member, ours: frozenset[str]) -> Entry:

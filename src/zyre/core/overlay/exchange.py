@@ -24,7 +24,8 @@ from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.entry import Entry, entries_of, entry_of, notice
 from zyre.core.overlay.isolation import Isolation
-from zyre.core.overlay.link import Link
+from zyre.core.overlay.link import RARE, Link
+from zyre.core.overlay.strain import Strain
 from zyre.core.overlay.table import Table
 from zyre.core.own_addresses import Locality, is_reachable_address
 from zyre.core.part import Component, Shared
@@ -72,15 +73,16 @@ class Exchange(Component):
         table: Table,
         connections: Connections,
         isolation: Isolation,
+        strain: Strain,
         on_twin: Callable[[Endpoint, float], None],
     ) -> None:
         super().__init__(shared)
         self._profile, self._timing = shared.profile, shared.profile.config.timing
         self._table, self._connections = table, connections
-        self._isolation, self._on_twin = isolation, on_twin
+        self._isolation, self._strain, self._on_twin = isolation, strain, on_twin
         self.flags = 0
         """Flags of every STATUS."""
-        self.is_growing = False
+        self.is_growing = self.is_settled = self.is_worried = False
         self.parent: Link | None = None
         self._root, self._depth = bytes(16), _NO_WAY
         self._own: Entry | None = None
@@ -184,8 +186,15 @@ class Exchange(Component):
         self._changed_at = now
         self.schedule(now)
 
+    def is_frugal(self, now: float) -> bool:
+        """Whether many nodes start on an overloaded computer. News then waits for the periodic check, because each
+        further round would delay the start. Losses do not wait."""
+        table = self._table
+        is_urgent = table.about_self is not None or table.lived < table.lost_at + self._timing.ask
+        return self.is_growing and self.is_settled and self._strain.is_felt(now) and not is_urgent
+
     def schedule(self, now: float) -> None:
-        if self._round_due == NEVER:
+        if self._round_due == NEVER and not self.is_frugal(now):
             if now > self._round_at + 2 * _SLOW_ROUND:
                 self._busy_since = now
             pause = _SLOW_ROUND if self.is_growing or now > self._busy_since + _BRISK else _ROUND
@@ -204,6 +213,7 @@ class Exchange(Component):
         self._keep_own_entry_valid(now)
         self._find_parent(now)
         waiting, overdue = [], now - silence
+        rarely = now - RARE * min(self._timing.ask, self._timing.evasive) if silence < NEVER else overdue
         root, parent = self._root, self.parent
         is_lost = self._depth == _NO_WAY
         for link in self._connections.links.values() if silence < NEVER else self._connections.active:
@@ -214,7 +224,7 @@ class Exchange(Component):
                 self.send(link, now)
             elif not link.is_active:
                 continue
-            elif link.sent_at <= overdue:
+            elif link.sent_at <= (rarely if self._may_wait(link, told) else overdue):
                 self.send(link, now)
             elif link is parent or link.flags & PARENT:
                 if link.unsent or told[1] != root or told[2] != self._depth:
@@ -226,13 +236,22 @@ class Exchange(Component):
             if len(waiting) > 1:
                 self.schedule(now)
 
+    def _may_wait(self, link: Link, told: tuple[int, bytes, int]) -> bool:
+        """Whether a neighbour needs no frequent STATUS. While the cluster grows, it gets the news in its turn."""
+        if not link.flags & roster.TRUSTS:
+            return False
+        return self.is_growing or not (link.unsent or told[1] != self._root or told[2] != self._depth)
+
     def _would_help(self, link: Link, told: tuple[int, bytes, int]) -> bool:
         """Whether a neighbour has no way to the root, and does not know this node's way."""
         is_lost = link.root != self._root or link.depth == _NO_WAY
         return is_lost and (told[1] != self._root or told[2] == _NO_WAY)
 
     def _flags_for(self, link: Link) -> int:
-        return self.flags | CHOSEN * link.is_chosen | KEEP * link.is_wanted | PARENT * (link is self.parent)
+        flags = self.flags | CHOSEN * link.is_chosen | KEEP * link.is_wanted | PARENT * (link is self.parent)
+        if self.is_worried and link.is_active and roster.CALM in link.record.extensions:
+            flags |= roster.WORRIED
+        return flags | roster.TRUSTS * link.is_trusted
 
     def send(self, link: Link, now: float, whole: int = 0) -> None:
         """Send STATUS. ``whole`` has further flags; with any, the message has all entries."""
@@ -296,6 +315,8 @@ class Exchange(Component):
         table = self._table
         is_stranger = link.is_new and not table.is_alive(link.record.peer)
         depth = min(depth, _NO_WAY)
+        is_test = link.flags & ~flags & roster.TRUSTS
+        link.heard_at, link.tested_until = now, -NEVER
         if link.is_new or (flags ^ link.flags) & (CHOSEN | PARENT) or root != link.root or depth != link.depth:
             link.is_new, link.flags, link.root, link.depth = False, flags, root, depth
             self._connections.set_active(link)
@@ -303,6 +324,8 @@ class Exchange(Component):
         link.flags = flags
         if flags & WANTS_WHOLE and self._isolation.is_reliable(now):
             self.send(link, now, WHOLE)
+        elif is_test and not link.token:
+            self.send(link, now)
         if encoded:
             was_behind = flags & WHOLE and table.alive + 1 < _BEHIND * members
             news = table.merge(entries_of(encoded, table.extensions), is_whole=bool(flags & WHOLE))
@@ -333,7 +356,7 @@ class Exchange(Component):
         if (known < _BEHIND * members and lacks_some) or (is_stranger and known <= members):
             is_due = rested >= _QUIET * self._timing.ask or (is_stranger and rested >= 2 * _ROUND)
         elif (link.flags & QUIET and self.is_quiet(now)) or (lacks_some and now > link.differs_since):
-            is_due = rested >= self._timing.ask
+            is_due = rested >= (self._timing.evasive if self.is_frugal(now) else self._timing.ask)
         else:  # a cluster that always changes is never quiet
             is_due = min(rested, now - link.differs_since) >= self._timing.expired
         return is_due and self._isolation.is_reliable(now)

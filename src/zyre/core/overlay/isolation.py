@@ -32,12 +32,16 @@ class Isolation:
         """Whether this node has just started again, and looks for the members that it can still reach."""
         return now < self._restarted_at + _RELEARNING * self._timing.expired
 
+    def is_testing(self, now: float) -> bool:
+        """Whether neighbours that were trusted may still answer. Until then, they count as silent."""
+        return any(now < link.tested_until for link in self._connections.active)
+
     def is_reliable(self, now: float) -> bool:
         """False if this node seems to be cut off, and has not started again yet."""
         heard, links = self._connections.heard_by(now), self._connections.links.values()
         if self._table.alive <= _FEW or self.is_searching(now):
             return True
-        chosen = [link.record.quiet_at > heard for link in links if link.is_chosen]
+        chosen = [link.record.quiet_at > heard and now >= link.tested_until for link in links if link.is_chosen]
         if not chosen or 2 * sum(chosen) > len(chosen):
             return True
         has_company = any(link.record.quiet_at > heard and not link.record.awaits_hello for link in links)

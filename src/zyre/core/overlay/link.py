@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.timers import NEVER
 from zyre.wire.roster import KEEP
@@ -10,7 +10,10 @@ from zyre.wire.roster import KEEP
 if TYPE_CHECKING:
     from zyre.core.peers.peer import PeerRecord
 
-__all__ = ["Link"]
+__all__ = ["RARE", "Link"]
+
+#: A trusted neighbour sends a sign of life after this multiple of ``Timing.ask``.
+RARE: Final = 8
 
 
 class Link:
@@ -19,7 +22,7 @@ class Link:
     __slots__ = (
         "accused", "after", "asked_at", "depth", "differs_since", "flags", "heads_told", "holds", "is_active",
         "is_chosen", "is_new", "is_wanted", "opened_at", "others_told", "record", "root", "sent_at", "token", "told",
-        "announced", "heads_at", "traffic", "unsent", "used_at",
+        "announced", "heads_at", "traffic", "unsent", "used_at", "heard_at", "is_trusted", "tested_until",
     )  # fmt: skip
 
     def __init__(self, record: PeerRecord, now: float) -> None:
@@ -39,7 +42,12 @@ class Link:
         self.traffic = 0
         self.accused = 0
         """Version of the peer's entry when this node reported its present silence; 0 if it has not."""
+        self.is_trusted = False
+        """Whether the peer counts as heard without frequent signs of life; see ``pulse``."""
+        self.tested_until = -NEVER
+        """Until this time, it is unknown whether a peer that was trusted is silent."""
         # the peer's last STATUS
+        self.heard_at = -NEVER
         self.is_new = True
         self.flags = KEEP
         self.root = b""

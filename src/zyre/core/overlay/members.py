@@ -15,6 +15,7 @@ from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.exchange import Exchange
 from zyre.core.overlay.isolation import Isolation
 from zyre.core.overlay.opening import Opening
+from zyre.core.overlay.strain import Strain
 from zyre.core.overlay.table import Table
 from zyre.core.part import Shared
 from zyre.endpoint import Endpoint
@@ -30,6 +31,7 @@ class Members(NamedTuple):
     table: Table
     connections: Connections
     isolation: Isolation
+    strain: Strain
     exchange: Exchange
     opening: Opening
 
@@ -40,6 +42,7 @@ def new_members(
     table = Table(shared, membership, gaps, copies)
     connections = Connections(shared)
     isolation = Isolation(shared.profile.config.timing, table, connections)
-    exchange = Exchange(shared, table, connections, isolation, on_twin)
+    strain = Strain()
+    exchange = Exchange(shared, table, connections, isolation, strain, on_twin)
     opening = Opening(shared, membership, table, connections, exchange)
-    return Members(copies, table, connections, isolation, exchange, opening)
+    return Members(copies, table, connections, isolation, strain, exchange, opening)

@@ -9,10 +9,12 @@ above it in this list:
     table        the entries of all members, and the events that they cause
     connections  the connected members
     isolation    whether this node is cut off
+    strain       whether its computer is overloaded
     exchange     spreads entries, and builds the tree
     opening      opens connections
     upkeep       closes idle connections
     relay        passes shouts on
+    pulse        which neighbours must send frequent signs of life
     watch        reports silent and departed members
     outsiders    peers that take no part
     greetings    keeps a new node from connecting to hundreds of others before it knows better
@@ -39,6 +41,7 @@ from zyre.core.overlay.greetings import Greetings, Turn
 from zyre.core.overlay.link import Link
 from zyre.core.overlay.members import Members
 from zyre.core.overlay.outsiders import Outsiders
+from zyre.core.overlay.pulse import Pulse
 from zyre.core.overlay.relay import Relay
 from zyre.core.overlay.upkeep import Upkeep
 from zyre.core.overlay.watch import Watch
@@ -54,7 +57,8 @@ __all__ = ["EXTENSION", "Overlay"]
 
 EXTENSION: Final = "roster"
 
-#: Interval of the periodic check, as a share of ``Timing.ask``. It is twice as long while all is well.
+#: Interval of the periodic check, as a share of ``Timing.ask``. It is twice as long while all is well, and four
+#: times while the node is frugal.
 _CHECK_SHARE: Final = 0.22
 #: A neighbour gets a sign of life after at most this many intervals, just before it would ask for one.
 _SILENCE: Final = 4.4
@@ -111,13 +115,16 @@ class Overlay(Part, LargeCluster):
         self._interval = _CHECK_SHARE * min(self._timing.ask, self._timing.evasive)
         self._grain = self._interval / _MOMENTS
         self._is_able = EXTENSION in profile.extensions and bool(profile.incarnation)
+        self._has_calm = roster.CALM in profile.extensions
+        """Without this extension, a node acts as in the journals of earlier versions."""
         self._mesh, self._beacon_port = profile.config.limits.mesh, profile.cluster.port
         self.is_running = False
         self.needs_few_beacons = False
         """Whether this node has found its place in a large cluster."""
         self.density = Density(profile.config)
         self.table, self.connections, self.exchange = members.table, members.connections, members.exchange
-        self._isolation, self._opening = members.isolation, members.opening
+        self._isolation, self._opening, self._strain = members.isolation, members.opening, members.strain
+        self._pulse = Pulse(self._timing, members, membership.failure_detector)
         self._upkeep = Upkeep(shared, membership, members, links)
         self.relay = Relay(shared, members, self._upkeep, gaps)
         self._watch = Watch(shared, members, self._upkeep, announcer.announce_now)
@@ -157,8 +164,14 @@ class Overlay(Part, LargeCluster):
             self.is_running, self.connections.now, self._grown_at, self._checked_at = True, now, now, now
             for record in list(self._directory.ready()):
                 self._add(record, now)
-            self._timers.add(now + self._interval / 2, _Check.DUE)
+            self.exchange.is_growing = self._has_calm
+            self._check_at(now + self._interval / 2)
         self._follow_density(now)
+
+    def _check_at(self, due: float) -> None:
+        self._timers.add(due, _Check.DUE)
+        if self._has_calm:
+            self._strain.check_due = self._announcer.awake_at = due
 
     def _follow_density(self, now: float) -> None:
         is_sparse, members = self.density.is_sparse, self.table.alive + 1
@@ -166,6 +179,7 @@ class Overlay(Part, LargeCluster):
         # Beacons alone can make a node sparse, even those of nodes that do not exist. Members have answered.
         is_large = is_sparse and members > _CROWD_SHARE * self._mesh
         is_rare = self.needs_few_beacons = is_large and not self._is_lonely and not self._isolation.is_searching(now)
+        self.exchange.is_settled = is_rare
         if is_sparse:
             self._greetings.waiting.clear()
         self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
@@ -198,9 +212,11 @@ class Overlay(Part, LargeCluster):
         return None
 
     def _on_answered(self, link: Link, now: float) -> None:
-        if sum(not one.record.awaits_hello for one in self.connections.active) < _LEAST_NEIGHBOURS:
+        is_neighbour = self._has_calm and link.record.peer in self.table.rings.neighbours()
+        if is_neighbour or sum(not one.record.awaits_hello for one in self.connections.active) < _LEAST_NEIGHBOURS:
             link.is_chosen = True
             self.connections.set_active(link)
+        self._pulse.on_answered(link, now)
         self.exchange.send(link, now)
         self.relay.hold_until_reached(link, now)
 
@@ -223,6 +239,7 @@ class Overlay(Part, LargeCluster):
         if record.overlay is not None:
             self.exchange.on_status(record.overlay, frames, now)
             if flags & roster.WHOLE:  # a new node then stops its beacons at once
+                self._is_lonely = self._is_lonely and not self._has_calm
                 self._follow_density(now)
 
     def is_too_large(self, group: str) -> bool:
@@ -290,6 +307,8 @@ class Overlay(Part, LargeCluster):
         is_searching = self._is_lonely or self._isolation.is_searching(now)
         if self._greeted >= _GREETED or not (is_searching or self.table.rings.would_adjoin(found.peer)):
             return False
+        if self.exchange.is_frugal(now):
+            return False  # the entry of this node is probably on its way
         self._greeted += 1
         return self._greetings.admits_stranger(now)
 
@@ -353,7 +372,8 @@ class Overlay(Part, LargeCluster):
         added, self._added = table.added - self._added, table.added
         if added > max(RINGS, _GROWTH * table.alive):
             self._grown_at = now
-        is_growing = self.exchange.is_growing = now < self._grown_at + 2.5 * self._interval
+        lull = self._timing.evasive if self._strain.is_felt(now) else 2.5 * self._interval
+        is_growing = self.exchange.is_growing = now < self._grown_at + lull
         self._watch.look(now)
         is_settling = now < self._grown_at + self._timing.evasive and not self.exchange.is_quiet(now)
         all_answer = self._choose_neighbours(1 if is_growing or is_settling else RINGS, now)
@@ -373,9 +393,10 @@ class Overlay(Part, LargeCluster):
         self._upkeep.review(list(needed), wants_all, now)
         is_calm = all_answer and self.needs_few_beacons and not wants_all and not self.relay.is_busy
         is_calm = is_calm and (is_growing or self.exchange.is_quiet(now)) and not table.has_doubts
-        interval = 2 * self._interval if is_calm else self._interval
+        interval = self._interval * (4 if self.exchange.is_frugal(now) else 2 if is_calm else 1)
+        self._pulse.look(self.needs_few_beacons and not wants_all, now)
         # The nodes of a process check at the same few moments, which costs less than a wake-up for each.
-        self._timers.add(round((now + interval) / self._grain) * self._grain, timer)
+        self._check_at(round((now + interval) / self._grain) * self._grain)
         self.exchange.send_due(now, _SILENCE * self._interval - interval)
         self.relay.look(now)
         self._outsiders.look(now)

@@ -59,9 +59,10 @@ class Watch(Component):
     def _accuse(self, link: Link, reason: ExitReason, now: float) -> None:
         peer = link.record.peer
         if not self._isolation.is_reliable(now):
-            self._isolation.restart(now)
-            self._exchange.publish(now)
-            self._announce()
+            if not self._isolation.is_testing(now):
+                self._isolation.restart(now)
+                self._exchange.publish(now)
+                self._announce()
             return
         link.accused = self._table.entries[peer].version
         if peer not in self._table.avoided:

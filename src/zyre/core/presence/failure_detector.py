@@ -23,6 +23,7 @@ from zyre.core.states import ALIVE, READY, Input, Phase
 from zyre.core.timers import NEVER
 from zyre.events import Evasive, Returned, Silent
 from zyre.wire import zre
+from zyre.wire.roster import CALM, SPARSE
 
 __all__ = ["FailureDetector"]
 
@@ -108,6 +109,18 @@ class FailureDetector(Part):
     def end(self, record: PeerRecord) -> None:
         self._timer_wheel.drop(record)
 
+    def presume_alive(self, record: PeerRecord, now: float) -> None:
+        """Count a peer as heard, and do not check it until ``resume``."""
+        record.quiet_at = record.presumed_at = now + self.presence.evasive
+        if record.watched is not None:
+            self._timer_wheel.drop(record)
+
+    def resume(self, record: PeerRecord, quiet_at: float, now: float) -> None:
+        """Check a peer again. Without a sign of life, it becomes evasive at ``quiet_at``."""
+        record.quiet_at = record.presumed_at = quiet_at
+        record.proven_at = now
+        self._timer_wheel.put(record, self._ping_tick_of(record))
+
     def heard(self, record: PeerRecord, now: float) -> None:
         """Record a sign of life. A peer that was reported as evasive or silent causes a Returned event."""
         if self.presence.heard(record, now) and record.state is READY:
@@ -133,7 +146,7 @@ class FailureDetector(Part):
             self._delivery.send(record, zre.PING)
 
     def on_late(self, late: float, now: float) -> bool:
-        """Handle a timer that fired ``late`` seconds late. Returns True if the computer has probably slept.
+        """Handle a timer that fired ``late`` seconds late. Returns True if beacons should tell of a sleep.
 
         Nothing could be received during the delay, so the delay does not count as silence of the peers. After a sleep
         every peer gets a PING, because it may have removed this node. But a busy computer is late again and again, and
@@ -147,9 +160,14 @@ class FailureDetector(Part):
         if not asleep or now < self._next_sleep_at:
             return False
         self._next_sleep_at = now + self._prove_after()
+        # Neighbours in a large cluster get STATUS instead. If they do not answer, the node sends beacons again.
+        has_neighbours = False
         for record in self._directory.ready():
-            self._delivery.send(record, zre.PING)
-        return True
+            if record.overlay is not None and record.overlay.flags & SPARSE and CALM in record.extensions:
+                has_neighbours = True
+            else:
+                self._delivery.send(record, zre.PING)
+        return not has_neighbours
 
     # -- periodic checks of all peers ----------------------------------------------------------------------------
 

@@ -1,0 +1,83 @@
+"""Decides from which neighbours a node needs frequent signs of life (protocol extension ``calm``).
+
+While all is well, a node watches only its two neighbours in the first ring, and the connections that are in use. It
+*trusts* the others: they count as heard, and send a sign of life only now and then. A crash needs no sign of life,
+because it closes the connections.
+
+If a watched neighbour falls silent, more members may be lost. The node is then *worried*. It and its neighbours test
+all their connections, and watch them for a while.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from zyre.config import Timing
+from zyre.core.overlay.link import RARE, Link
+from zyre.core.overlay.members import Members
+from zyre.core.presence.failure_detector import FailureDetector
+from zyre.core.states import ALIVE
+from zyre.core.timers import NEVER
+from zyre.wire.roster import CALM, WORRIED
+
+__all__ = ["Pulse"]
+
+#: Share of ``Timing.ask`` in which a tested neighbour must answer. After that it counts as silent.
+_TEST: Final = 0.8
+
+
+class Pulse:
+    """Sets ``Link.is_trusted``."""
+
+    def __init__(self, timing: Timing, members: Members, failure_detector: FailureDetector) -> None:
+        self._timing, self._failure_detector = timing, failure_detector
+        self._table, self._connections, self._exchange = members.table, members.connections, members.exchange
+        self._copies, self._strain = members.copies, members.strain
+        self._ask = min(timing.ask, timing.evasive)
+        self._alert_until = -NEVER
+        self._may_trust = False
+
+    def look(self, is_settled: bool, now: float) -> None:
+        """Give and withdraw trust. ``is_settled``: whether this node has found its place in a large cluster."""
+        active = self._connections.active
+        heard = now if self._strain.is_felt(now) else self._connections.heard_by(now)
+        is_worried = self._exchange.is_worried = not self._exchange.is_frugal(now) and any(
+            link.record.quiet_at <= heard and not link.is_trusted for link in active
+        )
+        if is_worried or any(link.flags & WORRIED for link in active):
+            self._alert_until = now + self._timing.evasive
+        self._may_trust = is_settled and now >= self._alert_until
+        watched = self._watched()
+        for link in self._connections.links.values():
+            if link not in watched and self._deserves_trust(link, now):
+                self._trust(link, now)
+            elif link.is_trusted:
+                self._test(link, now)
+
+    def on_answered(self, link: Link, now: float) -> None:
+        """Decide about a new connection before its first STATUS, which saves a second one."""
+        link.heard_at = now
+        if self._deserves_trust(link, now) and link not in self._watched():
+            self._trust(link, now)
+
+    def _watched(self) -> list[Link | None]:
+        watched = list(map(self._connections.links.get, self._table.rings.neighbours(1)))
+        return [*watched, *self._exchange.tree()] if self._copies.has_any else watched
+
+    def _deserves_trust(self, link: Link, now: float) -> bool:
+        record = link.record
+        if not (self._may_trust and link.is_active and CALM in record.extensions):
+            return False
+        if record.phase is not ALIVE or record.doubted or record.awaits_hello or not self._table.is_alive(record.peer):
+            return False
+        is_heard = now < link.heard_at + self._ask * (RARE + 1 if link.is_trusted else 1)
+        return is_heard and now >= link.used_at + self._timing.expired
+
+    def _trust(self, link: Link, now: float) -> None:
+        link.is_trusted = True
+        self._failure_detector.presume_alive(link.record, now)
+
+    def _test(self, link: Link, now: float) -> None:
+        """Withdraw the trust. The next STATUS tells that to the neighbour, which answers at once."""
+        link.is_trusted, link.tested_until = False, now + _TEST * self._ask
+        self._failure_detector.resume(link.record, self._connections.heard_by(link.tested_until), now)
