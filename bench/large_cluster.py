@@ -3,6 +3,8 @@
 Each process has a network namespace of its own, and a bridge connects them. Each node has a thread that reads its
 events. The nodes meet, idle and shout. Then processes are paused, cut off and killed. After each step, all nodes must
 know exactly the nodes that they can reach, and no other node may have been reported as gone.
+
+``--beside`` runs the same steps with the last release, and compares the figures.
 """
 
 from __future__ import annotations
@@ -13,25 +15,30 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from rich.console import Console
 from rich.table import Table
 from tests.lan.lab import MEMBER_OF
+from tests.support.releases import LAST, released
 
 import zyre
 from bench.harness.children import Child
 from bench.harness.network import enter_or_exit
+from zyre.engine.security.authority import Authority, join_cluster, new_request
 
 _GROUP: Final = "all"
 #: Seconds after which a step is given up.
-_PATIENCE: Final = 90.0
+_PATIENCE: Final = 300.0
 #: Seconds until a cluster is idle again after a step.
 _SETTLE: Final = 8.0
 _SHOUTS: Final = 5
@@ -45,6 +52,10 @@ class Setup(NamedTuple):
     mesh: int = zyre.Limits().mesh
     pace: float = 0.0
     descriptors: int | None = None
+    members: bool = False
+    """Whether each process has a certificate of an authority."""
+    release: str | None = None
+    """The commit of a release that runs in place of this version."""
 
 
 def main() -> None:
@@ -54,6 +65,8 @@ def main() -> None:
     parser.add_argument("--processes", type=int, default=10)
     parser.add_argument("--steps", nargs="*", choices=STEPS, default=STEPS)
     parser.add_argument("--secret", help="encrypt with this secret")
+    parser.add_argument("--members", action="store_true", help="give each process a certificate of an authority")
+    parser.add_argument("--beside", nargs="?", const=LAST, metavar="COMMIT", help="compare with a release")
     parser.add_argument("--pace", type=float, default=0.0, help="seconds between two new nodes of a process")
     parser.add_argument("--descriptors", type=int, help="limit of each process; by default the highest possible one")
     parser.add_argument("--json", type=Path)
@@ -63,16 +76,28 @@ def main() -> None:
         _Process(options.process, options.nodes // options.processes).serve()
         return
     enter_or_exit()
-    table, figures = Table("", f"{options.nodes} nodes in {options.processes} processes"), {}
-    setup = Setup(options.secret, pace=options.pace, descriptors=options.descriptors)
-    with Cluster(options.nodes, options.processes, setup) as cluster:
-        for what, value, unit in cluster.play(options.steps):
-            figures[what] = value
-            table.add_row(what, f"{value:.3g} {unit}" if isinstance(value, float) else f"{value} {unit}")
-            print(f"{what}: {value} {unit}", file=sys.stderr)
+    setup = Setup(options.secret, pace=options.pace, descriptors=options.descriptors, members=options.members)
+    ours = _run(options, setup)
+    theirs = _run(options, setup._replace(release=options.beside)) if options.beside else []
+    title = f"{options.nodes} nodes in {options.processes} processes"
+    table = Table("", title, *((options.beside, "ratio") if theirs else ()))
+    for (what, value, unit), other in zip_longest(ours, theirs):
+        beside = (f"{other[1]:.3g} {unit}", f"{value / other[1]:.2f}" if other[1] else "") if other else ()
+        table.add_row(what, f"{value:.3g} {unit}", *beside)
     Console().print(table)
     if options.json:
+        figures = {what: value for what, value, _ in ours}
+        figures |= {f"{options.beside}: {what}": value for what, value, _ in theirs}
         options.json.write_text(json.dumps(figures, indent=1))
+
+
+def _run(options: argparse.Namespace, setup: Setup) -> list[Figure]:
+    figures = []
+    with Cluster(options.nodes, options.processes, setup) as cluster:
+        for figure in cluster.play(options.steps):
+            figures.append(figure)
+            print("{}: {} {}".format(*figure), file=sys.stderr)
+    return figures
 
 
 def _ip(*arguments: object) -> None:
@@ -93,13 +118,29 @@ class Cluster(ExitStack):
             self.callback(_ip, "link", "delete", bridge)
         command = ["unshare", "--net", sys.executable, "-m", "bench.large_cluster", "--nodes", nodes]
         command += ["--processes", processes]
-        self.processes = [self.enter_context(Child(*command, "--process", number)) for number in range(processes)]
+        self.folder = Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.processes = [
+            self.enter_context(Child(*command, "--process", number, env=self._environment(setup, number)))
+            for number in range(processes)
+        ]
         for number, process in enumerate(self.processes):
             process.hear()
             _ip("link", "add", f"large-{number}", "type", "veth", "peer", "name", "eth0", "netns", process.pid)
             self.callback(subprocess.run, ["ip", "link", "delete", f"large-{number}"], capture_output=True, check=False)
             _ip("link", "set", f"large-{number}", MEMBER_OF, "large0", "up")
         self.ask(self.processes, "plug", *setup)
+
+    def _environment(self, setup: Setup, number: int) -> dict[str, str]:
+        environment = dict(os.environ)
+        if setup.release:
+            environment["PYTHONPATH"] = str(released(setup.release) / "src")
+        if setup.members:
+            home, request = self.folder / "authority", new_request(f"member-{number}")
+            authority = Authority(home) if number else Authority.found(home, "large")
+            certificate = replace(authority.issue(request.public), secret_key=request.secret_key)
+            environment["ZYRE_MEMBERSHIP"] = folder = str(self.folder / str(number))
+            join_cluster(folder, authority.cluster, authority.public, certificate)
+        return environment
 
     def ask(self, processes: Sequence[Child], *command: object) -> list[Any]:
         """Let the processes run a method of ``_Process``, and return their answers."""
@@ -130,12 +171,19 @@ class Cluster(ExitStack):
         gone = {str(self.processes.index(process)) for process in expected}
         return sum(count for one in self.ask(processes, "exits") for about, count in one.items() if about not in gone)
 
+    def cpu(self) -> float:
+        """Seconds of processor time that all processes have used."""
+        return float(sum(self.ask(self.processes, "cpu")))
+
     def play(self, steps: Sequence[str], settle: float = _SETTLE) -> Iterator[Figure]:
         """Start the nodes, and run the steps."""
-        began = time.monotonic()
+        began, used = time.monotonic(), self.cpu()
         self.ask(self.processes, "start")
         yield "all have started after", time.monotonic() - began, "s"
         yield "all know all after", self.agree(self.processes) - began, "s"
+        yield "CPU until then", self.cpu() - used, "s"
+        time.sleep(settle)
+        yield f"CPU until {settle:g} s later", self.cpu() - used, "s"  # connections to neighbours may come last
         for step in steps:
             time.sleep(settle)
             wrong = self.exits(self.processes)
@@ -283,6 +331,9 @@ class _Process:
             time.sleep(0.1)
         print(f"process {self._number}: its nodes know {Counter(self._present).most_common(5)}", file=sys.stderr)
         return None
+
+    def cpu(self) -> float:
+        return time.process_time()
 
     def exits(self) -> dict[str, int]:
         names, self._exits = self._exits, []
