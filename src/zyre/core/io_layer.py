@@ -14,7 +14,7 @@ from zyre.core.effects import DirectClosed, DirectReturned, Discard, Effect, Kee
 from zyre.core.own_addresses import Locality
 from zyre.events import Event
 
-__all__ = ["Alarm", "Clock", "DirectLinks", "Links", "Machine", "Store", "Transport"]
+__all__ = ["Alarm", "Clock", "DirectLinks", "Links", "Machine", "Signer", "Store", "Transport"]
 
 
 class Machine(Protocol):
@@ -124,6 +124,16 @@ class Store(Protocol):
     def write(self, effect: Keep | Discard | Mark) -> None:
         """Write durable messages to disk, delete them, or mark them as processed. The calls take effect in their
         order."""
+
+
+class Signer(Protocol):
+    """Has the secret keys of a member. Its results never change the node's events, so a replay needs none."""
+
+    def sign(self, certificate: str, data: bytes) -> bytes:
+        """Sign with the key of one of this node's certificates, given as in a HELLO."""
+
+    def new_salt(self) -> bytes:
+        """Random bytes for a relayed shout."""
 
 
 class Clock(Protocol):

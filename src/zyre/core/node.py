@@ -27,6 +27,7 @@ from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.guests.relay import new_guest_relay
+from zyre.core.io_layer import Signer
 from zyre.core.membership.collisions import Collisions
 from zyre.core.membership.direct_links import DirectLinks
 from zyre.core.membership.group_and_header_sync import StateSync
@@ -99,7 +100,7 @@ class NodeMachine:
         "roll_calls", "_ways", "slow_peers",
     )  # fmt: skip
 
-    def __init__(self, profile: NodeProfile) -> None:
+    def __init__(self, profile: NodeProfile, signer: Signer | None = None) -> None:
         self.identity = profile.identity
         self.name, self.extensions = profile.name, profile.extensions
         self.cluster, self.port = profile.cluster.name, profile.cluster.port
@@ -136,7 +137,7 @@ class NodeMachine:
         self._access_control = AccessControl(shared)
         self._membership = Membership(shared, access_control=self._access_control)
         self._handlers: dict[int, Handler] = {}
-        self._parts = self._make_parts(shared)
+        self._parts = self._make_parts(shared, signer)
         self._membership.set_parts(self._parts, large=self.overlay, detours=self.circuits)
         self._exits = self.circuits.exits
         self._report_handlers: dict[type, ReportHandler] = {}
@@ -150,14 +151,14 @@ class NodeMachine:
         """The handler for each kind of message. The key combines signature, message id and version, so one lookup
         checks all three."""
 
-    def _make_parts(self, shared: Shared) -> tuple[Part, ...]:
+    def _make_parts(self, shared: Shared, signer: Signer | None) -> tuple[Part, ...]:
         """Create the components, each after those that it uses. Returns them in the order in which they are notified
         of changes."""
         membership = self._membership
         collisions = Collisions(shared, retire=self._retire, await_entries=membership.await_entries)
         copies = Copies(shared)
         self.gaps = Gaps(shared, membership.await_entries, copies.recover)
-        members = new_members(shared, membership, copies, self.gaps, on_twin=collisions.suspect)
+        members = new_members(shared, membership, copies, self.gaps, on_twin=collisions.suspect, signer=signer)
         self._make_messaging(shared, members.opening)
         links = Links(shared, membership, self.reliable, self.durable, self.transfers)
         self._make_overlay(shared, members, links)

@@ -123,6 +123,7 @@ class NodeHost(Host):
     is_dropped = False
     """Whether the program has no reference to the node any more, so that it is about to stop."""
     _has_sent_last = False
+    _inbox = -1
     _stopper = 0
     """Number of the thread that stops the node, or 0."""
     _dropped_until = 0.0
@@ -142,7 +143,8 @@ class NodeHost(Host):
     ) -> None:
         config = self.config = profile.config
         self.endpoint, self.protection = "", protection
-        self.machine = NodeMachine(profile)
+        self._signatures = None if protection is None else protection.signatures
+        self.machine = NodeMachine(profile, self._signatures)
         self._limits, self._crash_check = config.limits, _CRASH_CHECK * config.timing.verify
         self._lock, self._ending = threading.Lock(), threading.Lock()
         self._engine = shared_engine()
@@ -193,7 +195,6 @@ class NodeHost(Host):
         self.gossip = NodeGossip(profile, protection, self.on_gossip, self.transport.endpoint_toward)
         self._known_peers = None if known_peers is None else known_peers(self)
         self._address_choice = AddressChoice(config.timing.handshake / 2)
-        self._inbox = -1
         self._watched: tuple[int, ...] = ()
         self._closing, self._dropping = EngineAlarm(self._close), EngineAlarm(self._stop_when_sent)
         """Two timers: one closes the sockets later, if a thread is still reading them; one stops a dropped node."""
@@ -839,6 +840,8 @@ class NodeHost(Host):
         senders = None
         if self.protection is not None and need_screening(messages):
             senders = screen(messages, self.protection, direct.host_of(connection.link))
+        if self._signatures is not None:
+            self._signatures.screen(messages)
         with self._lock:
             if connection.life is CLOSED:  # the peer sends these messages again, over ZeroMQ
                 return 0
@@ -870,6 +873,8 @@ class NodeHost(Host):
         else:
             messages = self.transport.receive(limit)
         if messages:
+            if self._signatures is not None:
+                self._signatures.screen(messages)
             senders = self.transport.senders
             with self._lock:
                 has_hello = bool(senders)

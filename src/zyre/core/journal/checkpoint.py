@@ -75,6 +75,9 @@ ADDED: Final[dict[str, Callable[[Any], object]]] = {
     "zyre.core.overlay.link.Link.tested_until": lambda stored: 0.0,
     "zyre.core.overlay.stream.Stream.marks": lambda stored: (),
     "zyre.core.overlay.stream.Stream.older": lambda stored: 0,
+    "zyre.core.overlay.stream.Stream.proof": lambda stored: b"",
+    "zyre.core.overlay.stream.Stream.proven": lambda stored: 0,
+    "zyre.core.overlay.stream.Stream.withheld": lambda stored: (0, ""),
     "zyre.core.overlay.stream.Stream.shown": lambda stored: 0,
     "zyre.core.peers.account.Account.asked_at": lambda stored: None,
     "zyre.core.peers.account.Account.reports": lambda stored: 0,
@@ -99,7 +102,7 @@ _CONTENTS: Final = frozenset(
     }
 )
 #: Attributes that a checkpoint leaves out, by class: functions outside of the core, which are no state of the node.
-_OMITTED: Final = frozenset({"Dispatch.service_receivers"})
+_OMITTED: Final = frozenset({"Dispatch.service_receivers", "SignedTable.signer"})
 _SCALARS: Final = (str, int, float, bool, type(None))
 _WIRES: Final = ("class", "method")
 _DEEPEST: Final = 40
