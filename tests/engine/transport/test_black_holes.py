@@ -2,11 +2,14 @@
 
 import os
 import socket
+from itertools import count
+from types import SimpleNamespace
 
 import pytest
 
 from tests.systems.left_out import only_on_linux
 from zyre.core.timers import NEVER
+from zyre.engine.transport import black_holes
 from zyre.engine.transport.black_holes import Suspicion, TcpState
 from zyre.engine.transport.tcp_options import each_connection
 
@@ -56,3 +59,14 @@ def test_a_search_leaves_the_sockets_of_the_program_blocking():
         finally:
             socket.setdefaulttimeout(None)
         assert os.get_blocking(client.fileno())
+
+
+@only_on_linux
+def test_the_nodes_of_a_process_share_the_pause_after_a_long_search(monkeypatch):
+    monkeypatch.setattr(black_holes, "_last_look", black_holes._LastLook())
+    monkeypatch.setattr(black_holes, "time", SimpleNamespace(thread_time=count().__next__))
+    one, other = (black_holes.BlackHoles(None, dict, (), set) for _ in range(2))
+    other._look_at = 0.0
+    assert other.is_due
+    one.look()
+    assert not other.is_due

@@ -69,6 +69,8 @@ class Upkeep(Component):
                 record.overlay.used_at = now
         unused = now - _UNUSED * self._timing.ask
         for link in list(self._connections.links.values()):
+            if link.is_chosen and roster.CALM in link.record.extensions:
+                self._is_used(link, now)  # ``pulse`` needs the time of the last use
             link.is_wanted = link.is_chosen or keeps_all or self._is_used(link, now)
             self._opening.follow_entry(link, now)
             if link.token:
