@@ -11,6 +11,7 @@ SETUPS = (
     # With the usual limit, a slow computer would spend minutes on a full mesh of 200 nodes first.
     Setup(mesh=32),
     Setup("a long secret for all nodes of this test", mesh=32),
+    Setup(mesh=32, members=True),
     # A slow start is no rush, and a full mesh would need 4,500 descriptors in each process.
     Setup(pace=1.0, descriptors=2048),
 )

@@ -104,4 +104,6 @@ def without_contents(fields: bytes) -> bytes:
     except DecodeError:
         return b""
     blank = tuple(tuple(bytes(len(frame)) for frame in content) for content in copy.contents)
-    return _RELAYED.encode(copy._replace(contents=blank))
+    plain = _RELAYED.encode(copy._replace(contents=blank))
+    # A proof keeps only the length of its salt. With the salt, a reader could test guesses of the contents.
+    return (plain + fields[len(plain) :][:4]).ljust(len(fields), b"\0")

@@ -21,6 +21,7 @@ from zyre.wire.zre import HEADER_SIZE
 __all__ = [
     "CALM",
     "CHOSEN",
+    "ENTRIES_AT",
     "KEEP",
     "MESSAGE_NAMES",
     "OTHERS",
@@ -44,9 +45,11 @@ __all__ = [
     "decode_size",
     "decode_status",
     "encode_member",
+    "escape",
     "extension_bits",
     "extensions_of",
     "pack_status",
+    "unescape",
 ]
 
 STATUS: Final = 92
@@ -91,7 +94,7 @@ _EXTENSIONS: Final = (
 )
 
 _STATUS: Final = struct.Struct(">BIQ16sB")
-_ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size
+ENTRIES_AT: Final = HEADER_SIZE + _STATUS.size
 
 
 class State(IntEnum):
@@ -140,15 +143,24 @@ class Resting(NamedTuple):
 _MEMBER: Final = Layout(Member)
 
 
+def escape(fields: bytes) -> bytes:
+    return fields.replace(b"\x1b", b"\x1b1").replace(SEPARATOR, b"\x1b2")
+
+
+def unescape(entry: bytes) -> bytes:
+    """Raises DecodeError."""
+    if SEPARATOR in entry:
+        raise DecodeError("an entry contains the separator")
+    return entry.replace(b"\x1b2", SEPARATOR).replace(b"\x1b1", b"\x1b")
+
+
 def encode_member(member: Member) -> bytes:
-    return _MEMBER.encode(member).replace(b"\x1b", b"\x1b1").replace(SEPARATOR, b"\x1b2")
+    return escape(_MEMBER.encode(member))
 
 
 def decode_member(entry: bytes) -> Member:
     """Decode an entry. Raises DecodeError."""
-    if SEPARATOR in entry:
-        raise DecodeError("an entry contains the separator")
-    return _MEMBER.decode(entry.replace(b"\x1b2", SEPARATOR).replace(b"\x1b1", b"\x1b"))
+    return _MEMBER.decode(unescape(entry))
 
 
 def pack_status(flags: int, members: int, digest: int, root: bytes, depth: int) -> bytes:
@@ -158,17 +170,17 @@ def pack_status(flags: int, members: int, digest: int, root: bytes, depth: int) 
 
 def decode_size(frame: bytes) -> tuple[int, int]:
     """Return the flags and the number of members in a STATUS. Raises DecodeError."""
-    if len(frame) < _ENTRIES_AT:
+    if len(frame) < ENTRIES_AT:
         raise DecodeError("STATUS is truncated")
     return _STATUS.unpack_from(frame, HEADER_SIZE)[:2]
 
 
 def decode_status(frame: bytes) -> tuple[int, int, int, bytes, int, list[bytes]]:
     """Return the flags, members, digest, root, depth and entries of a STATUS. Raises DecodeError."""
-    if len(frame) < _ENTRIES_AT:
+    if len(frame) < ENTRIES_AT:
         raise DecodeError("STATUS is truncated")
     flags, members, digest, root, depth = _STATUS.unpack_from(frame, HEADER_SIZE)
-    entries = frame[_ENTRIES_AT:]
+    entries = frame[ENTRIES_AT:]
     flags |= (depth & ~_DEPTH) << 8
     return flags, members, digest, root, depth & _DEPTH, entries.split(SEPARATOR) if entries else []
 

@@ -100,6 +100,7 @@ class AccessControl(Part):
         key = hello_fields.headers.get(PUBLIC_KEY_HEADER) or hello_fields.endpoint.key
         proven = frame[IDENTITY_SIZE:].decode("ascii", "replace")
         announced = "" if known is None or known.is_presumed else known.endpoint.key
+        announced = self._directory.signed_key(greeting.peer) or announced
         if not is_key(key) or (self.proven and key != proven) or (announced and key != announced and not rekeyed):
             self.refuse("wrong key", source, greeting.peer, hello_fields.name)
             return None

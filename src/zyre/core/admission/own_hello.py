@@ -73,6 +73,10 @@ class OwnHello:
         """For each host outside of the local networks: the address of this node that the host can reach."""
         self._hellos: dict[tuple[str, str | None, str], bytes] = {}
 
+    @property
+    def certificate(self) -> str:
+        return self._certificate
+
     def move(self, locality: Locality) -> None:
         """Replace this node's addresses after a change of the network."""
         self.locality = locality

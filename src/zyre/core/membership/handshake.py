@@ -99,6 +99,8 @@ class Handshake(Part):
         record = self._directory.by_id.get(report.peer)
         if record is not None and record.state is PENDING and record.held is not None:
             self._membership.remove(record, "revoked")  # its next HELLO is checked by the new rules
+        if report.refused is not None and self._directory.signed_key(report.peer):
+            self._membership.large.expel(report.peer)
         if record is None or record.state is not READY:
             return
         if report.refused is not None:
@@ -215,7 +217,10 @@ class Handshake(Part):
             vetted = self._access_control.check_key(greeting, frame, source, previous, rekeyed=rekeyed)
             if vetted is None:
                 return
-            greeting = vetted
+            greeting, key = vetted, vetted.hello_fields.endpoint.key
+            if previous is not None and previous.endpoint.key != key and self._directory.signed_key(greeting.peer):
+                membership.discard(previous, "replaced")  # this connection may lead to another member
+                previous = None
         if previous is not None and self._is_superseded(greeting, previous):
             return
         if permitted is not None:

@@ -108,6 +108,9 @@ class LargeCluster:
         """Called before a connected peer is removed. Returns True if only its connection was closed instead."""
         return False
 
+    def expel(self, peer: PeerId) -> None:
+        """Remove a listed peer, because its certificate is not valid any more."""
+
     def on_moved(self, now: float) -> None:
         """Called when this node's addresses or keys have changed."""
 
@@ -306,6 +309,7 @@ class Membership(Part):
             self.large.on_stranger(now)
         elif state is READY:
             if previous.awaits_hello and life == previous.incarnation:
+                previous.permitted = greeting.permitted
                 self.large.on_hello(previous, hello_fields, now)
                 return
             if not life and (previous.replaced_often(now) or now < previous.relinked_until):
@@ -528,13 +532,13 @@ class Membership(Part):
         if record is None:  # the node already has the maximum number of peers
             return
         hello_fields = greeting.hello_fields
+        record.permitted = greeting.permitted
         if greeting.peer in self._directory.listed and self.large.on_hello(record, hello_fields, now):
             return
         record.state = READY
         record.name = hello_fields.name or record.peer.short
         record.extensions = common_extensions(self._extensions, hello_fields.extensions)
         record.headers = hello_fields.headers
-        record.permitted = greeting.permitted
         record.is_own_kind = hello_fields.extensions is not None
         record.incarnation = hello_fields.incarnation if self._uses_incarnations else 0
         record.received = record.proven = hello_fields.sequence

@@ -105,6 +105,11 @@ class Copies(Component):
             if lived >= stream.moved_at + _REMEMBERED and not self.is_running(name, stream):
                 del self.streams[name]
 
+    def forget_sender(self, peer: PeerId) -> None:
+        for name in [name for name, stream in self.streams.items() if stream.peer == peer]:
+            del self.streams[name]
+            self.behind.pop(name, None)
+
     def is_running(self, name: bytes, stream: Stream) -> bool:
         return name == self._name or self.sender_of(stream) is not None
 
@@ -115,7 +120,10 @@ class Copies(Component):
             return entry.public if entry.incarnation == stream.incarnation else None
         record = self._directory.by_id.get(stream.peer)
         is_here = record is not None and record.state is READY and record.incarnation == stream.incarnation
-        return record.to_public() if record is not None and is_here else None
+        if record is None or not is_here:
+            return None
+        owner = self._directory.owners.get(stream.peer)  # the copies may be from a former owner of the uuid
+        return record.to_public() if owner is None or owner.key == record.endpoint.key else None
 
     def events_of(self, stream: Stream, sender: Peer, copy: Relayed) -> list[Event]:
         if copy.group not in self._groups.own:
@@ -147,4 +155,7 @@ class Copies(Component):
         if entry is None:
             return False
         stream = self.stream(stream_of(entry.peer, entry.incarnation), farewell.shouts, entry.peer, lived)
-        return stream is not None and stream.next <= farewell.shouts
+        if stream is None:
+            return False
+        stream.proven = max(stream.proven, farewell.shouts)
+        return stream.next <= farewell.shouts

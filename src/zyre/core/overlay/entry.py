@@ -9,12 +9,14 @@ from __future__ import annotations
 import struct
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import Final, cast, get_args
+from typing import Final, NamedTuple, cast, get_args
 
+from zyre.core.admission.access import permits
 from zyre.core.admission.hello import is_group
+from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.peers.peer import common_extensions
 from zyre.endpoint import Endpoint
-from zyre.errors import DecodeError, InvalidEndpoint
+from zyre.errors import DecodeError, InvalidEndpoint, InvalidKey
 from zyre.events import Enter, Event, ExitReason, Join
 from zyre.identity import PeerId
 from zyre.roster import Peer
@@ -22,9 +24,9 @@ from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.light.hashes import blake2b
 from zyre.wire.extensions import application_headers
-from zyre.wire.roster import Details, Member, State, decode_member, encode_member, extensions_of
+from zyre.wire.roster import Details, Member, State, encode_member, extensions_of
 
-__all__ = ["RINGS", "Entry", "entries_of", "entry_of", "notice", "places_of"]
+__all__ = ["RINGS", "Entry", "Owner", "entries_of", "entry_of", "notice", "places_of"]
 
 #: Number of orders of all members. In each, a node has two neighbours. With eight neighbours, the chance that all
 #: watchers of a node crash together with it is 1 in 100 million if a tenth of the cluster crashes.
@@ -32,11 +34,20 @@ RINGS: Final = 4
 #: Number of entries that a process keeps decoded: three for each node of the largest simulation.
 _CACHED: Final = 32768
 #: Longer entries are not cached, so that peers cannot fill the memory.
-_LONGEST_CACHED: Final = 1024
+_LONGEST_CACHED: Final = 2048
 #: Versions begin at the time in nanoseconds. Higher ones are refused, because their member could not exceed them.
 _HIGHEST_VERSION: Final = 1 << 63
 _PLACES: Final = struct.Struct(f">{RINGS}I")
 _REASONS: Final = frozenset(get_args(ExitReason))
+
+
+class Owner(NamedTuple):
+    """What the certificate in an entry says. A member keeps its ``name`` when it gets a new key."""
+
+    name: str
+    key: str
+    issued: int
+    groups: tuple[str, ...] | None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -60,7 +71,9 @@ class Entry:
     """The member's position in each ring."""
     digest: int = 0
     size: int = 0
-    """Size of the encoded entry in bytes."""
+    """Size of the encoded entry in bytes, without its proof."""
+    owner: Owner | None = None
+    """Set if the entry is signed, also in the last one of a member that has left."""
 
 
 def _hash(data: bytes, size: int) -> bytes:
@@ -73,8 +86,27 @@ def places_of(peer: PeerId) -> tuple[int, ...]:
     return _PLACES.unpack(_hash(peer.octets, _PLACES.size))
 
 
+@lru_cache(maxsize=1024)
+def _owner_of(packed: bytes) -> Owner:
+    # imported here because only members need them
+    from base64 import b64encode
+
+    from zyre.security.access_rules import groups_of
+    from zyre.security.credential import NAME, credential_of, parse_certificate
+
+    try:
+        certificate = parse_certificate(b64encode(packed).decode())
+        issued, key = credential_of(certificate).issued, certificate.public_key
+    except InvalidKey:
+        raise DecodeError("an entry has no valid certificate") from None
+    return Owner(certificate.metadata.get(NAME, key), key, issued, groups_of(certificate))
+
+
 def _decode(ours: frozenset[str], octets: bytes) -> Entry:
-    member = decode_member(octets)
+    from zyre.wire.security.signed_roster import SignedEntry  # see ``_hash``
+
+    member, certificate, _ = SignedEntry.decode(octets)
+    owner, plain = (_owner_of(certificate), encode_member(member)) if certificate else (None, octets)
     peer, version, details = member.peer, member.version, member.details
     if member.state > State.GONE or version >= _HIGHEST_VERSION or (details is None) == (member.state == State.ALIVE):
         raise DecodeError("an entry has an impossible state")
@@ -82,9 +114,13 @@ def _decode(ours: frozenset[str], octets: bytes) -> Entry:
     rank = version * len(State) + state
     if details is None:
         reason = cast("ExitReason", member.reason if member.reason in _REASONS else "expired")
-        return Entry(octets, peer, version, state, rank, reason, member.shouts)
+        return Entry(octets, peer, version, state, rank, reason, member.shouts, owner=owner)
     endpoint = _endpoint_of(details)
     groups = tuple(dict.fromkeys(group for group in details.groups if is_group(group)))
+    if owner is not None:
+        if not owner.key == endpoint.key == details.headers.get(PUBLIC_KEY_HEADER):
+            raise DecodeError("an entry has another key than its certificate")
+        groups = tuple(group for group in groups if owner.groups is None or permits(owner.groups, group))
     name, headers = details.name or peer.short, FrozenDict(application_headers(details.headers))
     extensions = common_extensions(ours, extensions_of(details.extensions))
     public = Peer(peer, name, endpoint.text, headers, frozenset(groups), "introduced", extensions, "on demand")
@@ -95,8 +131,9 @@ def _decode(ours: frozenset[str], octets: bytes) -> Entry:
         incarnation=details.incarnation,
         events=(Enter(peer, name, endpoint.text, headers, public.groups), *(Join(peer, name, one) for one in groups)),
         places=places_of(peer),
-        digest=int.from_bytes(_hash(octets, 8)),
-        size=len(octets),
+        digest=int.from_bytes(_hash(plain, 8)),
+        size=len(plain),
+        owner=owner,
     )
 
 

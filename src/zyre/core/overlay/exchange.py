@@ -22,7 +22,7 @@ from typing import Final
 
 from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.overlay.connections import Connections
-from zyre.core.overlay.entry import Entry, entries_of, entry_of, notice
+from zyre.core.overlay.entry import Entry, entries_of, notice
 from zyre.core.overlay.isolation import Isolation
 from zyre.core.overlay.link import RARE, Link
 from zyre.core.overlay.strain import Strain
@@ -109,7 +109,7 @@ class Exchange(Component):
         self._published, self._published_at = (own_hello.version, self._endpoint()), now
         about = profile.incarnation, roster.extension_bits(profile.extensions), self._published[1], profile.name
         details = Details(*about, tuple(self._groups.own), own_hello.public_headers)
-        self._own = entry_of(Member(profile.identity, self._version, State.ALIVE, details), profile.extensions)
+        self._own = self._table.entry_of_self(Member(profile.identity, self._version, State.ALIVE, details))
         self.spread([self._own], now)
         return self._own
 
@@ -117,7 +117,7 @@ class Exchange(Component):
         """Tell a member that this node leaves. ``shouts`` is the number of its last relayed shout."""
         self.own_entry()
         last = Member(self._profile.identity, self._version + 1, State.GONE, None, "left", shouts)
-        link.unsent.append(roster.encode_member(last))
+        link.unsent.append(self._table.entry_of_self(last).octets)
         self.send(link, self._connections.now)
 
     def _endpoint(self) -> str:
@@ -152,7 +152,7 @@ class Exchange(Component):
         return ""
 
     def on_moved(self, now: float) -> None:
-        if self._own is not None and self._endpoint() != self._published[1]:
+        if self._own is not None and (self._endpoint() != self._published[1] or self._table.has_new_certificate):
             self.publish(now)
 
     def _keep_own_entry_valid(self, now: float) -> None:

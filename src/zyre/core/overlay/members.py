@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from zyre.core.io_layer import Signer
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.gaps import Gaps
 from zyre.core.overlay.connections import Connections
@@ -18,10 +19,11 @@ from zyre.core.overlay.opening import Opening
 from zyre.core.overlay.strain import Strain
 from zyre.core.overlay.table import Table
 from zyre.core.part import Shared
+from zyre.core.profile import NodeProfile
 from zyre.endpoint import Endpoint
 from zyre.support.light.tuples import NamedTuple
 
-__all__ = ["Members", "new_members"]
+__all__ = ["Members", "is_signed", "new_members"]
 
 
 class Members(NamedTuple):
@@ -36,10 +38,25 @@ class Members(NamedTuple):
     opening: Opening
 
 
+def is_signed(profile: NodeProfile) -> bool:
+    """Whether entries and relayed shouts have signatures."""
+    return bool(profile.certificate) and "roster" in profile.extensions
+
+
 def new_members(
-    shared: Shared, membership: Membership, copies: Copies, gaps: Gaps, on_twin: Callable[[Endpoint, float], None]
+    shared: Shared,
+    membership: Membership,
+    copies: Copies,
+    gaps: Gaps,
+    on_twin: Callable[[Endpoint, float], None],
+    signer: Signer | None,
 ) -> Members:
-    table = Table(shared, membership, gaps, copies)
+    if is_signed(shared.profile):
+        from zyre.core.overlay.signed_table import SignedTable  # most nodes have no certificate
+
+        table: Table = SignedTable(shared, membership, gaps, copies, signer)
+    else:
+        table = Table(shared, membership, gaps, copies)
     connections = Connections(shared)
     isolation = Isolation(shared.profile.config.timing, table, connections)
     strain = Strain()

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from zyre.core.admission.hello import HelloFields
+from zyre.core.admission.own_hello import PUBLIC_KEY_HEADER
 from zyre.core.membership.membership import Membership
 from zyre.core.overlay.connections import Connections
 from zyre.core.overlay.exchange import Exchange
@@ -22,6 +23,7 @@ from zyre.endpoint import Endpoint
 from zyre.events import Returned
 from zyre.identity import PeerId
 from zyre.support.light.dataclasses import replace
+from zyre.support.frozen_dict import FrozenDict
 from zyre.wire import roster, zre
 
 __all__ = ["Opening"]
@@ -71,7 +73,10 @@ class Opening(Component):
         entry = self._directory.listed.get(peer)
         if entry is None or entry.endpoint is None:
             return None
-        record = self._directory.by_id.get(peer)
+        record, owner = self._directory.by_id.get(peer), self._directory.owners.get(peer)
+        if record is not None and owner is not None and record.endpoint.key != owner.key:
+            self._membership.discard(record, "replaced")  # another member has sent a beacon with this uuid
+            record = None
         if record is None:
             if self._is_taken(entry.endpoint):
                 self._exchange.spread(self._table.report(peer, roster.State.SUSPECTED, "replaced"), now)
@@ -79,7 +84,7 @@ class Opening(Component):
             record = self._membership.greet(peer, self._with_interface(entry.endpoint), now)
             if record is None:
                 return None
-        record.awaits_hello = True
+        record.awaits_hello, record.permitted = True, None if owner is None else owner.groups
         self._connect(record, now)
         return record
 
@@ -90,6 +95,9 @@ class Opening(Component):
         if entry is None or entry.endpoint is None or entry.incarnation != record.incarnation:
             return
         link.announced = link.announced or entry.endpoint.text
+        if record.awaits_hello and entry.owner is not None and entry.owner.key != record.endpoint.key:
+            self.reopen(link, now, record.endpoint.with_key(entry.owner.key))
+            self._show_key(record)
         if record.awaits_hello and link.announced != entry.endpoint.text:
             link.announced = entry.endpoint.text
             if _is_elsewhere(record, entry.endpoint) and not self._is_taken(entry.endpoint):
@@ -121,6 +129,14 @@ class Opening(Component):
         link.announced = "" if entry.endpoint is None else entry.endpoint.text
         self._connections.hold(link)
         self._membership.admit_listed(record, entry.public, entry.incarnation, now)
+        if record.peer in self._directory.owners:
+            self._show_key(record)
+
+    def _show_key(self, record: PeerRecord) -> None:
+        """Put a renewed key into the headers of a peer, where the I/O layer looks for revoked ones."""
+        if record.headers.get(PUBLIC_KEY_HEADER) != record.endpoint.key:
+            record.headers = FrozenDict({**record.headers, PUBLIC_KEY_HEADER: record.endpoint.key})
+            record.snapshot, self._directory.changed = None, True
 
     def on_hello(self, record: PeerRecord, hello_fields: HelloFields, now: float) -> bool:
         """Handle the HELLO of a peer that is listed, or to which a connection is being opened. Returns False if the

@@ -7,7 +7,7 @@ only peers that run are passed on.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from zyre.core.membership.membership import Membership
@@ -33,11 +33,14 @@ _PING_SHARE: Final = 0.6
 class Outsiders(Component):
     """The connected peers without the extension ``roster``."""
 
-    def __init__(self, shared: Shared, membership: Membership, connections: Connections) -> None:
+    def __init__(
+        self, shared: Shared, membership: Membership, connections: Connections, announce: Callable[[], None]
+    ) -> None:
         super().__init__(shared)
         self._own, self._timing = shared.profile.identity, shared.profile.config.timing
         self._membership, self._connections = membership, connections
         self._records: dict[PeerId, PeerRecord] = {}
+        self._announce, self._announced_at = announce, -NEVER
         self._serial = 0
         self._pinged_at = self._repeated_at = -NEVER
 
@@ -81,6 +84,10 @@ class Outsiders(Component):
                 raise DecodeError("an introduction to no endpoint") from None
             # A new process at the endpoint has better evidence than a neighbour that has not noticed the change yet.
             if endpoint.is_tcp and endpoint.is_reachable and self._directory.is_vacant(endpoint):
+                # A member accepts few connections with keys that it does not know from a beacon.
+                if self._own_hello.certificate and now >= self._announced_at + self._timing.handshake:
+                    self._announced_at = now
+                    self._announce()
                 self._membership.greet(peer, endpoint, now)
 
 

@@ -18,6 +18,8 @@ above it in this list:
     watch        reports silent and departed members
     outsiders    peers that take no part
     greetings    keeps a new node from connecting to hundreds of others before it knows better
+
+In a cluster with an authority, ``signed_table`` and ``signed_relay`` extend two of them.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from zyre.core.overlay.entry import RINGS
 from zyre.core.overlay.exchange import Round
 from zyre.core.overlay.greetings import Greetings, Turn
 from zyre.core.overlay.link import Link
-from zyre.core.overlay.members import Members
+from zyre.core.overlay.members import Members, is_signed
 from zyre.core.overlay.outsiders import Outsiders
 from zyre.core.overlay.pulse import Pulse
 from zyre.core.overlay.relay import Relay
@@ -48,6 +50,7 @@ from zyre.core.overlay.watch import Watch
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
 from zyre.core.peers.peer import PeerRecord
+from zyre.core.profile import NodeProfile
 from zyre.core.timers import NEVER
 from zyre.events import ExitReason
 from zyre.identity import PeerId
@@ -126,9 +129,9 @@ class Overlay(Part, LargeCluster):
         self._isolation, self._opening, self._strain = members.isolation, members.opening, members.strain
         self._pulse = Pulse(self._timing, members, membership.failure_detector)
         self._upkeep = Upkeep(shared, membership, members, links)
-        self.relay = Relay(shared, members, self._upkeep, gaps)
+        self.relay = _relay_class(profile)(shared, members, self._upkeep, gaps)
         self._watch = Watch(shared, members, self._upkeep, announcer.announce_now)
-        self._outsiders = Outsiders(shared, membership, members.connections)
+        self._outsiders = Outsiders(shared, membership, members.connections, announcer.announce_now)
         self._greetings = Greetings(shared, membership)
         self._started_at = self._grown_at = self._checked_at = self._replaced_at = -NEVER
         self._added = self._examined = self._greeted = self._turn = 0
@@ -349,6 +352,10 @@ class Overlay(Part, LargeCluster):
     def keeps(self, record: PeerRecord, reason: ExitReason) -> bool:
         return self.is_running and self._watch.on_departure(record, reason, self.connections.now)
 
+    def expel(self, peer: PeerId) -> None:
+        self.table.unlist(peer, "revoked")
+        self.table.report(peer, roster.State.GONE, "revoked")  # no news, because each member judges for itself
+
     def _on_few_descriptors(self, report: FewDescriptors, now: float) -> None:
         self.on_shortage(now)
 
@@ -428,6 +435,14 @@ class Overlay(Part, LargeCluster):
                 link.is_chosen = not link.is_chosen
                 connections.set_active(link)
         return len(answering) == len(links) and not table.rings.is_outdated
+
+
+def _relay_class(profile: NodeProfile) -> type[Relay]:
+    if not is_signed(profile):
+        return Relay
+    from zyre.core.overlay.signed_relay import SignedRelay  # most nodes have no certificate
+
+    return SignedRelay
 
 
 def _is_passive(link: Link) -> bool:

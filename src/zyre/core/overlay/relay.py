@@ -50,6 +50,7 @@ _MARGINS: Final = (0.005, 0.03, 0.2, 1.0, 5.0)
 #: Nodes without the extension ``gaps`` measure ages in steps of up to this share of ``Timing.ask``.
 _STEP: Final = 0.5
 _LONGEST_MILLISECONDS: Final = (1 << 32) - 1
+_HIGHEST_NUMBER: Final = (1 << 32) - 1
 
 
 def _milliseconds(seconds: float) -> int:
@@ -136,12 +137,15 @@ class Relay(Component):
         self._sent, self._sent_at, self._sent_version = self._sent + 1, self._table.lived, own.version
         frames = tuple(tuple(map(bytes, content)) for content in contents)
         shouts = self._name, self._sent, follows, group, b"".join(places), entry, frames
-        fields = encode_extension(Relayed(*shouts, tuple(places.values()), self._gaps.take_totals()))
+        fields = self._encode(Relayed(*shouts, tuple(places.values()), self._gaps.take_totals()))
         stream = self._copies.streams.get(self._name) or Stream(self._name, self._table.lived)
         self._copies.store(stream, self._sent, fields, now, self._table.lived)
         stream.head, stream.next = self._sent, self._sent + 1
         self._copies.on_progress(self._name, stream, self._table.lived)
-        self._pass_on(fields, self._connections.active, None)
+        self._spread(stream, fields, self._connections.active, None)
+
+    def _encode(self, copy: Relayed) -> bytes:
+        return encode_extension(copy)
 
     def hold_until_reached(self, link: Link, now: float) -> None:
         """Let messages to a newly connected member wait until it has this node's relayed shouts."""
@@ -158,6 +162,16 @@ class Relay(Component):
             self._upkeep.release(link, now)
 
     # -- copies ----------------------------------------------------------------------------------------------------
+
+    def _take(self, stream: Stream, fields: bytes, now: float) -> bool:
+        """Whether to store a new copy and to pass it on. Raises DecodeError."""
+        if entry := decode_copy(fields).entry:
+            entries_of((entry,), self._table.extensions)
+        return True
+
+    def _spread(self, stream: Stream, fields: bytes, links: Sequence[Link], source: Link | None) -> None:
+        """Pass a new copy on."""
+        self._pass_on(fields, links, source)
 
     def _pass_on(self, fields: bytes, links: Sequence[Link], source: Link | None) -> None:
         for link in links:
@@ -176,9 +190,9 @@ class Relay(Component):
         )
         if stream is None or copy.number < max(1, stream.next) or copy.number in stream.copies:
             return
-        if copy.entry:
-            entries_of((copy.entry,), self._table.extensions)  # refuse a damaged copy before it is passed on
-        self._pass_on(fields, self._exchange.tree(), record.overlay)
+        if not self._take(stream, fields, now):
+            return
+        self._spread(stream, fields, self._exchange.tree(), record.overlay)
         self._copies.store(stream, copy.number, fields, now, self._table.lived)
         if not stream.next and not copy.follows and self._trusts_pause(stream, now):
             stream.note_older(copy.number - 1, min(now - STORED, self.started_at))
@@ -275,7 +289,7 @@ class Relay(Component):
 
     def _take_ages(self, name: bytes, stream: Stream, ages: Sequence[tuple[int, int]], now: float) -> None:
         for number, milliseconds in sorted(ages):
-            if (at := now - milliseconds / 1000) <= self.started_at:
+            if (at := now - milliseconds / 1000) <= self.started_at and number <= self._highest(stream):
                 stream.note_older(number, at)
         self._deliver(name, stream, now)
 
@@ -286,29 +300,37 @@ class Relay(Component):
         if stream is None:
             self._delivery.send_past(record, relay.REACHED, frames[1][HEADER_SIZE:])
             return
-        stream.owed = number
+        stream.owed, stream.proven = number, max(stream.proven, number)
         self._settle(name, stream)
         if stream.owed:
             self._fetch(name, stream, now)
 
     def _fetch(self, name: bytes, stream: Stream, now: float) -> None:
-        """Ask for missing copies: the neighbour that has announced them, and then all others in turn."""
         first, attempts = stream.asked
         attempts = attempts if first == stream.next else 0
         stream.asked = stream.next, attempts + 1
-        link = None if stream.source is None or attempts % 2 else self._connections.links.get(stream.source)
-        able = [one for one in self._connections.active if not one.record.awaits_hello]
-        if link is None and able:
-            link = able[attempts // 2 % len(able)]
+        link = self._supplier(stream, attempts)
         if link is not None and stream.next not in stream.copies:
             milliseconds = min(_milliseconds(now - self.started_at), _LONGEST_MILLISECONDS)
             self._connections.send(link, relay.FETCH, encode_extension(Fetch(name, stream.next, milliseconds)))
+
+    def _supplier(self, stream: Stream, attempts: int) -> Link | None:
+        """The neighbour to ask for missing copies: the one that has announced them, and then all others in turn."""
+        link = None if stream.source is None or attempts % 2 else self._connections.links.get(stream.source)
+        able = [one for one in self._connections.active if not one.record.awaits_hello]
+        return able[attempts // 2 % len(able)] if link is None and able else link
+
+    def _highest(self, stream: Stream) -> int:
+        """The highest number of a shout that this node believes when a neighbour names it."""
+        return _HIGHEST_NUMBER
 
     def _on_fetch(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         name, first, milliseconds = decode_extension(Fetch, frames[1])
         stream, link = self._copies.streams.get(name), record.overlay
         if stream is None or link is None or not stream.next:
             return
+        if stream.proof and (not first or stream.proven not in stream.copies):
+            self._pass_on(stream.proof, (link,), None)
         if not first:
             begin = self._beginning(name, stream, now - milliseconds / 1000, now)
             self._connections.send(link, relay.BEGIN, encode_extension(begin))
@@ -339,14 +361,14 @@ class Relay(Component):
                 first = stream.next or stream.older + 1
                 self._connections.send(link, relay.FETCH, encode_extension(Fetch(name, first, 0)))
             return
-        first = max(1, min(number, min(stream.copies, default=number)))
+        first = max(1, min(number, self._highest(stream) + 1, min(stream.copies, default=number)))
         stream.note_older(first - 1, self.started_at)
         stream.next, stream.asked = first, (first, 1)
         self._deliver(name, stream, now)
 
     def _give_up(self, name: bytes, stream: Stream, now: float) -> None:
         """Skip the shouts that no neighbour has sent, and tell the program how many they are."""
-        stream.next = stream.next or stream.older + 1
+        stream.next, stream.head = stream.next or stream.older + 1, min(stream.head, self._highest(stream))
         for number in [*sorted(stream.copies), stream.head + 1]:
             if stream.next < number and (sender := self._copies.sender_of(stream)) is not None:
                 self._counters.missed += number - stream.next

@@ -28,7 +28,7 @@ class Stream:
 
     __slots__ = (
         "asked", "copies", "head", "incarnation", "marks", "moved_at", "next", "older", "owed", "peer", "serial",
-        "shown", "source",
+        "shown", "source", "proof", "proven", "withheld",
     )  # fmt: skip
 
     def __init__(self, name: bytes, lived: float) -> None:
@@ -54,6 +54,13 @@ class Stream:
         """The number with which the last FETCH began, and how often it was sent."""
         self.owed = 0
         """The sender waits until this node has its shouts up to this number; 0 if it does not wait."""
+        # only in a cluster with an authority
+        self.proven = 0
+        """Highest number that the sender itself has confirmed."""
+        self.proof = b""
+        """The latest copy without its contents, which proves its number to other nodes."""
+        self.withheld = 0, ""
+        """Number and group of a shout that this node may read, but has got only without its contents."""
 
     def mark(self, number: int, at: float) -> None:
         """Remember that a shout existed at some time."""

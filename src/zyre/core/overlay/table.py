@@ -20,7 +20,7 @@ from zyre.core.effects import Probe
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.gaps import Gaps
 from zyre.core.overlay.copies import Copies
-from zyre.core.overlay.entry import Entry, notice
+from zyre.core.overlay.entry import Entry, entry_of, notice
 from zyre.core.overlay.rings import Rings
 from zyre.core.part import Component, Shared
 from zyre.core.peers.groups import Arrival, Departure
@@ -30,7 +30,7 @@ from zyre.core.timers import NEVER
 from zyre.events import Exit, ExitReason, Join, Leave, Returned, Updated
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
-from zyre.wire.roster import State
+from zyre.wire.roster import Member, State
 
 __all__ = ["GRACE", "Table"]
 
@@ -106,6 +106,14 @@ class Table(Component):
 
     def is_alive(self, peer: PeerId) -> bool:
         return (entry := self.entries.get(peer)) is not None and entry.state is _ALIVE
+
+    def entry_of_self(self, member: Member) -> Entry:
+        return entry_of(member, self.extensions)
+
+    @property
+    def has_new_certificate(self) -> bool:
+        """Whether this node's latest entry has a certificate that was replaced."""
+        return False
 
     # -- new entries ---------------------------------------------------------------------------------------------
 

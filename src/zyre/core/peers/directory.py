@@ -17,7 +17,7 @@ from zyre.wire.zre import identity_frame
 
 if TYPE_CHECKING:
     from zyre.core.circuits.circuit import Circuit
-    from zyre.core.overlay.entry import Entry
+    from zyre.core.overlay.entry import Entry, Owner
 
 __all__ = ["Directory"]
 
@@ -66,6 +66,7 @@ class Directory:
         "circuits",
         "listed",
         "_listed_in",
+        "owners",
     )
 
     def __init__(self, most_missed: int, *, proven: bool = False) -> None:
@@ -91,6 +92,12 @@ class Directory:
         self.listed: dict[PeerId, Entry] = {}
         """The peers of a large cluster that are present without a connection. Call ``on_listed`` after a change."""
         self._listed_in: dict[str, tuple[PeerId, ...]] = {}
+        self.owners: dict[PeerId, Owner] = {}
+        """In a large cluster with an authority: the certificate in the latest entry of each uuid."""
+
+    def signed_key(self, peer: PeerId) -> str:
+        """The key that a listed peer has in its certificate; otherwise empty."""
+        return self.owners[peer].key if peer in self.owners and peer in self.listed else ""
 
     def on_listed(self) -> None:
         self.changed = True

@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import zmq
 
@@ -40,6 +40,9 @@ from zyre.security.keys import KeyPair, encode_key
 from zyre.support.light.dataclasses import replace
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.security.zap import ZapRequest
+
+if TYPE_CHECKING:
+    from zyre.engine.security.roster_signatures import RosterSignatures
 
 __all__ = ["LOOK_AGAIN", "CertificateProtection", "Protection", "AccessDecision"]
 
@@ -77,6 +80,7 @@ class Protection(ABC):
     """Whether a node must know the public key of another node before it can connect to that node."""
     meets_strangers = False
     """Whether peers with an unknown key may connect, and must show a certificate in their first message."""
+    signatures: RosterSignatures | None = None
 
     def __init__(self, keys: KeyPair) -> None:
         self.keys = keys
@@ -121,8 +125,9 @@ class Protection(ABC):
     def introduce(self, profile: NodeProfile) -> NodeProfile:
         """Return the description of the node, completed by its security settings."""
         self._handshake_limiter = HandshakeLimiter(profile.config.limits.handshakes)
-        # In a large cluster, nodes speak for each other. That needs a mode in which all members are trusted alike.
-        extensions = profile.extensions if self.members_are_equal else profile.extensions - {"roster"}
+        # In a large cluster, nodes speak for each other. So all must be trusted alike, or sign what they say.
+        may_grow = self.members_are_equal or self.signatures is not None
+        extensions = profile.extensions if may_grow else profile.extensions - {"roster"}
         return profile._replace(
             public_key=self.public_key, proven=self.proven, certificate=self.shown, extensions=extensions
         )
@@ -217,9 +222,10 @@ class Protection(ABC):
     def judge_again(self) -> None:
         """Check all present peers again, because the rules have changed, and report their permissions to the node."""
         for peer in (*self._waiting(), *self._roster()):
-            address = Endpoint.parse(peer.address).host
+            address = Endpoint.parse(peer.address).host if self.has_address_rules else ""
             standing = self.standing(address, self.key_of(peer))
-            self._report(PeerJudged(peer.uuid, standing.refused, standing.groups))
+            if standing.refused is not None or peer.link != "on demand":  # otherwise its entry has its permissions
+                self._report(PeerJudged(peer.uuid, standing.refused, standing.groups))
 
     def refuse(self, code: RefusalCode, address: str) -> None:
         """Report to the node that a peer was refused."""

@@ -14,11 +14,8 @@ The number of strangers is limited (``Limits.strangers``), because libzmq cannot
 from __future__ import annotations
 
 import logging
-import threading
 import time
-from collections import OrderedDict
 from collections.abc import Iterable
-from functools import lru_cache
 from typing import Final
 
 import zmq
@@ -42,23 +39,22 @@ from zyre.engine.security.authority import (
 )
 from zyre.engine.security.certificate_files import CertificateStore
 from zyre.engine.security.curve_protection import LOOK_AGAIN, AccessDecision, Protection
+from zyre.engine.security.member_records import MemberRecords
+from zyre.engine.security.roster_signatures import RosterSignatures
 from zyre.engine.security.secret import SealedBeacons, SecretChange
-from zyre.engine.security.signing import SigningKey, VerifyingKey, signing_key_of
+from zyre.engine.security.signing import SigningKey, is_signed, signing_key_of
 from zyre.errors import DecodeError, InvalidConfig, InvalidKey
 from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.access_rules import groups_of
 from zyre.security.beacon_seal import BeaconSeal
-from zyre.security.certificate import Certificate
 from zyre.security.credential import (
     CREDENTIAL_SIZE,
-    NAME,
     Credential,
     credential_of,
     format_certificate,
     parse_certificate,
 )
-from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
 from zyre.support.folders.changes import file_state
 from zyre.support.light.tuples import NamedTuple
@@ -82,95 +78,6 @@ _REMINDER: Final = 0.05
 
 
 _log = logging.getLogger("zyre")
-
-
-class MemberRecord(NamedTuple):
-    """The node's knowledge about a key that the authority has signed. ``name`` and ``groups`` are known only after the
-    peer has sent its certificate.
-    """
-
-    expires: int
-    issued: int
-    name: str = ""
-    groups: tuple[str, ...] | None = None
-
-
-@lru_cache(maxsize=256)
-def _verifying_key(octets: bytes) -> VerifyingKey:
-    return VerifyingKey(octets)
-
-
-class MemberRecords:
-    """The keys for which this node has seen a signature of the authority. At most ``most`` keys are stored. Any thread
-    may use this object.
-    """
-
-    def __init__(self, authority: VerifyingKey, revocations: Revocations, most: int) -> None:
-        self.revocations = revocations
-        self._authority = authority
-        self._most = most
-        self._known: OrderedDict[str, MemberRecord] = OrderedDict()
-        self._verified: dict[Credential, None] = {}
-        self._guard = threading.Lock()
-
-    def judge(self, key: str, now: float) -> RefusalCode | None:
-        """Decide whether a peer with this key may connect. Returns None, or the reason for a refusal."""
-        if key in self.revocations.keys:
-            return "revoked"
-        member_record = self._known.get(key)
-        if member_record is None:
-            return "unknown key"
-        return None if now < member_record.expires else "expired"
-
-    def of(self, key: str) -> MemberRecord | None:
-        """Return the record of a key, or None if the key is unknown."""
-        return self._known.get(key)
-
-    def take(self, credential: Credential, certificate: Certificate | None, now: float) -> RefusalCode | None:
-        """Store a key if the authority has signed it. Returns None if a peer with this key may connect, otherwise the
-        reason for a refusal.
-        """
-        if not self._is_signed(credential):
-            return "unknown key"
-        key = encode_key(credential.key)
-        with self._guard:
-            known = self._known.get(key)
-            if certificate is not None:
-                known = MemberRecord(
-                    credential.expires, credential.issued, certificate.metadata.get(NAME, ""), groups_of(certificate)
-                )
-            elif known is None:
-                known = MemberRecord(credential.expires, credential.issued)
-            elif known.issued < credential.issued:
-                known = known._replace(expires=credential.expires, issued=credential.issued)
-            # The entry stays in place while it is replaced, because other threads read it without a lock.
-            self._known[key] = known
-            self._known.move_to_end(key)
-            while len(self._known) > self._most:  # forget the keys that were not seen for the longest time
-                self._known.popitem(last=False)
-        return self.judge(key, now)
-
-    def _is_signed(self, credential: Credential) -> bool:
-        if credential in self._verified:
-            return True
-        if not self._authority.verifies(credential.signature, credential.signed):
-            return False
-        with self._guard:
-            self._verified[credential] = None
-            while len(self._verified) > self._most:
-                del self._verified[next(iter(self._verified))]
-        return True
-
-    def learn(self, revocations: Revocations) -> bool:
-        """Replace the list of revoked keys, if ``revocations`` is newer and signed by the authority. Returns whether it
-        was replaced.
-        """
-        if revocations.version <= self.revocations.version:
-            return False
-        if not self._authority.verifies(revocations.signature, revocations.signed):
-            return False
-        self.revocations = revocations
-        return True
 
 
 class SignedProof:
@@ -209,7 +116,7 @@ class SignedProof:
         # a node need not report that its own certificate is revoked or has expired
         if refused == "unknown key" or (refused is not None and credential.key not in self._signers):
             return refused
-        signed = _verifying_key(credential.signing_key).verifies(signature, sealed.proven + packed)
+        signed = is_signed(credential.signing_key, signature, sealed.proven + packed)
         return None if signed else "wrong key"
 
 
@@ -227,12 +134,16 @@ class MemberProtection(Protection):
 
     proven = True
     meets_strangers = True
+    signatures: RosterSignatures
 
     def __init__(self, member: Member, identity: bytes, config: NodeConfig, envelope: bytes = b"") -> None:
         super().__init__(member.certificate.pair)
         self.member = member
         self._envelope = envelope
-        self.member_records = MemberRecords(member.authority, member.revocations, 2 * config.limits.peers)
+        most = 2 * config.limits.peers + config.limits.members
+        self.member_records = MemberRecords(member.authority, member.revocations, most)
+        self.signatures = RosterSignatures(member.authority.octets, self.member_records, envelope)
+        self.signatures.add(member.certificate)
         self._credential = credential_of(member.certificate)
         self.member_records.take(self._credential, member.certificate, time.time())
         self._proof = SignedProof(self._credential, signing_key_of(self.keys), self.member_records)
@@ -359,6 +270,7 @@ class MemberProtection(Protection):
         self.member = member
         self._credential = credential_of(member.certificate)
         self.member_records.take(self._credential, member.certificate, time.time())
+        self.signatures.add(member.certificate)
         self._proof.add(self._credential, signing_key_of(member.certificate.pair))
         if member.certificate.public_key == self.public_key:
             self._report(KeysChanged(self.public_key, self.shown))
@@ -409,10 +321,8 @@ class MemberProtection(Protection):
         self._check_own_certificate()
         self._check_validity()
         now = time.time()
-        for peer in self._roster():
-            if self.member_records.judge(self.key_of(peer), now) is not None:
-                self.judge_again()
-                return
+        if any(self.member_records.judge(key, now) for key in set(map(self.key_of, self._roster()))):
+            self.judge_again()
 
     def _sync_revoked_keys(self) -> None:
         """Read the file with the revoked keys if it has changed. Write it if a peer has sent a newer list.

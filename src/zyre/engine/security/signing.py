@@ -7,7 +7,8 @@ created.
 from __future__ import annotations
 
 import hashlib
-from typing import TYPE_CHECKING
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final
 
 from zyre.errors import InvalidConfig
 from zyre.security.keys import KeyPair, decode_key
@@ -16,7 +17,10 @@ from zyre.support.installation import how_to_install
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-__all__ = ["SigningKey", "VerifyingKey", "signing_key_of"]
+__all__ = ["SigningKey", "VerifyingKey", "is_signed", "signing_key_of"]
+
+#: Largest size in bytes of signed data for which the result is cached.
+_LONGEST_CACHED: Final = 2048
 
 
 def _missing_extra() -> InvalidConfig:
@@ -71,6 +75,16 @@ class VerifyingKey:
         except InvalidSignature:
             return False
         return True
+
+
+def is_signed(public: bytes, signature: bytes, data: bytes) -> bool:
+    """Verify a signature. The nodes of a process get the same beacons and shouts, and verify each only once."""
+    return (_is_signed if len(data) <= _LONGEST_CACHED else _is_signed.__wrapped__)(public, signature, data)
+
+
+@lru_cache(maxsize=1024)
+def _is_signed(public: bytes, signature: bytes, data: bytes) -> bool:
+    return VerifyingKey(public).verifies(signature, data)
 
 
 def signing_key_of(pair: KeyPair) -> SigningKey:

@@ -1,0 +1,182 @@
+"""Relayed shouts in a cluster with an authority. The I/O layer has verified the signature of each copy.
+
+A neighbour that may not join the group gets a *blank* copy, which has only the number of the shout. The tree then has
+holes. So the members that may join the group also pass its shouts along two rings of their own, to their *carriers*. If
+few members are excluded, most carriers are neighbours anyway.
+
+A number counts only if its sender has signed it or a higher one. Otherwise a neighbour could make this node skip the
+future shouts of another member.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Final
+
+from zyre.core.admission.access import permits
+from zyre.core.messaging.gaps import Gaps
+from zyre.core.messaging.outgoing import ShoutToConnected
+from zyre.core.overlay.copies import decode_copy
+from zyre.core.overlay.entry import entries_of
+from zyre.core.overlay.link import Link
+from zyre.core.overlay.members import Members
+from zyre.core.overlay.relay import Relay
+from zyre.core.overlay.rings import Rings
+from zyre.core.overlay.signed_table import SignedTable
+from zyre.core.overlay.stream import Stream, stream_of
+from zyre.core.overlay.upkeep import Upkeep
+from zyre.core.part import Shared
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.wire.bundle import Content
+from zyre.wire.relay import Relayed
+from zyre.wire.security.signed_roster import SALT_SIZE, SignedCopy, digest_of
+
+__all__ = ["SignedRelay"]
+
+#: Number of rings of carriers. In a single one, a shout would need a step for each second member.
+_RINGS: Final = 2
+#: Number of groups for which the carriers are cached.
+_MOST_GROUPS: Final = 256
+#: Number of copies that wait for a new connection to a carrier. It fetches further ones.
+_MOST_WAITING: Final = 256
+
+
+@lru_cache(maxsize=1024)
+def _may_read(permitted: tuple[str, ...] | None, group: str) -> bool:
+    """A copy without a group has only totals."""
+    return permitted is None or not group or permits(permitted, group)
+
+
+class SignedRelay(Relay):
+    _table: SignedTable
+
+    def __init__(self, shared: Shared, members: Members, upkeep: Upkeep, gaps: Gaps) -> None:
+        super().__init__(shared, members, upkeep, gaps)
+        self._own = shared.profile.identity
+        self._carriers: dict[str, tuple[PeerId, ...]] = {}
+        self._carriers_for = 0, 0
+        """The digest of the table, and the number of avoided members, for which these were chosen."""
+        self._waiting: dict[PeerId, list[tuple[Stream, int]]] = {}
+        """The numbers of the copies for carriers that have not answered yet."""
+
+    def _is_reader(self, group: str) -> bool:
+        owner = self._exchange.own_entry().owner
+        return owner is not None and _may_read(owner.groups, group)
+
+    # -- this node's shouts --------------------------------------------------------------------------------------
+
+    def shout(self, group: str, contents: Sequence[Content], serve: ShoutToConnected) -> tuple[int, list[PeerId]]:
+        if (self._directory.listed or self._connections.links) and not self._is_reader(group):
+            return serve(group, contents)  # the connected members report the refusal
+        return super().shout(group, contents, serve)
+
+    def _encode(self, copy: Relayed) -> bytes:
+        copy = copy._replace(entry=self._exchange.own_entry().octets)  # it has the certificate
+        salt = bytes(SALT_SIZE) if self._table.signer is None else self._table.signer.new_salt()
+        unsigned = SignedCopy(copy, salt, digest_of(copy, salt))
+        return unsigned._replace(signature=self._table.sign(unsigned.signed)).encode()
+
+    # -- copies --------------------------------------------------------------------------------------------------
+
+    def _take(self, stream: Stream, fields: bytes, now: float) -> bool:
+        signed = SignedCopy.decode(fields)
+        copy = signed.copy
+        (entry,) = entries_of((copy.entry,), self._table.extensions)
+        signer, owners = entry.owner, self._directory.owners
+        if signer is None or copy.stream != stream_of(entry.peer, entry.incarnation):
+            raise DecodeError("a relayed shout lacks the entry of its sender")
+        if not _may_read(signer.groups, copy.group):
+            raise DecodeError("a relayed shout is for a group that its sender may not join")
+        if entry.peer not in owners:
+            self._exchange.spread(self._table.merge([entry]), now)
+        if entry.peer not in owners or owners[entry.peer].name != signer.name:
+            return False
+        self._prove(stream, signed)
+        if signed.salt or not self._is_reader(copy.group):
+            return True
+        if not stream.next <= stream.withheld[0] <= copy.number or not stream.withheld[1]:
+            stream.withheld = copy.number, copy.group
+        self._reach_carriers(copy.group)  # all members then connect at once, and not one after the other
+        return False
+
+    @staticmethod
+    def _prove(stream: Stream, signed: SignedCopy) -> None:
+        if signed.copy.number >= stream.proven:
+            stream.proven, stream.proof = signed.copy.number, signed.blank.encode()
+
+    def _spread(self, stream: Stream, fields: bytes, links: Sequence[Link], source: Link | None) -> None:
+        copy, links = decode_copy(fields), list(links)
+        if source is None:
+            self._prove(stream, SignedCopy.decode(fields))
+        for link in self._reach_carriers(copy.group) if self._is_reader(copy.group) else ():
+            if link.record.awaits_hello or link.token:
+                if len(waiting := self._waiting.setdefault(link.record.peer, [])) < _MOST_WAITING:
+                    waiting.append((stream, copy.number))
+            elif link not in links:
+                links.append(link)
+        self._pass_on(fields, links, source)
+
+    def _pass_on(self, fields: bytes, links: Sequence[Link], source: Link | None) -> None:
+        """Each copy leaves through this method, also in the answer to FETCH."""
+        group = decode_copy(fields).group
+        excluded = [link for link in links if not _may_read(link.record.permitted, group)]
+        super()._pass_on(fields, [link for link in links if link not in excluded], source)
+        if excluded:
+            super()._pass_on(SignedCopy.decode(fields).blank.encode(), excluded, source)
+
+    # -- carriers ------------------------------------------------------------------------------------------------
+
+    def _reach_carriers(self, group: str) -> list[Link]:
+        """Connect to the carriers for a group, and keep the connections for a while."""
+        state = self._table.digest, len(self._table.avoided)
+        if state != self._carriers_for or len(self._carriers) >= _MOST_GROUPS:
+            self._carriers, self._carriers_for = {}, state
+        if group not in self._carriers:
+            self._carriers[group] = self._choose_carriers(group)
+        records = map(self._opening.receiver, self._carriers[group])
+        links = [record.overlay for record in records if record is not None and record.overlay is not None]
+        for link in links:
+            link.used_at = self._connections.now
+        return links
+
+    def _choose_carriers(self, group: str) -> tuple[PeerId, ...]:
+        members = list(self._table.living())
+        readers = [entry for entry in members if entry.owner is not None and _may_read(entry.owner.groups, group)]
+        if len(readers) == len(members):
+            return ()
+        rings = Rings(self._own)
+        rings.add(readers)
+        rings.update(())
+        return tuple(dict.fromkeys(rings.neighbours(_RINGS)))
+
+    def hold_until_reached(self, link: Link, now: float) -> None:
+        self._send_waiting(link)
+        super().hold_until_reached(link, now)
+
+    def _send_waiting(self, link: Link) -> None:
+        for stream, number in self._waiting.pop(link.record.peer, ()):
+            if number in stream.copies:
+                self._pass_on(stream.copies[number][1], (link,), None)
+
+    def look(self, now: float) -> None:
+        for peer in list(self._waiting):
+            if (link := self._connections.links.get(peer)) is None:
+                del self._waiting[peer]
+            elif not (link.record.awaits_hello or link.token):
+                self._send_waiting(link)
+        super().look(now)
+
+    # -- missing copies ------------------------------------------------------------------------------------------
+
+    def _supplier(self, stream: Stream, attempts: int) -> Link | None:
+        number, group = stream.withheld
+        if not group or number < stream.next:
+            return super()._supplier(stream, attempts)
+        links = dict.fromkeys((*self._reach_carriers(group), *self._connections.active))
+        able = [one for one in links if _may_read(one.record.permitted, group) and not one.record.awaits_hello]
+        return able[attempts % len(able)] if able else None
+
+    def _highest(self, stream: Stream) -> int:
+        return stream.proven

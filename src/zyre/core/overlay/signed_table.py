@@ -1,0 +1,166 @@
+"""The table of a node in a cluster with an authority, where no member may speak for another one.
+
+The I/O layer removes entries with a wrong signature or a revoked key before the node sees them, so a journal replays
+without keys. This module decides what a valid signature may say:
+
+- While a peer is present, its uuid belongs to one member.
+- A report of a loss has no signature. It counts only against a version that the member has signed, and the member gets
+  time to contradict it.
+"""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from typing import Final
+
+from zyre.core.io_layer import Signer
+from zyre.core.membership.membership import Membership
+from zyre.core.messaging.gaps import Gaps
+from zyre.core.overlay.copies import Copies
+from zyre.core.overlay.entry import Entry, Owner, entries_of, entry_of, notice
+from zyre.core.overlay.table import GRACE, Table
+from zyre.core.part import Shared
+from zyre.core.states import READY
+from zyre.events import ExitReason
+from zyre.identity import PeerId
+from zyre.wire.roster import Member, State
+from zyre.wire.security.signed_roster import NO_SIGNATURE, SignedEntry
+
+__all__ = ["SignedTable"]
+
+#: Share of ``Timing.expired`` in which a member can contradict the report of its crash.
+_CRASH_GRACE: Final = GRACE / 2
+#: A report can raise this node's version up to here, which is needed if its clock was set back before its start. The
+#: higher versions stay free for contradictions.
+_HIGHEST_REPORTED: Final = 1 << 62
+
+
+class SignedTable(Table):
+    """``signer`` is None in a replay, which sends nothing."""
+
+    def __init__(
+        self, shared: Shared, membership: Membership, gaps: Gaps, copies: Copies, signer: Signer | None
+    ) -> None:
+        super().__init__(shared, membership, gaps, copies)
+        self.signer = signer
+        self._owners = shared.directory.owners
+        self._own_version, self._own_name, self._own_certificate = 0, "", ""
+
+    # -- this node's entry ---------------------------------------------------------------------------------------
+
+    def sign(self, data: bytes) -> bytes:
+        return NO_SIGNATURE if self.signer is None else self.signer.sign(self._own_certificate, data)
+
+    def entry_of_self(self, member: Member) -> Entry:
+        self._own_certificate = self._own_hello.certificate
+        unsigned = SignedEntry(member, b64decode(self._own_certificate))
+        (entry,) = entries_of((unsigned._replace(signature=self.sign(unsigned.signed)).encode(),), self.extensions)
+        assert entry.owner is not None
+        self._own_version, self._own_name = entry.version, entry.owner.name
+        return entry
+
+    @property
+    def has_new_certificate(self) -> bool:
+        return self._own_certificate != self._own_hello.certificate
+
+    # -- entries of other nodes ----------------------------------------------------------------------------------
+
+    def merge(self, entries: list[Entry], *, is_whole: bool = False) -> list[Entry]:
+        news: list[Entry] = []
+        batch: dict[PeerId, Entry] = {}
+        get = self.entries.get
+        for entry in [entry for entry in entries if get(entry.peer) is not entry]:
+            if entry.peer in batch:  # it must be checked against the earlier one
+                news += super().merge(list(batch.values()), is_whole=is_whole)
+                batch = {}
+            if entry.owner is None:
+                if (report := self._limited(entry)) is not None:
+                    batch[entry.peer] = report
+            elif self._binds(entry, entry.owner):
+                batch[entry.peer] = entry
+        return news + super().merge(list(batch.values()), is_whole=is_whole)
+
+    def _limited(self, report: Entry) -> Entry | None:
+        """A report about a member, with a version that the member can exceed."""
+        if report.state is State.ALIVE:
+            return None
+        if report.peer == self._own:
+            version = min(report.version, max(self._own_version, _HIGHEST_REPORTED))
+            return entry_of(Member(self._own, version, report.state, None, report.reason), self.extensions)
+        known = self.entries.get(report.peer)
+        if known is None or report.version < known.version:
+            return None
+        return notice(known, report.state, report.reason, self.extensions)
+
+    def _binds(self, entry: Entry, owner: Owner) -> bool:
+        """Whether a signed entry counts. If so, its uuid belongs to ``owner`` from now on."""
+        peer, directory = entry.peer, self._directory
+        if peer == self._own:
+            return owner.name == self._own_name
+        former, record = self._owners.get(peer), directory.by_id.get(peer)
+        if former is not None and former.name == owner.name:
+            known = self.entries.get(peer)
+            if known is not None and entry.rank <= known.rank:
+                return False
+            if self._is_present(peer) and (owner.issued < former.issued or self._is_older_than_listed(entry)):
+                return False
+            keys = owner.key, former.key
+        elif entry.public is None:
+            return False
+        elif former is not None and (peer in directory.listed or self.is_alive(peer)):
+            return self._refuse(entry)
+        else:
+            keys = owner.key, owner.key
+        if record is not None and record.endpoint.key not in keys:
+            if record.state is READY:
+                return self._refuse(entry)
+            self._membership.discard(record, "replaced")
+        if former is not None and former.name != owner.name:
+            self._forget(peer)
+        self._owners[peer] = owner
+        return True
+
+    def _is_present(self, peer: PeerId) -> bool:
+        return peer in self._directory.listed or self._directory.state_of(peer) is READY
+
+    def _is_older_than_listed(self, entry: Entry) -> bool:
+        """After ``doubt_all``, only the list knows the versions."""
+        listed = self._directory.listed.get(entry.peer)
+        return listed is not None and entry.version < listed.version
+
+    def _refuse(self, entry: Entry) -> bool:
+        if entry.public is not None and entry.endpoint is not None:
+            self._membership.access_control.refuse("wrong key", entry.endpoint.host, entry.peer, entry.public.name)
+        return False
+
+    def _forget(self, peer: PeerId) -> None:
+        """Keep the versions and shouts of a uuid's former owner from counting for the next one."""
+        self.entries.pop(peer, None)
+        self._gone.pop(peer, None)
+        self._copies.forget_sender(peer)
+
+    # -- members that are gone -----------------------------------------------------------------------------------
+
+    def _on_bad_news(self, entry: Entry) -> None:
+        peer = entry.peer
+        if entry.owner is not None or entry.state is not State.GONE:
+            super()._on_bad_news(entry)
+        elif self._is_present(peer):
+            deadline = self.lived + _CRASH_GRACE * self._timing.expired
+            self._doubted[peer] = min(deadline, self._doubted.get(peer, deadline))
+            if (record := self._directory.by_id.get(peer)) is not None:
+                self.test_if_crashed(record)
+
+    def report(self, peer: PeerId, state: State, reason: ExitReason) -> list[Entry]:
+        news = super().report(peer, state, reason)
+        if state is State.GONE:  # this node believes itself
+            self._doubted.pop(peer, None)
+        return news
+
+    def pass_time(self, seconds: float, is_growing: bool) -> None:
+        super().pass_time(seconds, is_growing)
+        if len(self._owners) > 2 * (len(self.entries) + len(self._doubted) + len(self._copies.streams)):
+            senders = {stream.peer for stream in self._copies.streams.values()}
+            for peer in self._owners.keys() - self.entries.keys() - senders:
+                if not self._is_present(peer):
+                    del self._owners[peer]
