@@ -47,6 +47,7 @@ from zyre.wire.discovery import beacon, gossip, introductions, sealed_beacon, zg
 from zyre.wire.elections import leases, terms
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.security import key_rotation, revocations
+from zyre.wire.security.signed_roster import SignedCopy, SignedEntry
 
 
 class Binding(NamedTuple):
@@ -100,6 +101,16 @@ def bare(id):
 
 def extension(id, kind):
     return command(id, of(kind), encode_extension, partial(decode_extension, kind))
+
+
+def proof(kind, subject):
+    """The fields that follow ``subject`` in a cluster with an authority."""
+    before = encode_extension(subject)
+    return frame(
+        lambda fields: kind(subject, **vars(fields)),
+        lambda value: value.encode().removeprefix(before),
+        lambda data: kind.decode(before + data),
+    )
 
 
 def carrier(id, make, encode, decode):
@@ -359,6 +370,8 @@ BINDINGS = {
     "PARKED": bare(key_rotation.PARKED),
     # wire-roster.md
     "ENTRY": frame(of(roster.Member), roster.encode_member, roster.decode_member),
+    "ENTRY-PROOF": proof(SignedEntry, roster.Member(PeerId.parse(bytes(16)), 1, 3)),
+    "SHOUT-PROOF": proof(SignedCopy, relay.Relayed(bytes(24), 1, False, "", b"", b"", ())),
     "STATUS": command(
         roster.STATUS,
         lambda f: (f.flags, f.members, f.digest, f.root, f.depth, f.entries.split(b"\x0a")),
