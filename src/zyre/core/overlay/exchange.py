@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from enum import Enum
-from itertools import islice
+from itertools import filterfalse, islice
 from operator import attrgetter
 from typing import Final
 
@@ -253,12 +253,12 @@ class Exchange(Component):
             flags |= roster.WORRIED
         return flags | roster.TRUSTS * link.is_trusted
 
-    def send(self, link: Link, now: float, whole: int = 0) -> None:
-        """Send STATUS. ``whole`` has further flags; with any, the message has all entries."""
+    def send(self, link: Link, now: float, whole: int = 0, known: Sequence[bytes] = ()) -> None:
+        """Send STATUS. ``whole`` has further flags; with any, the message has all entries but the ``known`` ones."""
         own, table = self.own_entry(), self._table
         entries, link.unsent = link.unsent, []
         if whole:
-            entries = [own.octets, *self._all_entries()]
+            entries = [own.octets, *filterfalse(set(known).__contains__, self._all_entries())]
         elif link.told is None:
             entries.append(own.octets)
         flags = self._flags_for(link)
@@ -323,7 +323,7 @@ class Exchange(Component):
             self.schedule(now)
         link.flags = flags
         if flags & WANTS_WHOLE and self._isolation.is_reliable(now):
-            self.send(link, now, WHOLE)
+            self.send(link, now, WHOLE, encoded if roster.CALM in link.record.extensions else ())
         elif is_test and not link.token:
             self.send(link, now)
         if encoded:

@@ -20,6 +20,7 @@ from zyre.core.peers.peer import PeerRecord
 from zyre.core.states import READY
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
+from zyre.wire.roster import CALM
 
 __all__ = ["Greetings", "Turn"]
 
@@ -48,6 +49,7 @@ class Greetings(Component):
         super().__init__(shared)
         self._membership = membership
         self._timing = shared.profile.config.timing
+        self._has_calm = CALM in shared.profile.extensions
         self._patience = _PATIENCE * self._timing.beacon
         self._late_at = self._admitted_at = -NEVER
         self._unanswered: dict[PeerId, float] = {}
@@ -67,9 +69,14 @@ class Greetings(Component):
 
     def _has_room(self, now: float) -> bool:
         unanswered = self._unanswered
-        while unanswered and now >= unanswered[oldest := next(iter(unanswered))] + self._patience:
+        while unanswered and now >= self._greeted_at(oldest := next(iter(unanswered))) + self._patience:
             del unanswered[oldest]
         return len(unanswered) < _WINDOW + len(self._directory) // _GROWTH
+
+    def _greeted_at(self, peer: PeerId) -> float:
+        """The time of an unanswered greeting, moved by the pauses of this process, in which it reads no answer."""
+        record = self._directory.by_id.get(peer) if self._has_calm else None
+        return self._unanswered[peer] if record is None else record.greet_again_at - self._timing.handshake
 
     def _schedule(self, turn: Turn, at: float) -> None:
         if turn not in self._scheduled:

@@ -81,6 +81,10 @@ _LEAST_NEIGHBOURS: Final = 4
 #: While more than this share of the members is new, a node connects only to its neighbours in the first ring. The
 #: others would be replaced in a moment. They also wait for the last news of such a time, which they would delay.
 _GROWTH: Final = 0.01
+#: Under overload, growth has ended after this many intervals without new members: with the third frugal check.
+_LULL: Final = 8
+#: A frugal node looks for its neighbours again only when the cluster has grown by this factor.
+_OUTGROWN: Final = 16
 #: Largest number of connections that a node opens in one check, if it wants a full mesh.
 _OPENED: Final = 64
 #: A node needs at least this many peers to blame the cluster's size for a lack of descriptors.
@@ -135,6 +139,10 @@ class Overlay(Part, LargeCluster):
         self._greetings = Greetings(shared, membership)
         self._started_at = self._grown_at = self._checked_at = self._replaced_at = -NEVER
         self._added = self._examined = self._greeted = self._turn = 0
+        self._grown_after = 0.0
+        """The value of ``Table.lived`` at ``_grown_at``."""
+        self._placed_among = 0
+        """The number of members when this node last looked for its neighbours."""
         self._is_lonely = True
 
     def samples_beacons(self) -> bool:
@@ -180,9 +188,11 @@ class Overlay(Part, LargeCluster):
         is_sparse, members = self.density.is_sparse, self.table.alive + 1
         self.exchange.flags = roster.SPARSE * is_sparse | roster.SHORT * (is_sparse and self.density.is_short(members))
         # Beacons alone can make a node sparse, even those of nodes that do not exist. Members have answered.
-        is_large = is_sparse and members > _CROWD_SHARE * self._mesh
-        is_rare = self.needs_few_beacons = is_large and not self._is_lonely and not self._isolation.is_searching(now)
-        self.exchange.is_settled = is_rare
+        is_large = members > _CROWD_SHARE * self._mesh and not self._is_lonely
+        # In an overloaded start, answers are late. More beacons and greetings would only delay them.
+        is_awaiting = self.exchange.is_growing and self._strain.is_felt(now) and bool(self._directory.by_id)
+        is_rare = is_sparse and (is_large or is_awaiting) and not self._isolation.is_searching(now)
+        self.needs_few_beacons = self.exchange.is_settled = is_rare
         if is_sparse:
             self._greetings.waiting.clear()
         self._announcer.pause = self._timing.beacon * max(members, self._mesh // 2) / _BEACONS if is_rare else 0.0
@@ -378,9 +388,9 @@ class Overlay(Part, LargeCluster):
         table.pass_time(min(elapsed, 3 * self._interval), self.exchange.is_growing)
         added, self._added = table.added - self._added, table.added
         if added > max(RINGS, _GROWTH * table.alive):
-            self._grown_at = now
-        lull = self._timing.evasive if self._strain.is_felt(now) else 2.5 * self._interval
-        is_growing = self.exchange.is_growing = now < self._grown_at + lull
+            self._grown_at, self._grown_after = now, table.lived
+        is_lull = self._strain.is_felt(now) and table.lived < self._grown_after + _LULL * self._interval
+        is_growing = self.exchange.is_growing = is_lull or now < self._grown_at + 2.5 * self._interval
         self._watch.look(now)
         is_settling = now < self._grown_at + self._timing.evasive and not self.exchange.is_quiet(now)
         all_answer = self._choose_neighbours(1 if is_growing or is_settling else RINGS, now)
@@ -420,8 +430,9 @@ class Overlay(Part, LargeCluster):
         self._is_lonely = not answering
         # While reports of crashes arrive, they are more urgent, and a new neighbour may have crashed, too.
         is_early = table.lived < table.lost_at + 4 * self._interval and now < self._replaced_at + self._timing.evasive
-        if not (is_early and table.rings.is_outdated and len(answering) >= _LEAST_NEIGHBOURS // 2):
-            self._replaced_at = now
+        waits = is_early and table.rings.is_outdated and len(answering) >= _LEAST_NEIGHBOURS // 2
+        if not (waits or (self.exchange.is_frugal(now) and table.alive < max(_MANY_PEERS, _OUTGROWN * self._placed_among))):
+            self._replaced_at, self._placed_among = now, table.alive
             table.rings.update(table.living() if table.rings.is_outdated else ())
             if absent := dict.fromkeys(peer for peer in table.rings.neighbours(rings) if peer not in links):
                 self._open_some(absent, self._greetings.room(now), now)
