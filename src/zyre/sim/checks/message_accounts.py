@@ -28,6 +28,7 @@ from dataclasses import fields
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from zyre.core.admission.hello import IDENTITY_SIZE
 from zyre.core.newest.wire import Stamp
 from zyre.core.states import READY
 from zyre.events import Event, Gap, Shout, Whisper
@@ -157,11 +158,11 @@ class MessageAccounts(Checker):
         first = 1 if backwards else previous + 1
         absent = {number % _MODULUS for number in range(first, sequence if backwards else first + missed)}
         if not absent <= self._lost[identity] and (node, identity) not in self._two_ways:
-            peer = node.peers[identity[1:]]
+            peer = node.peers[identity[1:IDENTITY_SIZE]]
             gap = f"number {sequence} of {peer.name} after {previous}"
             self.fail(world, f"{node.name} got {gap}, but the network lost no message in between")
         if not backwards:
-            self._due[node].append((Gap, PeerId.parse(identity[1:]), missed))
+            self._due[node].append((Gap, PeerId.parse(identity[1:IDENTITY_SIZE]), missed))
 
     def on_events(self, world: World, node: SimNode, events: list[Event]) -> None:
         due = self._due.pop(node, [])
@@ -191,7 +192,7 @@ class MessageAccounts(Checker):
             self._untold += _carried(frames)
             if message_id in (zre.JOIN, zre.LEAVE):
                 group = zre.decode_group_change(frames[0]).group
-                self.unheard[PeerId.parse(identity[1:])].add(group)
+                self.unheard[PeerId.parse(identity[1:IDENTITY_SIZE])].add(group)
 
     def on_pause(self, world: World) -> None:
         for node, due in self._due.items():
@@ -229,7 +230,7 @@ class MessageAccounts(Checker):
             lost += max(0, fates.lost - kept[Fate.LOST] - node.machine.counters.ledger.dropped)
         for identity, count in delivered.items():
             if count > self._told[identity]:
-                sender = PeerId.parse(identity[1:]).short
+                sender = PeerId.parse(identity[1:IDENTITY_SIZE]).short
                 self.fail(world, f"{sender} reports {count} messages as delivered; {self._told[identity]} have arrived")
         if lost > self._untold + waiting * bundle.MOST_MESSAGES:
             self.fail(world, f"{lost} messages are reported as lost, but only {self._untold} were not delivered")
