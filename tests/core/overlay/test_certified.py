@@ -1,10 +1,12 @@
 """Large clusters with an authority: they work like others, and no member can speak or read for another one."""
 
 from dataclasses import replace
+from functools import cache, partial
 
 import pytest
 
 from tests.sim.recorded import record
+from tests.sim.test_sparse_histories import play
 from zyre.config import SUPPORTED_EXTENSIONS
 from zyre.core.overlay.copies import STORED
 from zyre.core.overlay.stream import stream_of
@@ -17,7 +19,7 @@ from zyre.wire.relay import Fetch, Heads, Position, Relayed
 from zyre.wire.roster import Member, State, encode_member
 from zyre.wire.security.signed_roster import SignedCopy, SignedEntry, digest_of
 
-from .certified import CertifiedCluster, issue
+from .certified import CertifiedCluster, MemberHost, issue
 from .cluster import events, gone, identity
 from .test_messages import numbered, texts
 
@@ -276,3 +278,11 @@ def test_a_journal_replays_without_keys(cluster, liar, tmp_path, contents, limit
     assert bool(replay.about["segment"]) == contents  # it then begins with a checkpoint
     salt = SignedCopy.decode(node.machine.overlay.relay._copies.streams[stream(sender)].copies[1][1]).salt
     assert contents or not any(secret in path.read_bytes() for secret in (salt, b"salaries"))
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("seed", range(24))
+def test_a_random_history_breaks_no_rule(seed, tmp_path, monkeypatch):
+    member = cache(partial(issue, Authority.found(tmp_path / "authority", "large")))
+    monkeypatch.setattr("zyre.sim.world.SimHost", lambda *given: MemberHost(member(given[3].name), *given))
+    play(seed)

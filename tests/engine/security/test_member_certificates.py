@@ -357,7 +357,7 @@ def test_a_member_stays_known_while_its_certificate_is_read(lab, monkeypatch):
     member_records = MemberRecords(lab.authority.public, NONE_REVOKED, 3)
     judged = []
     monkeypatch.setattr(
-        "zyre.engine.security.member_certificates.groups_of",
+        "zyre.engine.security.member_records.groups_of",
         lambda certificate: judged.append(member_records.judge(certificate.public_key, 0.0)),
     )
     for _ in range(2):

@@ -33,8 +33,8 @@ __all__ = ["RINGS", "Entry", "Owner", "entries_of", "entry_of", "notice", "place
 RINGS: Final = 4
 #: Number of entries that a process keeps decoded: three for each node of the largest simulation.
 _CACHED: Final = 32768
-#: Longer entries are not cached, so that peers cannot fill the memory.
-_LONGEST_CACHED: Final = 2048
+#: Longer entries are not cached, so that peers cannot fill the memory. A proof may double the size.
+_LONGEST_CACHED: Final = 1024
 #: Versions begin at the time in nanoseconds. Higher ones are refused, because their member could not exceed them.
 _HIGHEST_VERSION: Final = 1 << 63
 _PLACES: Final = struct.Struct(f">{RINGS}I")
@@ -157,7 +157,8 @@ class _Decoded(dict[bytes, Entry]):
         entry = _decode(self._ours, octets)
         if len(self) >= _CACHED:
             self.clear()
-        return self.setdefault(octets, entry) if len(octets) <= _LONGEST_CACHED else entry
+        longest = _LONGEST_CACHED if entry.owner is None else 2 * _LONGEST_CACHED
+        return self.setdefault(octets, entry) if len(octets) <= longest else entry
 
 
 _decoded: Final = lru_cache(maxsize=8)(_Decoded)
