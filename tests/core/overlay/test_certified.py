@@ -209,6 +209,20 @@ def test_only_members_that_may_join_a_group_get_the_bytes_of_its_shouts(tmp_path
 
 
 @pytest.mark.slow
+def test_a_member_with_only_excluded_neighbours_reaches_its_group(tmp_path):
+    cluster = CertifiedCluster(tmp_path, 32, mesh=1, permitted=lambda number: "board" if number < 5 else "all")
+    board = cluster.nodes[:5]
+    for node in board:
+        node.join("board")
+    cluster.settled()
+    alone = next(node for node in board if len({*board} & {*cluster.strangers(node)}) == 4)
+    alone.shout("board", "hello")
+    cluster.world.run_for(0.3)
+    assert alone.machine.overlay.relay.recent
+    assert [texts(node, alone) for node in board if node is not alone] == [[b"hello"]] * 4
+
+
+@pytest.mark.slow
 def test_shouts_without_copies_are_a_gap_but_not_for_a_new_member(cluster, liar, victim):
     cluster.world.partition([liar], cluster.nodes[1:])
     victim.shout("all", "missed")

@@ -431,9 +431,8 @@ class Overlay(Part, LargeCluster):
         # While reports of crashes arrive, they are more urgent, and a new neighbour may have crashed, too.
         is_early = table.lived < table.lost_at + 4 * self._interval and now < self._replaced_at + self._timing.evasive
         waits = is_early and table.rings.is_outdated and len(answering) >= _LEAST_NEIGHBOURS // 2
-        if not (
-            waits or (self.exchange.is_frugal(now) and table.alive < max(_MANY_PEERS, _OUTGROWN * self._placed_among))
-        ):
+        is_placed = table.alive < max(_MANY_PEERS, _OUTGROWN * self._placed_among)
+        if not (waits or (is_placed and self.exchange.is_frugal(now))):
             self._replaced_at, self._placed_among = now, table.alive
             table.rings.update(table.living() if table.rings.is_outdated else ())
             if absent := dict.fromkeys(peer for peer in table.rings.neighbours(rings) if peer not in links):
