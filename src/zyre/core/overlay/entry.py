@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import Final, NamedTuple, cast, get_args
+from typing import Final, cast, get_args
 
 from zyre.core.admission.access import permits
 from zyre.core.admission.hello import is_group
@@ -23,6 +23,7 @@ from zyre.roster import Peer
 from zyre.support.frozen_dict import FrozenDict
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.light.hashes import blake2b
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.extensions import application_headers
 from zyre.wire.roster import Details, Member, State, encode_member, extensions_of
 
@@ -103,7 +104,7 @@ def _owner_of(packed: bytes) -> Owner:
 
 
 def _decode(ours: frozenset[str], octets: bytes) -> Entry:
-    from zyre.wire.security.signed_roster import SignedEntry  # see ``_hash``
+    from zyre.wire.security.signed_roster import SignedEntry  # most clusters are small
 
     member, certificate, _ = SignedEntry.decode(octets)
     owner, plain = (_owner_of(certificate), encode_member(member)) if certificate else (None, octets)

@@ -22,8 +22,8 @@ from zyre.core.states import READY
 from zyre.endpoint import Endpoint
 from zyre.events import Returned
 from zyre.identity import PeerId
-from zyre.support.light.dataclasses import replace
 from zyre.support.frozen_dict import FrozenDict
+from zyre.support.light.dataclasses import replace
 from zyre.wire import roster, zre
 
 __all__ = ["Opening"]

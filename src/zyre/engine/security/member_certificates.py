@@ -57,7 +57,6 @@ from zyre.security.credential import (
 )
 from zyre.security.revocation import Revocations
 from zyre.support.folders.changes import file_state
-from zyre.support.light.tuples import NamedTuple
 from zyre.support.system.dates import local_time
 from zyre.wire import zre
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE

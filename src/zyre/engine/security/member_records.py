@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections import OrderedDict
-from typing import NamedTuple
 
 from zyre.engine.security.signing import VerifyingKey, is_signed
 from zyre.refusals import RefusalCode
@@ -13,6 +12,7 @@ from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME, Credential
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
+from zyre.support.light.tuples import NamedTuple
 
 __all__ = ["MemberRecord", "MemberRecords", "record_of"]
 
