@@ -72,6 +72,7 @@ PEER_PORTS: Final = 64
 #: ``calm``         most neighbours in a large cluster send rare signs of life while all is well
 #: ``chunk``        large messages are sent in pieces, with other messages between them
 #: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/topics/relays.md
+#: ``crowd``        a node may represent more than 1,000 guests
 #: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
 #: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
 #: ``empty``        a message without frames arrives without frames (others get one empty frame, which libzyre needs)
@@ -97,7 +98,7 @@ SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways", "live", "calm"),
+        *("memory", "newest", "roll", "ways", "live", "calm", "crowd"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:
