@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
 from zyre.bridge.wire import FarPeer
-from zyre.core.guests.limits import GUESTS
+from zyre.core.guests.limits import CROWD
 from zyre.identity import PeerId
 
 __all__ = ["Lender", "Loans"]
@@ -33,7 +33,7 @@ class Loans:
     def note(self, node: PeerId, loan: FarPeer) -> None:
         loans = self._by_peer.pop(loan.peer, {}) | {Lender(node, loan.name): loan.groups}
         loans = {lender: groups for lender, groups in list(loans.items())[-_MOST_WAYS:] if groups}
-        if loans and len(self._by_peer) < 2 * GUESTS:  # a loan can arrive before its peer
+        if loans and len(self._by_peer) < 2 * CROWD:  # a loan can arrive before its peer
             self._by_peer[loan.peer] = loans
 
     def end(self, node: PeerId) -> None:

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from tests.core.rig import OWN, Foreign, Rig, names, peer_id
 from zyre.core.dispatch import ForGuests
 from zyre.core.guests.gateways import is_within_limits
-from zyre.core.guests.limits import BURST, GROUPS, GUESTS, HEADERS_BYTES, within_limit
+from zyre.core.guests.limits import BURST, CROWD, GROUPS, GUESTS, HEADERS_BYTES, within_limit
 from zyre.core.guests.numbers import KnownNumbers, Numbers, place_of
 from zyre.events import Enter, Exit, Shout, Updated, Whisper
 from zyre.wire import zre
@@ -50,9 +50,9 @@ def test_a_restarted_node_may_count_from_a_smaller_number():
 class Gateway:
     """A simulated node with guests."""
 
-    def __init__(self, rig, number=1):
+    def __init__(self, rig, number=1, extensions="services"):
         self.rig = rig
-        self.peer = rig.ready(number, headers={"X-ZYRE-EXT": "services"})
+        self.peer = rig.ready(number, headers={"X-ZYRE-EXT": extensions})
         self.edition = 0
 
     def say(self, message, *frames):
@@ -195,6 +195,31 @@ def test_a_gateway_has_a_limited_number_of_guests(gateway):
         gateway.put(peer_id(1000 + number))
     assert len(gateway.rig.machine.roster) == 1 + GUESTS
     assert refused(gateway) == 3
+
+
+def test_a_gateway_with_the_extension_has_a_whole_crowd():
+    rig = Rig(extensions=["crowd", "services"])
+    gateway = Gateway(rig, extensions="crowd services")
+    gateway.say(Guests(1, FIRST | LAST, CROWD), *(describe(peer_id(1000 + number)) for number in range(CROWD)))
+    assert gateway.replies() == [Noted(1, 0)]
+    assert gateway.say(Guests(2, CHANGE, 1), describe()) == []
+    assert len(rig.machine.roster) == 1 + CROWD
+
+
+@pytest.mark.parametrize(
+    ("extensions", "first", "second"), [("crowd services", {GUESTS + 1}, set()), ("services", {GUESTS}, {GUESTS})]
+)
+def test_an_earlier_version_gets_a_shorter_list_and_a_new_one_when_all_guests_fit(extensions, first, second):
+    def totals():
+        return {reply.total for reply in gateway.replies() if isinstance(reply, Guests)}
+
+    rig = Rig(extensions=["crowd", "services"])
+    assert not any(own_guest(rig, peer_id(1000 + number)) for number in range(GUESTS + 1))
+    gateway = Gateway(rig, extensions=extensions)
+    rig.run_for(1.5)
+    assert totals() == first
+    rig.machine.guests.remove(peer_id(1000), rig.now)
+    assert totals() == second
 
 
 def test_an_endless_list_is_refused(gateway):
@@ -413,7 +438,7 @@ def test_guests_of_one_node_talk_under_their_own_names(rig, gateway):
 
 
 def test_a_node_with_the_most_guests_can_still_change_them(rig, monkeypatch):
-    monkeypatch.setattr("zyre.core.guests.relay.GUESTS", 1)
+    monkeypatch.setattr(rig.machine.guests, "_most", 1)
     assert [bool(own_guest(rig, guest)) for guest in (MIA, MIA, peer_id(98))] == [False, False, True]
 
 

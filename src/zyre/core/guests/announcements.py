@@ -7,9 +7,10 @@ has missed a change, or has just connected, gets the list of all guests.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final
 
-from zyre.core.guests.limits import PAGE_BYTES
+from zyre.core.guests.limits import GUESTS, PAGE_BYTES, most_guests
 from zyre.core.guests.messages import FEATURE
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.messaging.outcome import Outcome
@@ -86,6 +87,10 @@ class Announcements(Component):
         now; with LOST, this node cannot reach it any more."""
         self.edition += 1
         self._tell_all(encode(Gone(self.edition, guest.octets, flags)), now)
+        if len(self._table.of(self._identity)) == GUESTS:  # peers with this limit have room for the refused guests now
+            for record in self._audience():
+                if most_guests(record.extensions) == GUESTS:
+                    self.send_list(record, now)
 
     def tell_site(self, news: SiteNews) -> None:
         """Tell all other nodes that a bridge has lost or restored its connection to another site, a separate network.
@@ -109,11 +114,12 @@ class Announcements(Component):
         return (record for record in self._directory.ready() if FEATURE in record.extensions)
 
     def send_list(self, record: PeerRecord, now: float) -> None:
-        """Send one peer the list of all guests of this node."""
+        """Send one peer the list of the guests of this node, as far as the peer accepts them."""
         reader = self._readers.setdefault(record.peer, _Reader())
         reader.listed_at, reader.repeat_at = now, now + reader.delay
         reader.delay = min(2 * reader.delay, _LONGEST_DELAY)
-        states = [GUEST.encode(state_of(guest)) for guest in self._table.of(self._identity).values()]
+        guests = islice(self._table.of(self._identity).values(), most_guests(record.extensions))
+        states = [GUEST.encode(state_of(guest)) for guest in guests]
         pages = _pages(states)
         for number, page in enumerate(pages):
             flags = FIRST * (number == 0) | LAST * (number == len(pages) - 1)

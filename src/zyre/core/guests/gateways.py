@@ -14,8 +14,8 @@ from zyre.core.guests.limits import (
     GRACE,
     GROUPS,
     GROUPS_BYTES,
-    GUESTS,
     HEADERS_BYTES,
+    most_guests,
 )
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.part import Component, Shared
@@ -130,7 +130,7 @@ class Gateways(Component):
             gateway.listed = None
             return None
         gateway.listed.update(PeerId.parse(state.uuid) for state in states)
-        if len(gateway.listed) > GUESTS:
+        if len(gateway.listed) > most_guests(record.extensions):
             gateway.listed = None
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return None
@@ -182,7 +182,7 @@ class Gateways(Component):
             if known is not None and is_within_limits(state):
                 self._claimed_twice[guest] = record, state
             return True
-        if known is None and len(self._table.of(record.peer)) >= GUESTS:
+        if known is None and len(self._table.of(record.peer)) >= most_guests(record.extensions):
             self._counters.violations[Violation.GUEST_REFUSED] += 1
             return True
         groups = tuple(group for group in state.groups if self.admits(record, group))

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 __all__ = [
-    "BURST", "CHANGES", "DESCRIPTION_BYTES", "GRACE", "GROUPS", "GROUPS_BYTES", "GUESTS", "HEADERS_BYTES", "PAGE_BYTES",
-    "SWEEP", "within_limit",
+    "BURST", "CHANGES", "CROWD", "DESCRIPTION_BYTES", "GRACE", "GROUPS", "GROUPS_BYTES", "GUESTS", "HEADERS_BYTES",
+    "PAGE_BYTES", "SWEEP", "most_guests", "within_limit",
 ]  # fmt: skip
 
-#: Maximum number of guests that one node may represent. It is enough for a lecture hall full of phones.
+#: Maximum number of guests that one node may represent, without and with the extension ``crowd``. A hall with a
+#: thousand phones also has a projector, a speaker, and phones that have just left.
 GUESTS: Final = 1000
+CROWD: Final = 2048
 #: Maximum number of groups that one guest may join, and maximum size in bytes of all their names together. The number
 #: is high, because a bridge to a message broker joins all groups that it connects. The size is limited, because each
 #: change of the guest sends all names to all nodes.
@@ -35,6 +37,11 @@ SWEEP: Final = 1.0
 #: Maximum size in bytes of the descriptions of guests in one message. Larger messages may be sent in chunks, and a
 #: later small message could overtake them.
 PAGE_BYTES: Final = 32 << 10
+
+
+def most_guests(extensions: Collection[str]) -> int:
+    """Return the number of guests that one node may represent, among nodes with these extensions."""
+    return CROWD if "crowd" in extensions else GUESTS
 
 
 def within_limit(headers: Mapping[str, str], needed: str = "") -> dict[str, str]:

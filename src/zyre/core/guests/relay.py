@@ -10,7 +10,7 @@ from zyre.core.admission.access import AccessControl
 from zyre.core.dispatch import Dispatch
 from zyre.core.guests.announcements import Announcements
 from zyre.core.guests.gateways import Gateways, is_within_limits
-from zyre.core.guests.limits import GUESTS, SWEEP
+from zyre.core.guests.limits import GUESTS, SWEEP, most_guests
 from zyre.core.guests.messages import FEATURE, GuestMessages
 from zyre.core.guests.table import GuestRecord, GuestTable
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -50,6 +50,8 @@ class _Timer(Enum):
 class GuestRelay(Part):
     """Handles the calls of the program for guests of this node, and the messages of other nodes about their guests."""
 
+    _most = GUESTS  # for the checkpoints of earlier versions
+
     def __init__(
         self,
         shared: Shared,
@@ -64,6 +66,7 @@ class GuestRelay(Part):
         profile = shared.profile
         self._identity = profile.identity
         self._name = profile.name
+        self._most = most_guests(profile.extensions)
         self.table = table
         self.messages = messages
         self._announcements = announcements
@@ -101,8 +104,8 @@ class GuestRelay(Part):
             return "is the identity of a node"
         if not is_within_limits(state):
             return "has more groups or longer headers than other nodes accept"
-        if (known is None or known.peer.via != self._identity) and len(self.table.of(self._identity)) >= GUESTS:
-            return f"would be one more than the {GUESTS} guests that a node may have"
+        if (known is None or known.peer.via != self._identity) and len(self.table.of(self._identity)) >= self._most:
+            return f"would be one more than the {self._most} guests that a node may have"
         return ""
 
     def put(self, state: GuestState, now: float) -> str:
