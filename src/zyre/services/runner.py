@@ -341,6 +341,8 @@ class Runner(Generic[M]):
 
     def _take_event(self, event: Any, now: float) -> None:
         machine, members = self._machine, self._members
+        if isinstance(event, Enter) and event.via is not None:
+            return  # a guest runs no service, and the search for it would copy the roster for each phone of a crowd
         if isinstance(event, Exit):
             self._backlogs.pop(event.peer, None)
             self._defective.discard(event.peer)
