@@ -30,7 +30,7 @@ from zyre.events import (
 )
 from zyre.guests.feed import EventFeed
 from zyre.guests.guest import Guest
-from zyre.identity import PeerId
+from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer, Roster
 from zyre.support.frozen_dict import FrozenDict
 from zyre.valid_names import check_collection, check_group, check_headers, check_name
@@ -39,6 +39,7 @@ from zyre.wire.guests import DEVICE, JSON_HEADER
 
 if TYPE_CHECKING:
     from zyre.core.guests.table import GuestRecord
+    from zyre.core.node import NodeMachine
     from zyre.node.base import BaseNode
 
 __all__ = ["Guests"]
@@ -64,9 +65,10 @@ class Guests:
         """Guests by identity. Changed only with the node's lock held, so that each event reaches the right guests."""
         self._at_brokers: dict[PeerId, Guest] = {}
         """The guests of bridges to brokers that a program has listed. Their events go to the bridge."""
-        self._listeners: dict[str, tuple[Guest, ...]] = {}
-        """The guests in each group; the empty name stands for all guests. Created when needed, and cleared after each
-        change."""
+        self._watchers: dict[PeerId, Guest] = {}
+        """The guests that see other guests. Pages in a crowd do not, because each event would go to all of them."""
+        self._listeners: dict[tuple[str, bool], tuple[Guest, ...]] = {}
+        """Cache for ``_members``, cleared after each change."""
         self._host.subscribe(self, lambda machine: None)
 
     def add(
@@ -101,8 +103,10 @@ class Guests:
         *,
         reads_only_json: bool = True,
         is_device: bool = False,
+        is_watching: bool = True,
     ) -> Guest:
-        """Like ``add``, by default for a page or a device."""
+        """Like ``add``, by default for a page or a device. Without ``is_watching``, the guest gets no events for the
+        present peers, and sees no other guests until ``_watch``."""
         identity = PeerId.parse(secrets.token_bytes(16) if uuid is None else uuid)
         guest = Guest(
             self,
@@ -121,11 +125,37 @@ class Guests:
             self._end(identity)
             self._here[identity] = guest
             self._listeners.clear()
-            for peer in _others(driver, guest):
-                self._feed.put(Enter(peer.uuid, peer.name, peer.address, peer.headers, peer.groups), (guest,))
-                for group in sorted(peer.groups):
-                    self._feed.put(Join(peer.uuid, peer.name, group), (guest,))
+            if is_watching:
+                self._watchers[identity] = guest
+                self._introduce(driver, guest)
         return guest
+
+    def _introduce(self, driver: Driver, guest: Guest) -> None:
+        for peer in self._others(driver, guest):
+            self._feed.put(Enter(peer.uuid, peer.name, peer.address, peer.headers, peer.groups), (guest,))
+            for group in sorted(peer.groups):
+                self._feed.put(Join(peer.uuid, peer.name, group), (guest,))
+
+    def _watch(self, guest: Guest, is_watching: bool) -> None:
+        """Choose whether a guest sees other guests and gets their shouts. It always gets their whispers."""
+
+        def apply(driver: Driver) -> None:
+            if is_watching:
+                self._watchers[guest.uuid] = guest
+            else:
+                self._watchers.pop(guest.uuid, None)
+            self._listeners.clear()
+
+        self._call(guest, apply, None)
+
+    def _names(self, but: PeerId) -> list[str]:
+        """Return the names of this node and its peers. A roster with many guests takes far longer to make."""
+
+        def read(machine: NodeMachine) -> list[str]:
+            guests = [guest.name for uuid, guest in machine.guests.table.by_id.items() if uuid != but]
+            return [machine.name, *(peer.name for peer in machine.directory.roster()), *guests]
+
+        return self._host.ask(read)
 
     def __iter__(self) -> Iterator[Guest]:
         return iter(self._all())
@@ -200,7 +230,15 @@ class Guests:
 
     def peers_of(self, guest: Guest) -> Roster:
         """All peers that a guest sees; none if this node does not represent the guest any more."""
-        return Roster(self._call(guest, lambda driver: {peer.uuid: peer for peer in _others(driver, guest)}, {}))
+        return Roster(self._call(guest, lambda driver: {peer.uuid: peer for peer in self._others(driver, guest)}, {}))
+
+    def _others(self, driver: Driver, guest: Guest) -> Iterator[Peer]:
+        """All peers that a guest sees: first this node, then this node's peers, except the guest itself."""
+        machine = driver.machine
+        headers = FrozenDict(application_headers(machine.headers))
+        yield Peer(machine.identity, machine.name, machine.endpoint, headers, machine.own_groups, "gateway")
+        roster = driver.roster if guest.uuid in self._watchers else machine.directory.roster()
+        yield from (peer for peer in roster if peer.uuid != guest.uuid)
 
     def _call(self, guest: Guest, job: Callable[[Driver], T], otherwise: T) -> T:
         """Call ``job`` with the node's lock held, and return its result. If this node does not represent the guest any
@@ -216,6 +254,7 @@ class Guests:
         held."""
         if (guest := self._here.pop(uuid, None) or self._at_brokers.pop(uuid, None)) is not None:
             guest.is_here = False
+            self._watchers.pop(uuid, None)
             self._listeners.clear()
 
     # -- events of the node, with its lock held --------------------------------------------------------------------
@@ -241,16 +280,18 @@ class Guests:
                 return
             event = event.event
         if isinstance(event, _FOR_ALL):
-            self._feed.put(event, self._members(""), event.peer)
+            self._feed.put(event, self._members("", isinstance(event.peer, GuestId)), event.peer)
         elif isinstance(event, _FOR_MEMBERS):
-            self._feed.put(event, self._members(event.group), event.peer)
+            self._feed.put(event, self._members(event.group, isinstance(event.peer, GuestId)), event.peer)
 
-    def _members(self, group: str) -> tuple[Guest, ...]:
-        members = self._listeners.get(group)
+    def _members(self, group: str, only_watchers: bool) -> tuple[Guest, ...]:
+        """Return the guests in a group. The empty name stands for all guests."""
+        members = self._listeners.get((group, only_watchers))
         if members is None:
-            members = tuple(guest for guest in self._here.values() if not group or group in guest.groups)
+            guests = self._watchers if only_watchers else self._here
+            members = tuple(guest for guest in guests.values() if not group or group in guest.groups)
             if members:
-                self._listeners[group] = members
+                self._listeners[group, only_watchers] = members
         return members
 
     def _pass_to_one(self, uuid: PeerId, event: Event) -> None:
@@ -273,11 +314,3 @@ def _put(driver: Driver, guest: Guest, headers: Mapping[str, str], groups: froze
     refusal = driver.put_guest(guest.uuid, guest.name, headers, sorted(groups), guest.claim)
     if refusal:
         raise UsageError(f"the guest {guest.name!r} ({guest.uuid.short}) {refusal}")
-
-
-def _others(driver: Driver, guest: Guest) -> Iterator[Peer]:
-    """All peers that a guest sees: first this node, then this node's peers, except the guest itself."""
-    machine = driver.machine
-    headers = FrozenDict(application_headers(machine.headers))
-    yield Peer(machine.identity, machine.name, machine.endpoint, headers, machine.own_groups, "gateway")
-    yield from (peer for peer in driver.roster if peer.uuid != guest.uuid)

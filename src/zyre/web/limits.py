@@ -6,8 +6,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-__all__ = ["MOST_BARRIERS", "MOST_HEADERS", "MOST_TABS", "STORE_BURST", "STORE_RATE", "WebLimits"]
+__all__ = ["MOST_BARRIERS", "MOST_HEADERS", "MOST_PLACES", "MOST_TABS", "STORE_BURST", "STORE_RATE", "WebLimits"]
 
+#: Number of guests of one link. Their node can represent some more, such as the pages of the host.
+MOST_PLACES: Final = 2000
 #: Number of tabs of one guest. Each has limits of its own, so their number must be limited, too.
 MOST_TABS: Final = 16
 #: Number of headers with which a guest may join. Every peer stores them.
@@ -21,7 +23,7 @@ STORE_BURST: Final = 200
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WebLimits:
-    """Limits for each web page that joins the cluster as a guest. The defaults suit 200 phones."""
+    """Limits for each web page that joins the cluster as a guest."""
 
     patience: float = 120.0
     """Seconds for which a page remains a peer in the cluster after it has disconnected, for example because the phone

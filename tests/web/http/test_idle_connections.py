@@ -43,7 +43,7 @@ def test_a_connection_without_a_request_is_closed(node, monkeypatch, beginning):
 
 
 def test_silent_connections_make_room_for_a_phone(site, monkeypatch):
-    monkeypatch.setattr(connections, "_most_connections", lambda: 5)
+    monkeypatch.setattr(connections, "most_connections", lambda: 5)
     with ExitStack() as stack:
         silent = [stack.enter_context(connect(site)) for _ in range(20)]
         assert get(site) == 200

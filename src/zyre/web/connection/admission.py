@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
 from zyre.web.access.invitation import EVERY_GROUP, Invitation
@@ -10,6 +11,7 @@ from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.guest_names import LONGEST_NAME, free_name
 from zyre.web.connection.hello import Hello
 from zyre.web.connection.session import Session
+from zyre.web.limits import MOST_PLACES
 
 __all__ = ["Sessions"]
 
@@ -21,7 +23,11 @@ class Sessions:
 
     def __init__(self) -> None:
         self._sessions: dict[Session, None] = {}
-        self._has_warned = False
+        self._tabs: dict[str, Counter[str]] = {}
+        """For the key of each link, the number of sessions of each guest."""
+        self._has_warned = self._was_full = False
+        self.places = MOST_PLACES
+        """The number of guests of a link that the server has descriptors for."""
 
     def __iter__(self) -> Iterator[Session]:
         return iter(tuple(self._sessions))
@@ -39,13 +45,23 @@ class Sessions:
             if not invitation.permits(group):
                 self._warn(group[:LONGEST_NAME])
                 raise NotAdmitted(f"This link does not include the group {group}.")
-        present = {session.guest.uuid for session in self._sessions if session.invitation.key == invitation.key}
-        if len(present - {hello.uuid}) >= invitation.guests:
-            raise NotAdmitted(f"All {invitation.guests} places are taken. Try again when another guest has left.")
+        self._check_place(hello.uuid, invitation)
         groups = frozenset(hello.groups) or invitation.groups - {EVERY_GROUP}
-        session = make(free_name(hello.name, set(taken)), groups)
+        session = make(free_name(hello.name, taken), groups)
         self._sessions[session] = None
+        self._tabs.setdefault(invitation.key, Counter())[session.guest.uuid] += 1
         return session
+
+    def _check_place(self, uuid: str, invitation: Invitation) -> None:
+        present, places = self._tabs.get(invitation.key, ()), min(invitation.guests, self.places, MOST_PLACES)
+        if len(present) - (uuid in present) < places:
+            return
+        if not self._was_full:
+            self._was_full = True
+            remedy = "--guests or guests= gives more" if places == invitation.guests else "this process has no more"
+            _log.warning("all %d places of a link are taken, so further phones must wait; %s", places, remedy)
+        # Pages recognise the first sentence, and try again.
+        raise NotAdmitted(f"All {places} places are taken. Try again when another guest has left.")
 
     def _warn(self, group: str) -> None:
         """Log once why a page was refused. The developer of the page may have no other hint, because phones show no
@@ -57,4 +73,10 @@ class Sessions:
 
     def remove(self, session: Session) -> None:
         """Forget a session."""
-        self._sessions.pop(session, None)
+        del self._sessions[session]
+        key, uuid = session.invitation.key, session.guest.uuid
+        self._tabs[key][uuid] -= 1
+        if not self._tabs[key][uuid]:
+            del self._tabs[key][uuid]
+        if not self._tabs[key]:
+            del self._tabs[key]

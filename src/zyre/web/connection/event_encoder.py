@@ -18,7 +18,7 @@ __all__ = ["Encoder"]
 #: Number of encoded events that are cached. Few are enough, because all pages get an event within a short time.
 _KEPT: Final = 64
 #: Number of encoded peers that are cached. Each new page gets the descriptions of all peers.
-_KEPT_PEERS: Final = 2000
+_KEPT_PEERS: Final = 4096
 
 
 class Encoder:

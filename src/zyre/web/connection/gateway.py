@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -150,15 +150,18 @@ class Gateway:
 
     def _admit(self, hello: Hello, grant: Grant, right: Right) -> Visit:
         own, make = hello.uuid, partial(self._make_session, hello, grant, right.invitation)
-        taken = [self.node.name, *(peer.name for peer in self.node.peers if peer.uuid != own)]
-        taken += [name for uuid, name in self.stores.authors().items() if uuid != own]
         with self._admitting:
-            session = self.sessions.enter(hello, right.invitation, taken, make)
+            session = self.sessions.enter(hello, right.invitation, self._taken_names(own), make)
             visitor = self._visitors[own]
             with visitor.lock:
                 visit = visitor.visits[hello.tab] = Visit(visitor, hello, session, grant, right)
         session.guest.hear = partial(self._pass_on, visit)
+        visitor.choose_events()
         return visit
+
+    def _taken_names(self, own: PeerId) -> Iterator[str]:
+        yield from self.node.guests._names(but=own)
+        yield from self.stores.authors(but=own)
 
     def _make_session(
         self, hello: Hello, grant: Grant, invitation: Invitation, name: str, groups: frozenset[str]
@@ -179,8 +182,10 @@ class Gateway:
         self._visitors[hello.uuid] = visitor
         others = partial(self._others, hello.prefix, grant, groups)
         receipts = self._receipts.of(hello.uuid)
+        if crowd := hello.is_in_crowd:
+            fields["person"] = visitor.about
         return Session(
-            tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields, receipts
+            tab, invitation, self.node.uuid, self._encode, self.limits, self._latest, others, fields, receipts, crowd
         )
 
     def name_of(self, uuid: str) -> str:
@@ -339,6 +344,7 @@ class Gateway:
                 del visitor.visits[visit.tab]
             visit.end_fields()
             visit.session.guest.close()
+            visitor.choose_events()
             visitor.publish()
             if not visitor.visits:
                 del self._visitors[visitor.uuid]

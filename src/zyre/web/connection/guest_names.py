@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import unicodedata
-from itertools import chain, count
+from collections.abc import Iterable
+from itertools import count
 from typing import Final
 
 from zyre.web.half_characters import replace_stand_ins
@@ -31,8 +32,9 @@ def _is_shown(char: str) -> bool:
     return unicodedata.category(char) not in ("Cc", "Cf", "Cs", "Co", "Cn") or char == "\u200d"  # it joins emoji
 
 
-def free_name(name: str, taken: set[str]) -> str:
+def free_name(name: str, taken: Iterable[str]) -> str:
     """Return ``name`` if no peer has it, in any case of its letters. Otherwise add a number, as in "Mia 2"."""
-    folded = {other.casefold() for other in taken}
-    wishes = chain([name], (f"{name} {number}" for number in count(2)))
-    return next(wish for wish in wishes if wish.casefold() not in folded)
+    folded = set(map(str.casefold, taken))
+    if (wish := name.casefold()) not in folded:
+        return name
+    return next(f"{name} {number}" for number in count(2) if f"{wish} {number}" not in folded)

@@ -58,6 +58,8 @@ class Hello(NamedTuple):
     is_hidden: bool = False
     is_proxied: bool = False
     """Whether the request for the WebSocket may have passed a proxy."""
+    is_in_crowd: bool = False
+    """Whether the page wants to see no other guests; see docs/crowds.md."""
 
     @property
     def is_returning(self) -> bool:
@@ -95,4 +97,5 @@ def read_hello(record: Record) -> Hello:
         merges=record.get("merges") is True,
         stamps={name: int(number_field(stamps, name, 0)) for name in hello.headers},
         is_hidden=record.get("hidden") is True,
+        is_in_crowd=record.get("crowd") is True,
     )

@@ -13,8 +13,8 @@ __all__ = ["MessageReceipts", "ReceiptsByGuest"]
 
 #: Number of senders that are remembered for a guest. Each load of a page makes up to two.
 _MOST_SENDERS: Final = 100
-#: Number of guests that are remembered after they have left: ten times the guests of a full site.
-_MOST_GUESTS: Final = 2500
+#: Number of guests that are remembered after they have left: five times the guests of a full site.
+_MOST_GUESTS: Final = 10_000
 _LONGEST_SENDER: Final = 32
 
 

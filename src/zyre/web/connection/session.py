@@ -24,7 +24,7 @@ from zyre.events import Enter, Event, Exit, Join, Leave, Shout, Updated, Whisper
 from zyre.guests.fields import plain_content, text_field
 from zyre.guests.peer_calls import PeerCalls
 from zyre.guests.token_bucket import TokenBucket
-from zyre.identity import PeerId
+from zyre.identity import GuestId, PeerId
 from zyre.roster import Peer
 from zyre.valid_names import RESERVED_PREFIX
 from zyre.web.access.invitation import Invitation
@@ -53,14 +53,14 @@ class _Shown(NamedTuple):
 
 
 #: Pages share these objects. One for each pair of 200 guests would lengthen the pauses of the garbage collector.
-_shown: Final = lru_cache(1024)(_Shown)
+_shown: Final = lru_cache(4096)(_Shown)
 
 
 class Session:
     """The session of one web page. ``guest`` is the peer that represents the page in the cluster. ``latest`` are groups
     in which a slow page gets only the newest message of each sender. ``gateways`` returns the fields about other nodes
     that serve the site, and ``places`` are further fields of the first frame, such as the addresses of the shared
-    folder."""
+    folder. With ``is_in_crowd``, the page gets neither other guests nor their shouts."""
 
     def __init__(
         self,
@@ -73,7 +73,9 @@ class Session:
         gateways: Callable[[], Record] = lambda: {"gateways": []},
         places: Mapping[str, Any] = MappingProxyType({}),
         receipts: MessageReceipts | None = None,
+        is_in_crowd: bool = False,
     ) -> None:
+        self.is_in_crowd = is_in_crowd
         self.guest = guest
         self.invitation = invitation
         self._gateway = gateway
@@ -265,7 +267,8 @@ class Session:
         found = [peer for peer, shown in self._visible.items() if wanted in (peer, shown.name)]
         if len(found) != 1:
             number = "no peer" if not found else f"{len(found)} peers"
-            raise UsageError(f"{number} called {wanted!r} in the groups of this link")
+            hint = "; a page in a crowd reaches only nodes" * self.is_in_crowd
+            raise UsageError(f"{number} called {wanted!r} in the groups of this link{hint}")
         return found[0]
 
     # -- events of the cluster -------------------------------------------------------------------------------------
@@ -291,15 +294,19 @@ class Session:
             self._outbox.put(self._encode(event))
 
     def _on_message(self, event: Whisper | Shout) -> None:
-        if self._calls.take(event):
+        if (isinstance(event, Shout) and self._is_hidden(event.peer)) or self._calls.take(event):
             return
         key = None
         if isinstance(event, Shout) and event.group in self._latest:
             key = (event.group, event.peer)
         self._outbox.put(self._encode(event), key=key, is_message=True)
 
+    def _is_hidden(self, peer: PeerId) -> bool:
+        """The events of other guests arrive here only if another tab of this guest is not in a crowd."""
+        return self.is_in_crowd and isinstance(peer, GuestId)
+
     def _on_peer_joined(self, event: Join) -> None:
-        if not self.invitation.permits(event.group):
+        if self._is_hidden(event.peer) or not self.invitation.permits(event.group):
             return
         shown = self._visible.get(event.peer)
         if shown is not None and event.group not in shown.groups:
@@ -312,7 +319,7 @@ class Session:
         """Send the page the description of a peer, if the peer is in a group that the page may see. The node that
         represents the page is always described."""
         uuid = peer.peer if isinstance(peer, Enter) else peer.uuid
-        groups = self.invitation.visible(peer.groups)
+        groups = [] if self._is_hidden(uuid) else self.invitation.visible(peer.groups)
         if uuid in self._visible or uuid == self.guest.uuid or not (groups or uuid == self._gateway):
             return
         self._visible[uuid] = _shown(peer.name, frozenset(groups))

@@ -119,16 +119,19 @@ class PageStores:
         )
         if (earlier := self._followers.pop(name, None)) is not None:
             earlier.close()
+        visit = self._visit
+        is_counted = visit.session.is_in_crowd and name.startswith("state ")
         try:
             if len(self._followers) >= self._limits.groups:
                 raise UsageError(f"A page has at most {self._limits.groups} states and logs.")
             is_brief = record.get("brief") is True
-            store = self._stores.open(name, self._invitation, self._visit.prefix, self._visit.grant, is_brief)
+            store = self._stores.open(name, self._invitation, visit.prefix, visit.grant, is_brief, is_counted)
         except UsageError as error:
             self._answers.append({"type": "refusal", "store": name, "error": str(error)})
             return
         known = int(seen) if record.get("life") == store.index.life else None
-        self._followers[name] = Follower(store, self._wake, known, int(latest), self._send, is_brief)
+        guest = visit.visitor.uuid if is_counted else ""
+        self._followers[name] = Follower(store, self._wake, known, int(latest), self._send, is_brief, guest)
 
     def _on_write(self, record: Record) -> None:
         follower = self._followers.get(text_field(record, "store"))

@@ -132,6 +132,7 @@ class Visit:
         must get a new session."""
         before, headers = self._first, self.session.guest.headers
         is_equal = (hello.name, hello.groups, hello.prefix) == (before.name, before.groups, before.prefix)
+        is_equal &= hello.is_in_crowd == before.is_in_crowd
         is_alone = len(self.visitor.visits) == 1
         has_headers = hello.headers == headers if is_alone else hello.headers.items() <= headers.items()
         return hello.page != self.hello.page and not (is_equal and has_headers)
@@ -161,18 +162,28 @@ class Visitor:
         self.barriers = PageBarriers(node, hello.uuid)
         self._node, self._wanted_name = node, hello.name
         self._tabs: list[Tab] = []
+        hear = partial(on_event, self)
         try:
-            self._guest: Guest = node.guests._add(name, self.uuid, hello.headers, groups, partial(on_event, self))
+            self._guest: Guest = node.guests._add(name, self.uuid, hello.headers, groups, hear, is_watching=False)
         except UsageError:
             if not hello.is_returning:
                 raise
             # Pages of earlier versions also repeat refused headers. ``new_tab`` sets the valid ones.
-            self._guest = node.guests._add(name, self.uuid, {}, groups, partial(on_event, self))
+            self._guest = node.guests._add(name, self.uuid, {}, groups, hear, is_watching=False)
         self._runner = runner_of(node)
         with self._runner.use() as machine:
             color = machine.people.free_color(self.uuid, hello.color)
         self._person = Person(name, color, hello.since or node.clock.now())
         self._published: Person | None = None
+
+    @property
+    def about(self) -> Record:
+        """The guest's own entry, for a page that gets no list of people."""
+        return self._person.about
+
+    def choose_events(self) -> None:
+        """Ask for the events of other guests, unless all tabs are in a crowd. Call this when ``visits`` has changed."""
+        self._node.guests._watch(self._guest, not all(visit.session.is_in_crowd for visit in self.visits.values()))
 
     def new_tab(self, hello: Hello, groups: frozenset[str]) -> Tab:
         """Add a tab with its groups and headers. Raises ZyreError."""

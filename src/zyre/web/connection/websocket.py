@@ -9,7 +9,7 @@ from typing import Final
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from zyre.errors import DecodeError
-from zyre.web.access.gate import NOT_ADMITTED, entry_of
+from zyre.web.access.gate import NOT_ADMITTED, REPLACED, entry_of
 from zyre.web.access.link_validity import NotAdmitted
 from zyre.web.connection.gateway import PROTOCOL_ERROR, Gateway
 from zyre.web.connection.hello import read_hello
@@ -37,7 +37,10 @@ async def serve_page(gateway: Gateway, prefix: str, websocket: WebSocket) -> Non
         hello = read_hello(record)._replace(prefix=prefix, browser=entry.browser, is_proxied=is_proxied)
         entry.with_key(hello.key, hello.uuid)
         visit, connection, welcome = gateway.connect(hello)
-    except (DecodeError, TimeoutError) as error:
+    except TimeoutError:  # a crowded Wi-Fi can be so slow, and a new page gives up after PROTOCOL_ERROR
+        await close_socket(websocket, REPLACED, "no hello in time")
+        return
+    except DecodeError as error:
         await close_socket(websocket, PROTOCOL_ERROR, str(error))
         return
     except NotAdmitted as error:

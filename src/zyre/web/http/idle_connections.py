@@ -6,13 +6,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-import sys
 import time
 from typing import Any, Final
 
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from zyre.support.system.socket_options import probe_when_idle
+from zyre.web.http.descriptors import most_connections
 
 __all__ = ["BACKLOG", "PageConnection", "detect_dead_peers", "report_loop_error"]
 
@@ -20,10 +20,6 @@ __all__ = ["BACKLOG", "PageConnection", "detect_dead_peers", "report_loop_error"
 BACKLOG: Final = 100
 #: Seconds for the lines of a request. A browser sends them at once.
 _REQUEST_TIME: Final = 20.0
-#: Share of the process's descriptors for connections of browsers. The node needs the others.
-_SHARE: Final = 0.75
-#: Number of connections where the system has no limit for descriptors.
-_MOST: Final = 10_000
 #: Seconds until a connection without data is checked, seconds between two checks, and their number. A phone that has
 #: left the Wi-Fi during an upload does not answer them.
 _KEEP_ALIVE: Final = {"idle": 60, "interval": 15, "probes": 4}
@@ -43,7 +39,7 @@ class PageConnection(H11Protocol):
         super().connection_made(transport)
         self._waits_since = time.monotonic()
         self._look_later()
-        if len(self.connections) > _most_connections():
+        if len(self.connections) > most_connections():
             waiting = [one for one in self.connections if isinstance(one, PageConnection) and one.is_waiting]
             min(waiting, key=lambda one: one._waits_since, default=self).transport.abort()
 
@@ -68,15 +64,6 @@ class PageConnection(H11Protocol):
             self.transport.abort()
         else:
             self._look_later()
-
-
-def _most_connections() -> float:
-    if sys.platform == "win32":
-        return _MOST
-    import resource
-
-    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    return _MOST if limit == resource.RLIM_INFINITY else limit * _SHARE
 
 
 def detect_dead_peers(listener: socket.socket) -> None:

@@ -26,6 +26,9 @@ __all__ = ["ServerThread"]
 _PATIENCE: Final = 10.0
 #: Turns of the event loop after which each accepted connection has reached uvicorn.
 _ACCEPTING: Final = 5
+#: Connections that the system keeps until they are accepted. A whole hall asks for a new slide at the same moment, and
+#: each connection beyond this number would be delayed by seconds.
+_UNACCEPTED: Final = 4096
 #: Calls of ``on_tick`` in a second.
 _TICKS: Final = 10
 _THREAD: Final = "zyre web"
@@ -84,6 +87,8 @@ class ServerThread(uvicorn.Server):
         asyncio.get_running_loop().set_exception_handler(report_loop_error)
         self._begin()
         await super().startup(sockets)
+        for listener in sockets or ():
+            listener.listen(_UNACCEPTED)
         self._is_ready.set()
 
     async def on_tick(self, counter: int) -> bool:

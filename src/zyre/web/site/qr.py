@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+from functools import lru_cache
 from typing import Final
 
 import segno
@@ -27,6 +28,7 @@ def qr_text(url: str) -> str:
     return text.getvalue().rstrip("\n")
 
 
+@lru_cache(32)  # each phone asks for the code of its page
 def qr_svg(url: str) -> str:
     """Return the QR code as an SVG picture. It is always black on white, because many phones cannot read inverted
     codes."""

@@ -31,11 +31,12 @@ from zyre.web.access.ties import Ties, digest_of, has_every_group, ties_of
 from zyre.web.files.app_pages import app_groups, is_unbuilt
 from zyre.web.files.page_sources import PAGE_TYPES
 from zyre.web.files.single_page import group_of
+from zyre.web.http.descriptors import make_room
 from zyre.web.http.ports import listen
 from zyre.web.http.proxy import Proxy
 from zyre.web.http.server_thread import ServerThread
 from zyre.web.http.tls_files import check_certificate
-from zyre.web.limits import WebLimits
+from zyre.web.limits import MOST_PLACES, WebLimits
 from zyre.web.site.addresses import SiteAddresses
 from zyre.web.site.app import WebApp
 from zyre.web.site.local_name import LocalName, Naming
@@ -159,6 +160,7 @@ class Site(Link, Closing):
         largest = max(2 * gateway.limits.frame, gateway.limits.edit)
         for link in tuple(access.invitations.values()):
             note_names(gateway.node, *link.groups, *link.documents, is_open=False)
+        self._make_room(first)
         self._server = ServerThread(app, sockets[0], tls, largest, self._begin, self._end, self._follow)
         self._announce()
 
@@ -207,6 +209,9 @@ class Site(Link, Closing):
 
     def _places(self, hosts: list[str]) -> tuple[str, ...]:
         return tuple(f"{self._scheme}://{host}:{self.port}" for host in hosts)
+
+    def _make_room(self, invitation: Invitation) -> None:
+        self._app.gateway.sessions.places = make_room(min(invitation.guests, MOST_PLACES))
 
     def _announce(self) -> None:
         """Send the addresses of this site and its invitations (keys for links) to the other nodes that serve it."""
@@ -262,6 +267,7 @@ class Site(Link, Closing):
             raise InvalidConfig("the first link of this site has the same key; each link needs its own")
         if first is not None and first.main and not invitation.groups:
             invitation = replace(invitation, groups=first.groups, main=first.main)
+        self._make_room(invitation)
         access.add(replace(invitation, is_private=private))
         self._announce()
         return self.link(invitation.key)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Mapping
-from itertools import count
+from itertools import count, filterfalse
 from typing import Any, Final, NamedTuple
 
 from zyre.core.timers import NEVER
@@ -36,6 +36,11 @@ class Person(NamedTuple):
     shown: str = "{}"
     """The fields that the guest shows, as JSON."""
 
+    @property
+    def about(self) -> dict[str, Any]:
+        """The fields that pages get beside the shown ones."""
+        return {"name": self.name, "color": self.color, "since": self.since, "away": self.away}
+
 
 class People:
     """All guests that the node ``me`` knows. ``gateways`` are the other gateways, and ``send`` sends a JSON object to
@@ -57,7 +62,7 @@ class People:
         taken = {person.color for other, person in self.present.items() if other != uuid}
         if 0 <= wanted <= _MOST_COLORS and wanted not in taken:
             return wanted
-        return next(color for color in count() if color not in taken)
+        return next(filterfalse(taken.__contains__, count()))
 
     def is_in(self, uuid: str, group: str, circles: Circles) -> bool:
         """Whether a guest is in a group, and not in a stranger's group of the same name. Any thread may call this."""

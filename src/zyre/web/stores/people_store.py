@@ -70,7 +70,7 @@ class PeopleStore(Store):
         number, fields, before = self._listed.get(uuid) or (next(self._numbers), MovingFields(), None)
         self._listed[uuid] = number, fields, person
         if before is None or before[:-1] != person[:-1]:  # more than the shown fields
-            about = {"name": person.name, "color": person.color, "since": person.since, "away": person.away}
+            about = person.about
             if self._is_brief:
                 about["number"] = number
             self.index.put((uuid, "is"), json_text([uuid, "is", about]))

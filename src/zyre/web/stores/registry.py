@@ -16,6 +16,7 @@ from zyre.web.access.link_validity import Access, Grant, NotAdmitted
 from zyre.web.edition import Edition
 from zyre.web.files.shared_folder import SharedFolder
 from zyre.web.limits import WebLimits
+from zyre.web.stores.crowd_store import CrowdStore
 from zyre.web.stores.file_list_store import FilesStore
 from zyre.web.stores.log_store import LogStore
 from zyre.web.stores.people_store import PeopleStore
@@ -54,21 +55,29 @@ class Stores:
         self._stores: dict[tuple[str, bool], Store] = {}
 
     def open(
-        self, name: str, invitation: Invitation, prefix: str = "", grant: Grant | None = None, is_brief: bool = False
+        self,
+        name: str,
+        invitation: Invitation,
+        prefix: str = "",
+        grant: Grant | None = None,
+        is_brief: bool = False,
+        is_counted: bool = False,
     ) -> Store:
         """Return a store: "files", or "state", "log" or "people" with a space and a group. Raises UsageError with a
-        sentence for people if the link does not permit it. For ``is_brief``, see ``PeopleStore``."""
+        sentence for people if the link does not permit it. For ``is_brief``, see ``PeopleStore``; for
+        ``is_counted``, ``CrowdStore``."""
         kind, _, group = name.partition(" ")
         if name != "files" and not invitation.permits(group):
             raise UsageError(f"This link does not include the group {group}. Serve the page with --group {group}.")
         foreign = None if grant is None or grant.is_own else grant  # it may open only some files
-        place = (f"{name}{prefix} {foreign}" if name == "files" else name, is_brief and kind == "people")
+        is_reduced = is_brief if kind == "people" else is_counted
+        place = (f"{name}{prefix} {foreign}" if name == "files" else name, is_reduced)
         store = self._stores.get(place)
         if store is None or store.task.done():
             self._stores = {name: store for name, store in self._stores.items() if self._is_kept(store)}
             if len(self._stores) >= _MOST:
                 raise UsageError(f"This site has {_MOST} states and logs, which is the limit.")
-            store = self._stores[place] = self._make(name, kind, group, prefix, foreign, is_brief)
+            store = self._stores[place] = self._make(name, kind, group, prefix, foreign, is_reduced)
         return store
 
     def _is_kept(self, store: Store) -> bool:
@@ -77,7 +86,7 @@ class Stores:
             return False
         return not store.task.done()
 
-    def _make(self, name: str, kind: str, group: str, prefix: str, foreign: Grant | None, is_brief: bool) -> Store:
+    def _make(self, name: str, kind: str, group: str, prefix: str, foreign: Grant | None, is_reduced: bool) -> Store:
         if name == "files":
             if prefix not in self.files:
                 raise UsageError("This site shares no files. Serve the page with --files FOLDER.")
@@ -90,13 +99,14 @@ class Stores:
         check_group(group)
         self._check_stored(kind, group, foreign)
         if kind == "state":
-            return StateStore(name, self._node, group, self._limits, self._path(group), self.edition)
+            make = CrowdStore if is_reduced else StateStore
+            return make(name, self._node, group, self._limits, self._path(group), self.edition)
         if kind == "log":
             return LogStore(
                 name, self._node, group, self._limits, None if self._folder is None else _KEEP, self.edition
             )
         if kind == "people":
-            return PeopleStore(name, self._node, group, is_brief)
+            return PeopleStore(name, self._node, group, is_reduced)
         raise UsageError(f"There is no store {kind!r}.")
 
     def _check_stored(self, kind: str, group: str, foreign: Grant | None) -> None:
@@ -134,10 +144,10 @@ class Stores:
                 if (path := self._path(group)) is not None and path.exists():
                     self.open(f"state {group}", invitation)
 
-    def authors(self) -> dict[str, str]:
-        """Return the names of the guests that have written to a state, by uuid."""
+    def authors(self, but: str) -> list[str]:
+        """Return the names of the guests that have written to a state, except for the one with this uuid."""
         states = [store for store in self._stores.values() if isinstance(store, StateStore)]
-        return {uuid: name for state in states for uuid, name in state.authors.items()}
+        return [name for state in states for uuid, name in state.authors.items() if uuid != but]
 
     def close(self) -> None:
         """Stop following the states and logs. They stay open on the node."""

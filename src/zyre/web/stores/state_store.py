@@ -165,14 +165,14 @@ class StateStore(Store):
             value, flags = b64encode(value).decode(), flags | _BYTES
         item = [section, key, entry.time, flags, entry.name, entry.guest]
         if value is DELETED:
-            self.index.delete((section, key), json_text(item))
+            self._put(section, key, value, json_text(item))
             return
         try:
             text = json_text([*item, value])
         except (ValueError, RecursionError):  # a defective peer has written a number such as 1e999
-            text = json_text([*item, None])
+            value, text = None, json_text([*item, None])
         self._edition.check_age(self._group, entry.time / 1e6, self._node)
-        self.index.put((section, key), text)
+        self._put(section, key, None if flags & _BYTES else value, text)
         if not entry.guest:
             named = {section[1:]: {key: value}} if section else {key: value}
             warn_of_value(named, self._node.uuid, f"the state of {self._group!r}")
@@ -180,3 +180,7 @@ class StateStore(Store):
             self.authors[entry.guest] = entry.name
             if len(self.authors) > _MOST_AUTHORS:
                 self.authors.popitem(last=False)
+
+    def _put(self, section: str, key: str, value: object, text: str) -> None:
+        """Put the item ``text`` into the index. ``value`` is None if it is not JSON."""
+        (self.index.delete if value is DELETED else self.index.put)((section, key), text)

@@ -52,7 +52,7 @@ class Follower:
     """One connection of a page that follows a store. ``wake`` is called when ``next_frame`` may have a frame. ``seen``
     is the number of the last change that the page has; with ``latest``, the page wants only that many items.
     ``send`` sends a frame at once if that is possible, and returns whether it has. With ``is_brief``, the page
-    understands the short form of a frame."""
+    understands the short form of a frame. ``guest`` is given if the store has other items for each guest."""
 
     def __init__(
         self,
@@ -62,8 +62,10 @@ class Follower:
         latest: int = 0,
         send: Callable[[str], bool] = lambda frame: False,
         is_brief: bool = False,
+        guest: str = "",
     ) -> None:
         self.store = store
+        self.guest = guest
         self.seen = seen
         self.is_brief = is_brief
         self.is_writing = False
@@ -95,6 +97,7 @@ class Follower:
         if (
             self.seen == after
             and not (self._pieces or self._answer or self._is_new or self._latest)
+            and not (self.guest and self._is_due)  # the frame lacks the guest's own items
             and self._send(frame)
         ):
             self.seen = upto
@@ -139,7 +142,7 @@ class Follower:
         if self.store.needs_confirmation(self.seen):
             self.asks_to_confirm = True
             self._unconfirmed.append(self.store.index.number)
-        self._pieces = self.store.frames(self.seen, self._latest)
+        self._pieces = self.store.frames(self.seen, self._latest, self.guest)
         self.seen, self._is_new = self.store.index.number, False
         return next(self._pieces)
 
@@ -244,13 +247,16 @@ class Store(ABC):
         """Whether a page must confirm the changes after ``seen``."""
         return self._is_paced and seen is not None and self.index.number - seen >= _MANY
 
-    def frames(self, seen: int | None, latest: int) -> Iterator[str]:
+    def _changes(self, guest: str, seen: int | None) -> tuple[list[str], bool]:
+        return self.index.since(seen)
+
+    def frames(self, seen: int | None, latest: int, guest: str = "") -> Iterator[str]:
         """Return the frames for a page that has the changes up to ``seen``."""
         index = self.index
-        wanted = (seen, index.number, latest)
+        wanted = (seen, index.number, latest, guest)
         if self._cached[0] == wanted:
             return iter(self._cached[1:])
-        items, is_whole = index.since(seen)
+        items, is_whole = self._changes(guest, seen)
         if len(items) > latest > 0:
             items, is_whole = items[-latest:], True
         head = {"type": "store", "store": self.name, "life": index.life, "n": index.number, "whole": is_whole}
