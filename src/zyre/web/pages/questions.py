@@ -1,7 +1,7 @@
 """The questions of a vote or a talk, and the count of their answers.
 
 The answers to a question are a map in the shared state, with the uuid of each guest as key. So each guest has one, and
-every page and every computer counts the same. ``zyre-question.js`` counts them in pages.
+every page and every computer counts the same. ``zyre-question.js`` reads the tally of that map.
 """
 
 from __future__ import annotations

@@ -81,7 +81,7 @@ async function follow(room) {
   }
 }
 
-const joining = enter({ asks: false });
+const joining = enter({ asks: false, crowd: true });
 if (navigator.serviceWorker?.controller) drawStoredTiles();
 follow(await joining);
 remembered("zyre-home", location.href);

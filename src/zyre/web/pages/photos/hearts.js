@@ -3,7 +3,7 @@ import { countAsPerson } from "./zyre-devices.js";
 import { counted, write } from "./zyre-kit.js";
 
 export class Hearts {
-  /** @type {Map<string, number>} */
+  /** @type {ReadonlyMap<string, number>} */
   #counts = new Map();
   #lastTapped = "";
   #room;
@@ -24,11 +24,7 @@ export class Hearts {
   }
 
   update() {
-    this.#counts.clear();
-    for (const key of Object.keys(this.#given.data)) {
-      const name = key.slice(key.indexOf(" ") + 1);
-      this.#counts.set(name, this.count(name) + 1);
-    }
+    this.#counts = this.#given.tally.data.names;
   }
 
   /** @param {string} name */

@@ -20,7 +20,7 @@ const COLLECT = 30;
 /** Longest time in seconds for which the list of a large folder waits for the pictures of the first screen. */
 const HEAD_START = 2;
 
-const room = /** @type {import("./zyre.js").Room & {download: string}} */ (await enter({ asks: false }));
+const room = /** @type {import("./zyre.js").Room & {download: string}} */ (await enter({ asks: false, crowd: true }));
 const [state, about] = await reported(Promise.all([room.state(), /** @type {Promise<About>} */ (room.call("about"))]));
 const own = new Set(about.own);
 const hearts = new Hearts(room, state.map("hearts"), about.hasHearts, draw);

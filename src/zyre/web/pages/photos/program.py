@@ -93,7 +93,7 @@ def _start_hearts(page: Page, files: SharedFolder, out: Path | None) -> None:
 
 
 def _count_hearts(page: Page) -> Counter[str]:
-    return Counter(key.partition(" ")[2] for key in sorted(page.state.map("hearts").copy()))
+    return Counter(key.partition(" ")[2] for key in sorted(page.state.map("hearts")))
 
 
 class _Removed(NamedTuple):

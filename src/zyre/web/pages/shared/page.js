@@ -195,7 +195,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   say(CONNECTING);
   const timer = setTimeout(() => find("#zyre-problem") || say(FAR), 8000);
   try {
-    const room = await join(groups, { name, ...options });
+    const room = await join(groups, { name, waits: true, ...options });
     say("");
     if (room.page) classifyDevice(room, asks);
     if (asks) inviting.before(nameButton(room));

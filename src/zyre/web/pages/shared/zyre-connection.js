@@ -70,7 +70,7 @@ const identify = (single, known, signal) => {
 
 /** Connects to a gateway. `hello` returns further fields for the first frame. `on` gets each frame, and "offline" and
  * "refused". Counted frames wait until `release` is called. */
-export function connect({ home, key, single, guest, WebSocket, hello, on, mirrors, onProblem }) {
+export function connect({ home, key, single, crowd, waits, guest, WebSocket, hello, on, mirrors, onProblem }) {
   const page = random(8), events = new AbortController(), identity = identify(single, guest, events.signal);
   const diagnosis = new Diagnosis(home, events.signal, onProblem);
   const passes = new Map(); // only `home` gets the key: each other gateway gets a pass that opens no other
@@ -116,14 +116,17 @@ export function connect({ home, key, single, guest, WebSocket, hello, on, mirror
       end = { code, why };
       if (code === 4001 && !single && !events.signal.aborted) identity.renew();
       disconnect();
-      if (code === 4003 && link.url !== home && !events.signal.aborted) { // the page's own computer may come back
+      link.isWaiting = waits && code === 4003 && diagnosis.waitsForPlace(why);
+      if (link.isWaiting) later(2 + 4 * Math.random());
+      else if (code === 4003 && link.url !== home && !events.signal.aborted) { // the page's own computer may come back
         urls = [...new Set([home, ...urls])].filter((url) => url !== link.url);
         if (urls.length === 1) on({ type: "refused", why });
         later(0.2);
       } else if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), giveUp(why), on({ type: "refused", why, isFinal: true });
       else if (!events.signal.aborted) later(Math.min(5, 0.1 * 2 ** tries) * (0.5 + Math.random())); // not all phones at once
     };
-    later(8);
+    // A slow computer that a whole crowd joins would otherwise answer only attempts that have been given up.
+    later(crowd && tries > urls.length ? 15 + 30 * Math.random() : 8);
   };
 
   const noteGateways = ({ gateways, passes: given, foreign = [] }) => {

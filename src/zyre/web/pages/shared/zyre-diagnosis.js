@@ -6,6 +6,7 @@ const IDLE_CUTS = 3; // connections in a row that end after the same silence, be
 const SAME_SILENCE = 500; // ms by which these silences may differ
 const LONGEST_SILENCE = 12_000; // ms; a gateway that runs is never silent for so long
 const BLOCKED = "A Content-Security-Policy blocks the connection of this page. Add 'self' wss: ws: to its connect-src.";
+const FULL = /^All \d+ places are taken\./;
 const STYLE = `position: fixed; inset: auto 0 0; z-index: 2147483647; margin: 0; padding: 1em; overflow-wrap: anywhere;
   background: #fff1d9; color: #5c3200; font: 1rem/1.4 system-ui, sans-serif; text-align: left`;
 const LINK_STYLE = "display: block; padding: .7em 0; color: inherit; font-weight: 600";
@@ -181,8 +182,8 @@ export class Diagnosis {
       this.#onOpen(url);
     };
     socket.addEventListener?.("message", onFirstFrame, { once: true });
-    socket.addEventListener?.("close", ({ code }) => {
-      if (url !== this.#home || this.#ended.aborted) return;
+    socket.addEventListener?.("close", ({ code, reason }) => {
+      if (url !== this.#home || this.#ended.aborted || FULL.test(reason)) return;
       if (hasSpoken) this.#onCut(code === 1006 ? performance.now() - this.heardAt : 0);
       else if (code !== 1006)
         this.#set(""); // the gateway has given a reason itself
@@ -194,6 +195,13 @@ export class Diagnosis {
   onWelcome({ proxied = true }) {
     if (proxied && !this.#hasToldAddress && globalThis.document) check(this.#present, "address");
     this.#hasToldAddress = true;
+  }
+
+  /** If a refusal says that the room is full, tells people to wait, and returns true. @param {string} reason */
+  waitsForPlace(reason) {
+    const sentence = !this.#ended.aborted && FULL.exec(reason)?.[0];
+    if (sentence) this.#set(`${sentence} Keep this page open: it joins when a place is free.`);
+    return Boolean(sentence);
   }
 
   /** @param {boolean} isNeeded */

@@ -21,6 +21,7 @@ import { Writes } from "./zyre-writes.js";
  * @property {(type: string, event: object) => void} emit
  * @property {() => void} onChange
  * @property {() => void} onUnsent
+ * @property {boolean} [crowd]
  */
 
 const LOOK = 2000; // ms between two searches for the writes of tabs that have ended

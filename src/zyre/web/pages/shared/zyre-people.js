@@ -147,8 +147,10 @@ export function openPeople(context, time, group) {
       return { ...(listed.since && { color: listed.color, since: listed.since }), ...confirmedHeaders };
     },
     me: () => personOf(me),
-    onWelcome(merges = false) {
+    /** @param {boolean} merges @param {About} [person] this guest, for a page in a crowd */
+    onWelcome(merges = false, person = undefined) {
       if (me.uuid !== room.uuid) me = guests.entryOf(room.uuid); // a copied tab has become a guest of its own
+      if (person) apply([[room.uuid, "is", person]], true);
       if (!merges) confirmedHeaders = {};
       isOwnOutdated = true;
       sender.onWelcome(merges);

@@ -8,17 +8,17 @@ const MOST_WORDS = 3, LONGEST_WORD = 30, MOST_SHOWN = 60;
 const listOf = (answer) => [answer].flat().filter((text) => typeof text === "string" && text);
 
 /** Returns the number of guests for each option or text, and the number of all that have answered. */
-function count({ options, kind, result }, answers) {
+function count({ options, kind, result }, { values, items, guests }) {
   if (result) return [new Map(Object.entries(result)), Object.values(result).reduce((sum, number) => sum + number, 0)];
   const counts = new Map(options.map((option) => [option, 0]));
   let total = 0;
-  for (const [uuid, answer] of Object.entries(answers)) {
-    if (!/^[0-9A-F]{32}$/.test(uuid) || (Array.isArray(answer) && !["several", "words"].includes(kind))) continue;
-    const given = [...new Set(listOf(answer))].filter((text) => !options.length || counts.has(text));
-    given.forEach((text) => counts.set(text, (counts.get(text) ?? 0) + 1));
-    total += given.length > 0;
+  const hasLists = ["several", "words"].includes(kind);
+  for (const [text, number] of [...values, ...(hasLists ? items : [])]) {
+    if (typeof text !== "string" || (options.length && !counts.has(text))) continue;
+    counts.set(text, (counts.get(text) ?? 0) + number);
+    total += number;
   }
-  return [counts, total];
+  return [counts, hasLists || !options.length ? guests : total];
 }
 
 function choices({ options, kind, text }, answer) {
@@ -91,7 +91,7 @@ export function showQuestion(parent, { room, state, question, isHost, onAnswer =
   const [element, drawAnswers] = (question.options.length ? choices : texts)(question, answer, isHost && hide);
 
   const draw = () => {
-    const own = listOf(answers.data[room.uuid]), [counts, number] = count(question, answers.data);
+    const own = listOf(answers.data[room.uuid]), [counts, number] = count(question, answers.tally.data);
     const isClosed = Boolean(question.result || question.right), isUnsure = room.unsent > 0 && own.length > 0;
     const isShown = own.length > 0 || isClosed || isOver || isHost || stage.matches;
     parent.classList.toggle("counts", isShown && (!question.isQuiz || isClosed || isOver)); // else all copy the majority

@@ -4,6 +4,7 @@ import { fromBase64, Mirror } from "./zyre-store.js";
 import { freeze } from "./zyre-values.js";
 
 /** @import { Context } from "./zyre-outbox.js" */
+/** @import { CountItem } from "./zyre-tally.js" */
 /** @import { Pair, Write } from "./zyre-unsent.js" */
 /** @import { Failure } from "./zyre-writes.js" */
 /** @typedef {[section: string, key: string, time: number, flags: number, name: string, uuid: string, value?: any]} Item */
@@ -138,13 +139,19 @@ export class Replica {
   }
 
   /**
-   * @param {Item[]} items
+   * @param {(Item | CountItem)[]} items
    * @param {boolean} isWhole
    */
   #apply(items, isWhole) {
     const sections = isWhole ? [...this.#sections.values()] : undefined;
     const stale = sections && new Map(sections.map((section) => [section, new Set(section.items.keys())]));
-    for (const [place, key, time, flags, name, uuid, json] of items) {
+    for (const section of sections ?? []) section.forgetCounts();
+    for (const fields of items) {
+      if (fields[0] === null) {
+        this.section(fields[1]).tally.put(fields);
+        continue;
+      }
+      const [place, key, time, flags, name, uuid, json] = fields;
       const section = this.section(place);
       const value = flags & BYTES ? fromBase64(json) : freeze(json);
       const item = json === undefined ? undefined : { value, time, name, uuid: uuid || undefined };

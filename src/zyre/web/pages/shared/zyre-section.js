@@ -3,6 +3,7 @@
 // A page shows the gateway's items, and above them its own writes that are not answered yet.
 import { Snapshots } from "./zyre-snapshots.js";
 import { makeStore } from "./zyre-store.js";
+import { Tally } from "./zyre-tally.js";
 import { setOwn } from "./zyre-values.js";
 
 /** @import { Write } from "./zyre-unsent.js" */
@@ -25,6 +26,9 @@ export class Section {
   #sorted;
   #version = 0;
   #touch;
+  #onChange;
+  /** @type {Tally | undefined} */
+  #tally;
 
   /**
    * @param {string} name
@@ -39,6 +43,16 @@ export class Section {
     this.store = store;
     this.follow = follow;
     this.#touch = touch;
+    this.#onChange = onChange;
+  }
+
+  get tally() {
+    this.#tally ??= new Tally(this, this.#onChange);
+    return this.#tally;
+  }
+
+  forgetCounts() {
+    this.#tally?.clear();
   }
 
   /** The values of the gateway's items. Only pages that decide from them keep this copy. */
@@ -92,6 +106,7 @@ export class Section {
     if (item) this.items.set(key, item);
     else this.items.delete(key);
     this.#confirmed?.set(key, item?.value);
+    this.#tally?.touch();
     this.#version = (this.#version + (item?.time ?? 0) + VERSIONS - ((before?.time ?? 0) % VERSIONS)) % VERSIONS;
     const isLost = loser && before?.uuid === loser && item?.uuid !== loser;
     if (!this.#own.has(key)) this.#announce(key, isLost ? { lost: before.value } : undefined);
@@ -134,6 +149,7 @@ export class Section {
    */
   #announce(key, more) {
     const change = this.#change(key);
+    this.#tally?.touch();
     this.#touch(this.isCounter ? [] : [more ? { ...change, ...more } : change]);
   }
 }

@@ -3,6 +3,7 @@ import { encode } from "./zyre-connection.js";
 import { mayBeIgnored } from "./zyre-farewell.js";
 import { Replica } from "./zyre-replica.js";
 import { RoomError, toBase64 } from "./zyre-store.js";
+import { ownerOf } from "./zyre-tally.js";
 import { checked, isPlain } from "./zyre-values.js";
 
 /** @import { Context } from "./zyre-outbox.js" */
@@ -15,6 +16,7 @@ const LONGEST_KEY = 1024;
 const LONGEST_WRITE = 8 << 20;
 const LARGEST_AMOUNT = 1e300;
 const CENTURY = 100 * 366 * 86400;
+const HIDDEN = "In a crowd, the function for set() can read neither a whole map nor the key of another guest.";
 
 /** @param {unknown} name */
 function checkName(name) {
@@ -52,15 +54,17 @@ function checkPatch(patch) {
  * Runs set() with a function.
  * @param {Replica} replica
  * @param {Section} section
+ * @param {(key: string | null) => boolean} isHidden whether the page lacks a key; null stands for all
  * @param {(now: object) => any} choose
  * @returns {Promise<boolean>}
  */
-const decide = (replica, section, choose) =>
+const decide = (replica, section, isHidden, choose) =>
   new Promise((resolve, reject) => {
     let hasChosen = false;
     const written = replica.decide(section, () => {
       try {
         const [patch, reads] = section.confirmed.watch(choose);
+        if ([...reads].some(isHidden)) throw new RoomError("value", HIDDEN);
         hasChosen = Boolean(patch);
         const [pairs] = checkPatch(patch || {});
         // In { ...now, key: value }, most values are not new, and may belong to others.
@@ -80,7 +84,10 @@ const decide = (replica, section, choose) =>
  * @param {Section} section
  * @param {number} [until]
  */
-function mapOf({ room, link, outbox }, replica, section, until) {
+function mapOf({ room, link, outbox, crowd }, replica, section, until) {
+  /** @param {string | null} key */
+  const isHidden = (key) =>
+    Boolean(crowd && section.name) && (key === null || (ownerOf(key) ?? room.uuid) !== room.uuid);
   const isClosed = () => until !== undefined && room.clock.now() > until;
   const checkInTime = () => {
     if (isClosed()) throw new RoomError("closed", `Too late: ${JSON.stringify(section.name.slice(1))} is closed.`);
@@ -90,7 +97,7 @@ function mapOf({ room, link, outbox }, replica, section, until) {
     outbox.checkOpen();
     checkInTime();
     if (typeof patch === "function") {
-      return decide(replica, section, (now) => {
+      return decide(replica, section, isHidden, (now) => {
         checkInTime();
         return patch(now);
       });
@@ -106,6 +113,9 @@ function mapOf({ room, link, outbox }, replica, section, until) {
     },
     get closed() {
       return isClosed();
+    },
+    get tally() {
+      return section.tally.store;
     },
     subscribe: section.store.subscribe,
     follow: section.follow,

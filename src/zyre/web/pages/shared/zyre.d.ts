@@ -35,9 +35,23 @@ export interface Section<Data> extends Store<Readonly<Partial<Data>>, Change<Dat
   clear(): Promise<boolean>;
 }
 
+/** Counts the keys of a map that begin with the uuid of a guest. */
+export interface Tally {
+  /** For the keys "UUID": the number of guests with each text, number or truth value. */
+  readonly values: ReadonlyMap<string | number | boolean, number>;
+  /** For those of them with a list: the number of guests that have each item. */
+  readonly items: ReadonlyMap<string | number | boolean, number>;
+  /** The number of guests with such a value or item. */
+  readonly guests: number;
+  /** For the keys "UUID NAME": the number of guests with each name. */
+  readonly names: ReadonlyMap<string, number>;
+}
+
 export interface StateMap<Value> extends Section<Record<string, Value>> {
   /** Whether `until` has passed. */
   readonly closed: boolean;
+  /** The counts of all guests, also in a crowd. */
+  readonly tally: Store<Tally>;
 }
 
 export interface Counter extends Store<number> {
@@ -214,6 +228,10 @@ export interface JoinOptions {
   key?: string;
   /** With true, only the last opened tab is connected. With false, each tab is a guest of its own. */
   single?: boolean;
+  /** For hundreds of phones: the page sees no other guests, and gets their keys in maps only as `tally`. */
+  crowd?: boolean;
+  /** Whether to wait for a place in a full room, instead of failing. `enter` does so by default. */
+  waits?: boolean;
   /** The age in seconds up to which the unsent shouts and whispers of an earlier page are sent: 120. 0 stores none. */
   keepMessages?: number;
   /** Ends the attempt to join, or closes the room. */

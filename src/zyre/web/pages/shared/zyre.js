@@ -25,7 +25,7 @@ const PATIENCE = 15; // seconds for which a program tries a link; a page tries f
 export const join = (groups = [], options = {}) => withLink(options, (site, key) => joinAt(site, key, groups, options));
 
 async function joinAt(site, key, groups, options) {
-  const { url, single, WebSocket = globalThis.WebSocket } = options;
+  const { url, single, crowd, waits, WebSocket = globalThis.WebSocket } = options;
   const headers = Object.fromEntries(Object.entries(options.headers ?? {}).map(([name, value]) => [name, `${value ?? ""}`]));
   const listeners = Object.create(null), mirrors = new Map(), opened = new Map(), wanted = [].concat(groups);
   let { name } = options, people, files, closing, onListening, onMeasured, onWelcome, onRefused;
@@ -98,7 +98,7 @@ async function joinAt(site, key, groups, options) {
     mirrors.forEach(({ timer }) => clearTimeout(timer));
   };
 
-  const welcome = ({ files, upload, merges, receipts, proxied, ...message }) => {
+  const welcome = ({ files, upload, merges, receipts, proxied, person, ...message }) => {
     if (message.fresh) room.peers.clear();
     Object.assign(room, message, { places: { files, code: beside("zyre.qr"), key: link.pass }, download: beside(files), upload: beside(upload) });
     if (upload) import("./files.js").catch(() => {}); // at the first upload, the server may be away or ask for a login
@@ -111,8 +111,8 @@ async function joinAt(site, key, groups, options) {
     outbox.onWelcome(message, link.isHome);
     outgoing.onWelcome({ ...message, receipts });
     mirrors.forEach((mirror) => mirror.open());
-    people ??= openPeople(context, time, room.rights && firstGroup());
-    people.onWelcome(merges);
+    people ??= openPeople(context, time, crowd ? undefined : room.rights && firstGroup());
+    people.onWelcome(merges, person);
     onWelcome();
     onChange();
     emit("welcome", message);
@@ -135,12 +135,12 @@ async function joinAt(site, key, groups, options) {
 
   const hello = () => {
     const color = Number(link.identity.phone["zyre-color"] ?? -1) | 0;
-    return { name: `${name ?? ""}`, headers, groups: wanted, color, merges: true, hidden: globalThis.document?.hidden, ...people?.hello };
+    return { name: `${name ?? ""}`, headers, groups: wanted, color, merges: true, crowd: Boolean(crowd), hidden: globalThis.document?.hidden, ...people?.hello };
   };
   const guest = single === false ? undefined : await forgottenGuest();
   options.signal?.throwIfAborted();
-  const link = connect({ home: socketAddress(site), key, single, guest, WebSocket, hello, on, mirrors, onProblem: options.onProblem });
-  const context = { room, link, emit, listeners, mirrors, onChange, onUnsent };
+  const link = connect({ home: socketAddress(site), key, single, crowd, waits, guest, WebSocket, hello, on, mirrors, onProblem: options.onProblem });
+  const context = { room, link, emit, listeners, mirrors, onChange, onUnsent, crowd };
   const time = makeClock(context, firstGroup, () => onMeasured());
   const outbox = new Outbox({ ...context, time }, { site, isOfTab: single === false });
   const listening = new Promise((resolve) => (onListening = resolve));
@@ -155,7 +155,7 @@ async function joinAt(site, key, groups, options) {
   options.signal?.addEventListener("abort", abort);
   const silence = `No answer from ${site.origin}. Does "zyre web" run there?`;
   const warn = () => link.problem || ((options.onProblem ?? console.error)(silence), welcomed.then(() => options.onProblem?.("")));
-  const timer = setTimeout(() => (url && !options.signal ? onRefused(new Error(link.problem || silence)) : warn()), PATIENCE * 1000);
+  const timer = setTimeout(() => (url && !options.signal && !link.isWaiting ? onRefused(new Error(link.problem || silence)) : warn()), PATIENCE * 1000);
   try {
     await Promise.race([refused, welcomed.then(() => room.rights && Promise.all([measured.then(() => outgoing.start()), people.loaded]))]);
   } catch (error) {

@@ -7,17 +7,6 @@ import { steady, write } from "./zyre-kit.js";
 /** Characters of a question that are shown; the form accepts no more. */
 const LONGEST = 280;
 
-/** Returns the likes of each question. @param {string[]} keys each is "GUEST QUESTION" */
-function countLikes(keys) {
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  for (const key of keys) {
-    const id = key.slice(key.indexOf(" ") + 1);
-    counts.set(id, (counts.get(id) ?? 0) + 1);
-  }
-  return counts;
-}
-
 /**
  * @param {import("./slide.js").Room} room
  * @param {import("./slide.js").State} state
@@ -45,7 +34,7 @@ export function showRoomQuestions(room, state) {
   }
 
   function draw() {
-    const counts = countLikes(Object.keys(likes.data));
+    const counts = likes.tally.data.names;
     const all = Object.entries(asked.data)
       .map(([id, text]) => ({ id, text: `${text}`.slice(0, LONGEST), count: counts.get(id) ?? 0 }))
       .sort((one, other) => other.count - one.count);
@@ -55,7 +44,7 @@ export function showRoomQuestions(room, state) {
   }
 
   asked.subscribe(draw);
-  likes.subscribe(draw);
+  likes.tally.subscribe(draw);
   find("#ask").onclick = () => {
     draw();
     find("#asking").showModal();

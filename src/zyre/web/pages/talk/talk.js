@@ -14,7 +14,7 @@ import { reported } from "./zyre-safari.js";
 /** Also the keys of a presenter's remote control. @type {Record<string, number>} */
 const STEPS = { ArrowRight: 1, PageDown: 1, " ": 1, ArrowLeft: -1, PageUp: -1 };
 
-const room = await enter({ asks: false });
+const room = await enter({ asks: false, crowd: true });
 const state = await reported(room.state());
 const isHost = Boolean(room.page?.isHost);
 

@@ -6,7 +6,8 @@ import type { Counter, Events, JoinOptions, Log, Person, Room, Section, Store } 
 type Untyped = any;
 type Fields = Record<string, Untyped>;
 
-export interface RoomProviderProps extends Pick<JoinOptions, "name" | "headers" | "url" | "single" | "keepMessages"> {
+export interface RoomProviderProps
+  extends Pick<JoinOptions, "name" | "headers" | "url" | "single" | "keepMessages" | "crowd" | "waits"> {
   /** By default, all groups of the link. The hooks use the first one. */
   groups?: string | readonly string[];
   /** A room of `enter()` or `join()`, in place of the other settings. The provider does not close it. */

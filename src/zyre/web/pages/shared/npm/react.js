@@ -29,8 +29,9 @@ const Context = createContext(/** @type {{shared?: SharedRoom, joined?: Joined} 
 
 /** @type {typeof Hooks.RoomProvider} */
 export function RoomProvider({ children, fallback = createElement(Status), room, groups = [], ...options }) {
-  const { name, headers, url, single, keepMessages } = options;
-  const source = room ?? JSON.stringify({ groups: [groups].flat(), name, headers, url, single, keepMessages });
+  const { name, headers, url, single, keepMessages, crowd, waits } = options;
+  const source =
+    room ?? JSON.stringify({ groups: [groups].flat(), name, headers, url, single, keepMessages, crowd, waits });
   const [acquired, setAcquired] = useState(/** @type {SharedRoom | undefined} */ (undefined));
   useEffect(() => {
     const shared = acquire(source);
