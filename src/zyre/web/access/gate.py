@@ -11,6 +11,7 @@ import secrets
 from contextlib import suppress
 from typing import Final
 from urllib.parse import quote
+from weakref import WeakKeyDictionary
 
 from starlette.datastructures import MutableHeaders
 from starlette.requests import HTTPConnection
@@ -33,12 +34,13 @@ a sentence for the user."""
 
 #: Seconds between two checks of the link of a WebSocket.
 _PAUSE: Final = 0.5
-#: Checks are moved forward to a multiple of these seconds, so that many WebSockets share one wake-up.
-_GRID: Final = 0.05
 #: The cookie by which the editor in a page is known as the holder of a link that works once. It has no rights itself.
 _COOKIE: Final = "zyre-browser"
 _COOKIE_RULES: Final = "Max-Age=31536000; HttpOnly; SameSite=Lax"
 _ENTRY: Final = "zyre.entry"
+
+_watched: Final[WeakKeyDictionary[asyncio.AbstractEventLoop, set[_Socket]]] = WeakKeyDictionary()
+"""The WebSockets of each event loop. They share one timer, because a wake-up takes far longer than a check."""
 
 
 class Entry:
@@ -172,23 +174,39 @@ class _Request(_Passage):
             raise NotAdmitted("The rights of this link have changed. Try once more.")
 
 
+def _check_sockets() -> None:
+    loop = asyncio.get_running_loop()
+    if not _watched[loop]:
+        del _watched[loop]
+        return
+    loop.call_later(_PAUSE, _check_sockets)
+    for socket in tuple(_watched[loop]):
+        socket.check()
+
+
 class _Socket(_Passage):
+    _closer: asyncio.Task[None] | None = None
+
     async def run(self, app: ASGIApp, scope: Scope) -> None:
-        watcher = asyncio.create_task(self._watch())
+        if (loop := asyncio.get_running_loop()) not in _watched:
+            loop.call_later(_PAUSE, _check_sockets)
+        (watched := _watched.setdefault(loop, set())).add(self)
         try:
             await app(scope, self.receive, self.send)
         except NotAdmitted as refusal:
             await self._close(NOT_ADMITTED, str(refusal))
         finally:
-            watcher.cancel()
+            watched.discard(self)
+            if self._closer is not None:
+                self._closer.cancel()
 
-    async def _watch(self) -> None:
+    def check(self) -> None:
+        """Close the WebSocket if its link has ended or changed."""
         try:
-            while self._entry.is_unchanged():
-                await asyncio.sleep(_PAUSE - asyncio.get_running_loop().time() % _GRID)
-            await self._close(REPLACED, "the rights of this link have changed")
+            if self._closer is None and not self._entry.is_unchanged():
+                self._closer = asyncio.create_task(self._close(REPLACED, "the rights of this link have changed"))
         except NotAdmitted as refusal:
-            await self._close(NOT_ADMITTED, str(refusal))
+            self._closer = asyncio.create_task(self._close(NOT_ADMITTED, str(refusal)))
 
     async def _close(self, code: int, reason: str) -> None:
         with suppress(RuntimeError, OSError):  # the page has disconnected

@@ -129,7 +129,7 @@ class Right(NamedTuple):
         if mine is not theirs:
             groups = mine.groups if mine.main and self.offer is None else theirs.groups
             theirs = replace(theirs, expires=mine.expires, groups=groups)
-        return mine == theirs and self.standing.is_tied == other.standing.is_tied
+        return (mine is theirs or mine == theirs) and self.standing.is_tied == other.standing.is_tied
 
 
 class ReceivedLinks:
