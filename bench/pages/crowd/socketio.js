@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { Server } from "socket.io";
 
-const COUNT_TIME = 2; // ms for each phone, as in crowd_store.py
+const COUNT_TIME = 4; // ms for each phone, as in crowd_store.py
 const server = createServer();
 const io = new Server(server);
 const counts = {};

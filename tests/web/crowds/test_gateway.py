@@ -3,6 +3,7 @@
 import asyncio
 import json
 import sys
+from dataclasses import replace
 
 import pytest
 from websockets.exceptions import ConnectionClosed
@@ -54,6 +55,24 @@ def test_a_new_phone_causes_no_event_for_the_crowd_and_no_copy_of_the_roster(nod
         node.whisper(uuid, "end")
         mia.read("whisper")
         assert len(events) == 1
+
+
+def test_in_a_hall_only_the_host_gets_counts_at_once_and_pages_seldom_ask_for_the_time(node, monkeypatch):
+    monkeypatch.setattr("zyre.web.stores.crowd_store._COUNT_TIME", 3600)
+    monkeypatch.setattr("zyre.web.connection.store_requests._HALL", 1)
+    with serve(node, groups=["CLASS"], key="guests") as site:
+        access = site._app.gateway.access
+        access.add(replace(access.invitations["guests"], key="host", is_host=True))
+        with PageClient(site, crowd=True) as mia, PageClient(site, key="host", crowd=True) as host:
+            for page, pause in ((mia, None), (host, 10)):
+                page.send("open", store="state CLASS")
+                page.read("store")
+                page.send("time", sent=0)
+                assert page.read("time").get("pause") == pause
+            node.state("CLASS").map("votes")["C" * 32] = "yes"
+            assert [None, "=votes", "values", "yes", 1, 0] in host.read("store")["items"]
+            node.state("CLASS")["slide"] = 2
+            assert [item[1] for item in mia.read("store")["items"]] == ["=votes", "=votes", "slide"]
 
 
 async def test_the_frame_for_all_does_not_overtake_the_entry_of_a_guest():

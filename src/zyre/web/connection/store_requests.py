@@ -44,6 +44,10 @@ _STAMPED: Final = 64
 _WINDOW: Final = 256 << 10
 #: Number of answers that wait for a page that does not read. Older ones are dropped.
 _MOST_ANSWERS: Final = 256
+#: Above this number of pages, those in a crowd ask for the time only after these seconds. The questions are most of
+#: the work for an idle hall.
+_HALL: Final = 250
+_HALL_PAUSE: Final = 10
 
 
 class PageStores:
@@ -130,8 +134,8 @@ class PageStores:
             self._answers.append({"type": "refusal", "store": name, "error": str(error)})
             return
         known = int(seen) if record.get("life") == store.index.life else None
-        guest = visit.visitor.uuid if is_counted else ""
-        self._followers[name] = Follower(store, self._wake, known, int(latest), self._send, is_brief, guest)
+        guest, is_host = visit.visitor.uuid if is_counted else "", self._invitation.is_host
+        self._followers[name] = Follower(store, self._wake, known, int(latest), self._send, is_brief, guest, is_host)
 
     def _on_write(self, record: Record) -> None:
         follower = self._followers.get(text_field(record, "store"))
@@ -170,6 +174,8 @@ class PageStores:
         self._questions += 1
         clock = self._node.clock
         answer: Record = {"type": "time", "arrived": clock.now(), "sent": number_field(record, "sent")}
+        if any(one.guest and len(one.store.followers) > _HALL for one in self._followers.values()):
+            answer["pause"] = _HALL_PAUSE
         self._answers.append({**answer, "error": error if math.isfinite(error := clock.error) else None})
 
     def _on_barrier(self, record: Record) -> None:

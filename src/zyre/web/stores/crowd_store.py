@@ -15,8 +15,8 @@ from zyre.web.stores.tally import owner_of
 
 __all__ = ["CrowdStore"]
 
-#: Seconds for each page for which changed counts are collected. So counts take 500 frames a second in any crowd.
-_COUNT_TIME: Final = 0.002
+#: Seconds for each page for which changed counts are collected. So counts take 250 frames a second in any crowd.
+_COUNT_TIME: Final = 0.004
 
 
 class CrowdStore(StateStore):
@@ -50,7 +50,7 @@ class CrowdStore(StateStore):
         if self.index.count() and self._count_timer is None:
             self._count_timer = self._loop.call_later(len(self.followers) * _COUNT_TIME, self._publish_counts)
         owners, self._owners = self._owners, set()
-        for follower in [one for one in self.followers if one.guest in owners] if owners else ():
+        for follower in [one for one in self.followers if one.guest in owners or one.is_host] if owners else ():
             follower.tell()
         if self._has_common_change or not self.is_ready:
             self._has_common_change = False

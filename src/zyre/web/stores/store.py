@@ -52,7 +52,8 @@ class Follower:
     """One connection of a page that follows a store. ``wake`` is called when ``next_frame`` may have a frame. ``seen``
     is the number of the last change that the page has; with ``latest``, the page wants only that many items.
     ``send`` sends a frame at once if that is possible, and returns whether it has. With ``is_brief``, the page
-    understands the short form of a frame. ``guest`` is given if the store has other items for each guest."""
+    understands the short form of a frame. ``guest`` is given if the store has other items for each guest. With
+    ``is_host``, the page may be on the projector, and gets counts without a pause."""
 
     def __init__(
         self,
@@ -63,9 +64,10 @@ class Follower:
         send: Callable[[str], bool] = lambda frame: False,
         is_brief: bool = False,
         guest: str = "",
+        is_host: bool = False,
     ) -> None:
         self.store = store
-        self.guest = guest
+        self.guest, self.is_host = guest, is_host
         self.seen = seen
         self.is_brief = is_brief
         self.is_writing = False

@@ -23,7 +23,7 @@ export function makeClock({ link }, group, onMeasured) {
   const onTime = (answer) => {
     const wasSure = isAnswered && !time.hasJumped;
     clearTimeout(timer);
-    timer = setTimeout(ask, answer.error === null ? 200 : --left > 0 ? 10 * (BURST - left) : PAUSE * 1000);
+    timer = setTimeout(ask, answer.error === null ? 200 : --left > 0 ? 10 * (BURST - left) : (answer.pause ?? PAUSE) * 1000);
     if (!time.measure(answer)) return;
     isAnswered = true;
     alarms.forEach((look) => look());
