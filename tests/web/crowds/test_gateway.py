@@ -4,6 +4,7 @@ import asyncio
 import json
 import sys
 from dataclasses import replace
+from traceback import extract_stack
 
 import pytest
 from websockets.exceptions import ConnectionClosed
@@ -44,17 +45,17 @@ def test_a_page_in_a_crowd_gets_only_whispers_of_other_guests(node, has_other_ta
 
 
 def test_a_new_phone_causes_no_event_for_the_crowd_and_no_copy_of_the_roster(node, monkeypatch):
-    events, copies = [], []
+    events, callers = [], []
     on_event, to_public = Session.on_event, GuestRecord.to_public
     with serve(node, groups=["CLASS"]) as site, PageClient(site, crowd=True) as mia:
         uuid = mia.read("welcome")["uuid"]
         monkeypatch.setattr(Session, "on_event", lambda self, event: events.append(event) or on_event(self, event))
-        monkeypatch.setattr(GuestRecord, "to_public", lambda self: copies.append(self.peer) or to_public(self))
-        assert [welcome(site, crowd=True)["name"] for _ in range(30)][-1] == "Mia 31"
-        assert copies.count(uuid) < 25  # timers of the node may read the roster
+        monkeypatch.setattr(GuestRecord, "to_public", lambda self: callers.extend(extract_stack()) or to_public(self))
+        assert [welcome(site, crowd=True)["name"] for _ in range(2)] == ["Mia 2", "Mia 3"]
+        assert not {"connect", "_take_event"} & {caller.name for caller in callers}  # timers may read the roster
         node.whisper(uuid, "end")
         mia.read("whisper")
-        assert len(events) == 1
+        assert {event.name for event in events} == {"teacher"}
 
 
 def test_in_a_hall_only_the_host_gets_counts_at_once_and_pages_seldom_ask_for_the_time(node, monkeypatch):

@@ -8,7 +8,7 @@ import pytest
 from tests.support.patience import patience
 from tests.web.npm_setup import TOOLS
 from tests.web.phones import PAGE, open_phone, reload, shows
-from zyre.web import WebLimits, serve
+from zyre.web import serve
 
 CROWD = PAGE.replace("join([], {", 'join([], { crowd: location.search !== "?name=Ben",').replace(
     "window.changes = [];", 'window.changes = [], window.votes = game.map("votes");'
@@ -73,7 +73,7 @@ def test_a_page_in_a_crowd_has_its_colour_and_decides_only_from_keys_that_it_get
 @pytest.mark.full
 def test_a_full_room_lets_a_waiting_phone_in(node, tmp_path, browser):
     (tmp_path / "class.html").write_text(ENTERS)
-    with serve(node, tmp_path / "class.html", guests=1, limits=WebLimits(patience=0.1)) as site:
+    with serve(node, tmp_path / "class.html", guests=1) as site:
         (mia := browser.open(site.url)).until("window.room")
         (ben := browser.open(site.url)).says("All 1 places are taken. Keep this page open")
         ben.run("window.isSameLoad = true")
