@@ -11,11 +11,11 @@ from zyre.core.host import require_own_process
 from zyre.errors import GroupTimeout, InvalidConfig, InvalidType, RecvTimeout
 from zyre.groups.changes import AsyncChanges, Changes
 from zyre.groups.locks import NO_VOTE, AsyncLock, Lock, Requests, leader_watch
+from zyre.groups.votes import VoteLimit
 from zyre.identity import PeerId
 from zyre.node.receipts import Receipts
 from zyre.node.waiting import SILENCE, explain_wait, take_in_task, take_in_thread
 from zyre.roster import Leadership, Peer, Roster
-from zyre.services.group_limit import GroupLimit
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group
 
@@ -65,13 +65,13 @@ class BaseGroup:
         ``size`` and ``lease``.
 
         In both cases the Leader event contains a term and a fencing token, which increase with each leader. Raises
-        InvalidConfig, and UsageError if the group has more than ``Limits.mesh`` other nodes.
+        InvalidConfig, and UsageError if a large group has far more members than ``size``.
         """
         if size is None:
             self._node.contest(self.name)
             return
         _check_vote(size, lease)
-        GroupLimit(self._node, "group.contest").require_now(self.name)
+        VoteLimit(self._node, "group.contest").require(self.name, size)
         self._node.join(self.name)
         if FEATURE not in self._node._host.machine.extensions:
             _log.warning("%s cannot become the leader of %r: %s", self._node.name, self.name, NO_VOTE)
@@ -181,7 +181,7 @@ class Group(BaseGroup):
 
         The lock belongs to the node, so it does not separate two threads or tasks of one program: they need a lock of
         ``threading`` or ``asyncio`` besides. Raises InvalidName, InvalidConfig. Acquiring the lock raises UsageError if
-        the group has more than ``Limits.mesh`` other nodes.
+        a large group has far more members than ``size``.
         """
         _check_vote(1 if size is None else size, lease)
         return Lock(self._node, self._lock_requests, self.name, name, lease, size or 0)

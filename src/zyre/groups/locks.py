@@ -11,10 +11,10 @@ from zyre.core.host import Host, require_own_process, why_ended
 from zyre.core.node import NodeMachine
 from zyre.errors import LockTimeout, NodeStopped, RecvTimeout, WouldBlock
 from zyre.events import Leader
+from zyre.groups.votes import VoteLimit
 from zyre.groups.waiting import Attention
 from zyre.node.waiting import take_in_task, take_in_thread
 from zyre.roster import Leadership
-from zyre.services.group_limit import GroupLimit
 from zyre.support.signals import ShieldedLock
 from zyre.valid_names import check_group
 
@@ -156,7 +156,7 @@ class BaseLock:
     def __init__(self, node: BaseNode, requests: Requests, group: str, name: str, lease: float, size: int) -> None:
         self.group, self.name, self.lease, self.size = group, check_group(name), lease, size
         self._host = node._host
-        self._limit = GroupLimit(node, "group.lock")
+        self._limit = VoteLimit(node, "group.lock")
         self._requests = requests
 
     def __repr__(self) -> str:
@@ -188,7 +188,7 @@ class BaseLock:
         key = self.group, self.name
         if FEATURE not in self._host.machine.extensions:
             raise LockTimeout(*key, timeout or 0.0, NO_VOTE)
-        self._limit.require_now(self.group)
+        self._limit.require(self.group, self.size)
         with self._requests.mutex:
             self._host.join(self.group)
             request = self._requests.by_lock.get(key) or _Request(_Holding(self._host, *key))

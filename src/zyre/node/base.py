@@ -28,7 +28,6 @@ from zyre.node.headers import Headers
 from zyre.node.sending import Sends
 from zyre.node.services import Services
 from zyre.roster import Peer, Roster
-from zyre.services.group_limit import GroupLimit
 from zyre.statistics import Statistics
 from zyre.support.environment import with_trigger_mark
 from zyre.support.plain_text import safe
@@ -240,10 +239,11 @@ class BaseNode(Offering, Registering, Sends, Services):
         """Join a group and become a candidate for its leader.
 
         All members get the result as a Leader event. The candidate with the lowest uuid wins. Nodes of libzyre can take
-        part (``set_contest_in_group``). To withdraw, leave the group. Raises InvalidName, and UsageError if the group
-        has more than ``Limits.mesh`` other nodes.
+        part (``set_contest_in_group``). To withdraw, leave the group. Raises InvalidName.
         """
-        GroupLimit(self, "node.contest").require_now(self._joinable(group))
+        from zyre.groups.votes import VoteLimit
+
+        VoteLimit(self, "node.contest").require(self._joinable(group))
         self._host.contest(group)
         self._note(lambda node: node.contest(group))
 

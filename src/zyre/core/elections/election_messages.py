@@ -6,14 +6,17 @@ only to nodes of this package and to peers that have sent an election message th
 
 With the setting ``NodeConfig.votes_to_all`` they go to all members. Then candidates also correct libzyre's count of
 members after a crash (RecentlyDeparted).
+
+In a large group, this election is postponed, and ``polling.rankings`` finds the same leader.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Final
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from zyre.core.elections.election import Ballot, Election
+from zyre.core.elections.large_groups import LargeGroups
 from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -25,6 +28,10 @@ from zyre.errors import DecodeError, InvalidPeer
 from zyre.identity import PeerId
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire import zre
+from zyre.wire.elections.terms import POLLING
+
+if TYPE_CHECKING:
+    from zyre.core.elections.polling.rankings import Rankings
 
 __all__ = ["Elections", "ElectionTimeout", "RecentlyDeparted"]
 
@@ -76,23 +83,25 @@ class Elections(Part):
 
     __slots__ = (
         "_by_group",
-        "_is_too_large",
         "_own",
         "_postponed",
+        "_rankings",
         "_reach",
         "_recently_departed",
         "_started",
         "_timeout",
         "_votes_to_all",
+        "large",
         "terms",
     )
 
-    def __init__(self, shared: Shared, reach: Reach, is_too_large: Callable[[str], bool]) -> None:
+    def __init__(self, shared: Shared, reach: Reach, large: LargeGroups) -> None:
         super().__init__(shared)
         self._reach = reach
-        self._is_too_large = is_too_large
+        self.large = large
+        self._rankings: Rankings | None = None
         profile = shared.profile
-        self.terms = Terms(shared, reach, is_too_large)
+        self.terms = Terms(shared, reach, large.is_large)
         self._own = profile.identity
         self._timeout = profile.config.timing.alone
         # A node without extensions sends election messages to all members, as libzyre does. If such nodes waited for
@@ -141,6 +150,8 @@ class Elections(Part):
         self._by_group.pop(group, None)
         self._recently_departed.forget(group)
         self.terms.forget(group)
+        if self._rankings is not None:
+            self._rankings.withdraw(group)
 
     def _of(self, group: str) -> Election:
         election = self._by_group.get(group)
@@ -156,9 +167,13 @@ class Elections(Part):
         return [peer for peer, record in members.items() if record.is_own_kind or peer in election.voters]
 
     def _is_postponed(self, group: str, now: float) -> bool:
-        """Whether a group is too large for an election. If so, look again later."""
-        if not self._is_too_large(group):
+        """Whether a group is too large for an election. If so, poll it instead, and look again later."""
+        if not self.large.is_large(group):
             return False
+        if self.large.can_poll and (election := self._by_group.get(group)) is not None:
+            election.wave = None
+            if election.candidate:
+                self._polling().stand(group, now)
         if group in self._by_group and group not in self._postponed:
             self._postponed.add(group)
             self._timers.add(now + self._timeout, Postponed(group))
@@ -168,14 +183,36 @@ class Elections(Part):
         group = timer.group
         self._postponed.discard(group)
         former = self._by_group.get(group)
-        if former is not None and not self._is_postponed(group, now):
-            self._by_group[group] = Election(self._own)  # the former one has missed members and votes
-            self._by_group[group].candidate = former.candidate
-            if group in self._groups.own:
-                self.stand(group, now)
+        if former is None or self._is_postponed(group, now):
+            return
+        leader = self.terms.leader(group) if self.large.can_poll else None
+        self._by_group[group] = Election(self._own, former.candidate, leader)  # the former one has missed votes
+        if group in self._groups.own and (leader is None or self._own <= leader):
+            self.stand(group, now)
+
+    def _polling(self) -> Rankings:
+        if self._rankings is None:
+            from zyre.core.elections.polling.rankings import Rankings
+
+            self._rankings = Rankings(self.large, self._reach, self.terms, self)
+        return self._rankings
+
+    def _on_polling(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        self._polling().receive(record, frames[1], now)
+
+    def is_candidate(self, group: str) -> bool:
+        return group in self._by_group and self._by_group[group].candidate
+
+    def accept(self, group: str, leader: PeerId) -> None:
+        """Take over the result of a poll."""
+        election = self._of(group)
+        election.leader = leader
+        if election.wave is not None and leader < election.wave.candidate:
+            election.wave = None
 
     def handlers(self) -> Mapping[int, Handler]:
-        return {zre.ELECT: self._on_vote, zre.LEADER: self._on_vote}
+        polling = {POLLING: self._on_polling} if self.large.can_poll else {}
+        return {zre.ELECT: self._on_vote, zre.LEADER: self._on_vote, **polling}
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {
@@ -231,6 +268,9 @@ class Elections(Part):
         if self._is_postponed(group, now):
             if isinstance(change, Departure):
                 self.terms.remove_leader(group, change.peer)
+                if self._rankings is not None:
+                    election.leader = self.terms.leader(group)
+                    self._rankings.on_departure(group, change.peer, now)
             return
         everyone, members = self._reach.members(group), self._electorate(group, election)
         plain = election.candidate and any(not everyone[peer].is_own_kind for peer in members)
@@ -329,6 +369,8 @@ class Elections(Part):
             election.due = None
         if ballot.elected == self._own or any(vote[:2] == (zre.LEADER, self._own) for vote in ballot.messages):
             self.terms.lead(group, now)
+            if self.large.may_seem_large(group):  # such members ignore LEADER
+                self._polling().stand(group, now)
         for message_id, candidate, voters in ballot.messages:
             fields = zre.encode_vote(group, election.spelled(candidate))
             for peer in voters:

@@ -16,8 +16,10 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.support.light.dataclasses import dataclass, field
 
-__all__ = ["Claim", "VoterState", "count_of", "token_of"]
+__all__ = ["LEADER", "Claim", "VoterState", "count_of", "token_of"]
 
+#: Name of the lease that stands for the leadership of a group. All other names are locks.
+LEADER: Final = ""
 #: Share of the granted time in which the holder uses a lease. The rest is a reserve for voters with faster clocks.
 _CERTAIN: Final = 0.9
 #: Number of bits of the claimant's identity in a fencing token, which makes the tokens of two claimants differ.
@@ -48,19 +50,32 @@ class VoterState:
     """The highest term in any received message. This node need not have voted in that term."""
     holder: PeerId | None = None
     until: float = 0.0
+    backed: int = 0
+    """The term of the present vote if ``back`` gave it in spite of ``highest``; otherwise 0."""
 
     def vote(self, claimant: PeerId, term: int, seconds: float, now: float, may_vote: bool) -> bool:
         """Vote for a claimant, which grants it the lease for ``seconds``. Returns False if the vote is refused."""
-        again = self.holder == claimant and term == self.highest
+        again = self.holder == claimant and term == self.highest and not self.backed
         held = self.holder not in (None, claimant) and now < self.until
         if not again and (term <= self.highest or held or not may_vote):
             return False
-        self.highest, self.holder, self.until = term, claimant, now + seconds
+        self.highest, self.holder, self.until, self.backed = term, claimant, now + seconds, 0
+        return True
+
+    def back(self, holder: PeerId, term: int, seconds: float, now: float, may_vote: bool) -> bool:
+        """Vote for the renewal of a lease, even after a vote in a higher term. Otherwise the voters of each failed
+        claim would be lost to the holder. Terms still rise, because such a vote never begins a lease."""
+        if self.vote(holder, term, seconds, now, may_vote):
+            return True
+        is_bound = now < self.until and (self.holder != holder or term < (self.backed or self.highest))
+        if is_bound or not may_vote:
+            return False
+        self.holder, self.until, self.backed = holder, now + seconds, term
         return True
 
     def release(self, holder: PeerId, term: int) -> bool:
         """Withdraw the vote for ``holder``, which has released the lease. Returns False if there is no such vote."""
-        if self.holder != holder or term < self.highest:
+        if self.holder != holder or term < (self.backed or self.highest):
             return False
         self.holder, self.until = None, 0.0
         return True
@@ -102,6 +117,14 @@ class Claim:
     def needed(self, present: int) -> int:
         """Number of votes that are a majority, if ``present`` members of the group are connected."""
         return max(self.size, present) // 2 + 1
+
+    def extend(self, asked_at: float, now: float) -> bool:
+        """Start or renew the lease, because a request has found a majority. Returns False if that comes too late."""
+        end = asked_at + self.seconds * _CERTAIN
+        if not now < end or (self.held and not now < self.held_until < end):
+            return False
+        self.held_until = end
+        return True
 
     def count(self, voter: PeerId, present: int) -> bool:
         """Record a vote. If it completes a majority, start or renew the lease and return True. Later votes change

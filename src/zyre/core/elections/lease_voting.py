@@ -1,7 +1,7 @@
 """Leases: locks and group leaderships that a majority of the group's members grants to one node for a limited time.
 
 All members with the protocol extension ``leases`` vote; lease_state.py has the rules. Other peers get no messages about
-leases and do not count.
+leases and do not count. In a large group, ``polling.campaigns`` carries the requests and votes.
 
 A term is a number that increases with each new holder. Terms start at the time of day in milliseconds, so that they
 increase even if all voters have restarted and forgotten the last one. A restarted node does not vote until it has run
@@ -10,10 +10,11 @@ for the duration of the requested lease, because a lease that it granted before 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Final
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from zyre.core.elections.lease_state import MOST_TERM, Claim, VoterState, token_of
+from zyre.core.elections.large_groups import LargeGroups
+from zyre.core.elections.lease_state import LEADER, MOST_TERM, Claim, VoterState, token_of
 from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -28,12 +29,13 @@ from zyre.support.light.tuples import NamedTuple
 from zyre.wire.elections import leases
 from zyre.wire.extensions import decode_extension, encode_extension
 
+if TYPE_CHECKING:
+    from zyre.core.elections.polling.campaigns import Campaigns
+
 __all__ = ["FEATURE", "LEADER", "Leases", "LockFreed", "LockTaken"]
 
 #: The protocol extension of nodes that vote.
 FEATURE: Final = "leases"
-#: Name of the lease that stands for the leadership of a group. All other names are locks.
-LEADER: Final = ""
 #: Number of times that a lease is renewed, or a failed request repeated, within the duration of the lease.
 _PER_LEASE: Final = 3
 #: Longest time in seconds to wait for votes, however long the lease is.
@@ -79,12 +81,11 @@ class Leases(Part):
     """Requests leases (locks with a time limit) for this node, and votes on the requests of other nodes. The list
     ``asides`` gets events that only subscribers receive, not readers of the node's event queue."""
 
-    def __init__(
-        self, shared: Shared, reach: Reach, is_too_large: Callable[[str], bool], terms: Terms, *, asides: list[object]
-    ) -> None:
+    def __init__(self, shared: Shared, reach: Reach, large: LargeGroups, terms: Terms, *, asides: list[object]) -> None:
         super().__init__(shared)
         self._reach = reach
-        self._is_too_large = is_too_large
+        self._large = large
+        self._campaigns: Campaigns | None = None
         profile = shared.profile
         self._wanted = FEATURE in profile.extensions
         self._own = profile.identity
@@ -114,7 +115,22 @@ class Leases(Part):
             leases.VOTE: self._on_vote,
             leases.HELD: self._on_held,
             leases.RELEASE: self._on_release,
+            **({leases.POLLING: self._on_polling} if self._large.can_poll else {}),
         }
+
+    def _polling(self) -> Campaigns:
+        if self._campaigns is None:
+            from zyre.core.elections.polling.campaigns import Campaigns
+
+            self._campaigns = Campaigns(self._large, self._reach, self)
+        return self._campaigns
+
+    def _is_polling(self, claim: Claim) -> bool:
+        """Whether polls go on for a claim. Unlike direct requests, they keep their votes after a failure."""
+        return self._campaigns is not None and self._campaigns.runs(claim) and self._large.is_large(claim.group)
+
+    def _on_polling(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
+        self._polling().receive(record, frames[1], now)
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due, _Over: self._on_over}
@@ -150,6 +166,9 @@ class Leases(Part):
             if self._started_at:
                 self._ask(claim, now)
 
+    def claim_of(self, group: str, name: str) -> Claim | None:
+        return self._claims.get((group, name))
+
     def unclaim(self, group: str, name: str) -> None:
         """Release a lease, or stop requesting it."""
         claim = self._claims.pop((group, name), None)
@@ -162,10 +181,17 @@ class Leases(Part):
 
     def _release_votes(self, claim: Claim) -> None:
         """Tell the group's voters, including this node, that they may vote for other claimants."""
-        self._voter_state(claim.group, claim.name).release(self._own, claim.term)
+        self.voter_state(claim.group, claim.name).release(self._own, claim.term)
         fields = encode_extension(leases.Release(claim.group, claim.name, claim.term))
-        for record in () if self._is_too_large(claim.group) else self._voting_peers(claim.group):
-            self._delivery.send(record, leases.RELEASE, fields)
+        if self._campaigns is not None:
+            self._campaigns.release(claim)
+        if not self._large.is_large(claim.group):
+            for record in self._voting_peers(claim.group):
+                self._delivery.send(record, leases.RELEASE, fields)
+        elif self._large.can_poll:  # connected members may have voted while the group was small
+            for record in self._groups.connected(claim.group).values():
+                if FEATURE in record.extensions:
+                    self._delivery.send(record, leases.RELEASE, fields)
 
     def withdraw(self, group: str) -> None:
         """Release all leases in a group, and forget its leader, because this node leaves the group."""
@@ -174,6 +200,12 @@ class Leases(Part):
                 self._asides.append(LockFreed(*key))  # a thread may still wait for the lock
             self.unclaim(*key)
         self._leaders.pop(group, None)
+
+    def end_polls(self) -> None:
+        """Release the votes in large groups, because this node is about to stop."""
+        if self._campaigns is not None:
+            for claim in self._claims.values():
+                self._campaigns.release(claim)
 
     def take_leave(self, record: PeerRecord) -> None:
         """Tell one peer that this node releases all its leases, because this node is about to stop."""
@@ -185,7 +217,7 @@ class Leases(Part):
     def _voting_peers(self, group: str) -> Iterator[PeerRecord]:
         return (record for record in self._reach.members(group).values() if FEATURE in record.extensions)
 
-    def _voter_state(self, group: str, name: str) -> VoterState:
+    def voter_state(self, group: str, name: str) -> VoterState:
         """Return the record of a lease, and mark it as the most recently used. The least recently used records are
         deleted first, so a lease that is regularly renewed keeps its record."""
         voter_state = self._voter_states.pop((group, name), None) or VoterState()
@@ -196,47 +228,52 @@ class Leases(Part):
 
     def _ask(self, claim: Claim, now: float) -> None:
         """Request votes for a new lease or for a renewal. If this node has voted for another claimant, first wait until
-        that claimant's lease has ended. In a group that is too large, wait until it is smaller."""
-        voter_state = self._voter_state(claim.group, claim.name)
-        if self._is_too_large(claim.group):
+        that claimant's lease has ended. Without polls, also wait until the group is small enough."""
+        if self._large.is_polled(claim.group):
+            self._polling().ask(claim, now)
+            return
+        voter_state = self.voter_state(claim.group, claim.name)
+        if self._large.is_large(claim.group):
             if not claim.held:
                 claim.give_up()
             again_at = now + _VOTE_TIMEOUT / _PER_LEASE
-            self._timers.add(min(again_at, claim.held_until) if claim.held else again_at, _Due(claim, claim.attempt))
+            self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
             return
         if not claim.held and voter_state.holder not in (None, self._own) and now < voter_state.until:
             claim.give_up()
-            self._timers.add(
-                min(voter_state.until, now + self._retry_delay(claim)) + _MARGIN, _Due(claim, claim.attempt)
-            )
+            self.ask_at(claim, min(voter_state.until, now + self._retry_delay(claim)) + _MARGIN)
             return
-        term = (
-            claim.term
-            if claim.held
-            else max(voter_state.highest + 1, voter_state.seen + 1, claim.term + 1, self._terms.time_of_day(now))
-        )
+        term = claim.term if claim.held else self.next_term(claim, now)
         claim.ask(term, now)
         milliseconds = int(claim.seconds * 1000)
         fields = encode_extension(leases.Claim(claim.group, claim.name, term, claim.attempt, milliseconds))
         for record in self._voting_peers(claim.group):
             self._delivery.send(record, leases.CLAIM, fields)
         again_at = now + min(claim.seconds, _VOTE_TIMEOUT) / _PER_LEASE
-        self._timers.add(min(again_at, claim.held_until) if claim.held else again_at, _Due(claim, claim.attempt))
-        if voter_state.vote(self._own, term, claim.seconds, now, self._may_vote(claim.seconds, now)):
+        self.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
+        if voter_state.vote(self._own, term, claim.seconds, now, self.may_vote(claim.seconds, now)):
             self._count(claim, self._own, now)
+
+    def next_term(self, claim: Claim, now: float) -> int:
+        voter_state = self.voter_state(claim.group, claim.name)
+        return max(voter_state.highest + 1, voter_state.seen + 1, claim.term + 1, self._terms.time_of_day(now))
+
+    def ask_at(self, claim: Claim, at: float) -> None:
+        """Plan the next request. The plan ends when the claim is requested or given up before."""
+        self._timers.add(at, _Due(claim, claim.attempt))
 
     def _back_off(self, claim: Claim, now: float) -> None:
         """Withdraw a request that got no majority, and repeat it after a delay. The delay differs between nodes and
         attempts; otherwise two nodes could split the votes again and again."""
         self._release_votes(claim)
         claim.give_up()
-        self._timers.add(now + self._retry_delay(claim), _Due(claim, claim.attempt))
+        self.ask_at(claim, now + self._retry_delay(claim))
 
     def _retry_delay(self, claim: Claim) -> float:
         mark = int(self._own[:8], 16) ^ (claim.attempt * 2_654_435_761)
         return (0.1 + 0.9 * (mark % 1009) / 1009) * min(claim.seconds, _VOTE_TIMEOUT) / _PER_LEASE
 
-    def _may_vote(self, seconds: float, now: float) -> bool:
+    def may_vote(self, seconds: float, now: float) -> bool:
         return not now < self._started_at + seconds
 
     def _count(self, claim: Claim, voter: PeerId, now: float) -> None:
@@ -251,6 +288,10 @@ class Leases(Part):
         held = leases.Claim(claim.group, claim.name, claim.term, claim.attempt, milliseconds)
         for record in self._voting_peers(claim.group):
             self._delivery.send(record, leases.HELD, encode_extension(held))
+        self.take(claim)
+
+    def take(self, claim: Claim) -> None:
+        """Tell the program of a lease that a majority has granted, unless it was only renewed."""
         if not claim.held:
             claim.held = True
             if claim.name == LEADER:
@@ -262,7 +303,7 @@ class Leases(Part):
         if claim.held:
             claim.held = False
             if claim.name == LEADER:
-                self._clear_leader(claim.group, self._own)
+                self.clear_leader(claim.group, self._own)
             else:
                 self._asides.append(LockFreed(claim.group, claim.name))
 
@@ -277,7 +318,8 @@ class Leases(Part):
             if claim.name != LEADER:  # do not request a lost lock again: the program must notice the loss
                 self.unclaim(claim.group, claim.name)
                 return
-        if claim.held or claim.resting or claim.attempt == 0:
+            self._back_off(claim, now)
+        elif claim.held or claim.resting or claim.attempt == 0 or self._is_polling(claim):
             self._ask(claim, now)
         else:
             self._back_off(claim, now)
@@ -288,50 +330,55 @@ class Leases(Part):
         claim = decode_extension(leases.Claim, frames[1])
         if claim.group not in self._groups.own or claim.term >= MOST_TERM:
             return
-        voter_state, seconds = self._voter_state(claim.group, claim.name), claim.milliseconds / 1000
+        voter_state, seconds = self.voter_state(claim.group, claim.name), claim.milliseconds / 1000
         own = self._claims.get((claim.group, claim.name))
         if own is not None and not own.held and not own.resting and claim.term > voter_state.highest:
             self._back_off(own, now)
-        granted = voter_state.vote(record.peer, claim.term, seconds, now, self._may_vote(seconds, now))
+        granted = voter_state.vote(record.peer, claim.term, seconds, now, self.may_vote(seconds, now))
         vote = leases.Vote(claim.group, claim.name, claim.term, claim.attempt, granted, voter_state.highest)
         self._delivery.send(record, leases.VOTE, encode_extension(vote))
 
     def _on_vote(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         vote = decode_extension(leases.Vote, frames[1])
         claim = self._claims.get((vote.group, vote.name))
-        if claim is None or vote.highest >= MOST_TERM or self._is_too_large(vote.group):
+        if claim is None or vote.highest >= MOST_TERM or self._large.is_large(vote.group):
             return
         if vote.granted and (vote.term, vote.attempt) == (claim.term, claim.attempt):
             if vote.group in record.groups:
                 self._count(claim, record.peer, now)
         elif not claim.held:
-            voter_state = self._voter_state(vote.group, vote.name)
+            voter_state = self.voter_state(vote.group, vote.name)
             voter_state.seen = max(voter_state.seen, vote.highest)
 
     def _on_held(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         held = decode_extension(leases.Claim, frames[1])
         if held.term >= MOST_TERM or held.group not in record.groups or held.group not in self._groups.own:
             return
-        voter_state = self._voter_state(held.group, held.name)
+        voter_state = self.voter_state(held.group, held.name)
         voter_state.seen = max(voter_state.seen, held.term)
-        if held.name == LEADER and self._last_term.get(held.group, 0) <= held.term:
-            if self.leading(held.group, now) is None:  # as in ``_count``
-                self._clear_leader(held.group, record.peer)
-            self._set_leader(held.group, record.peer, record.name, held.term)
-            self._led_until[held.group] = now + held.milliseconds / 1000
-            self._timers.add(self._led_until[held.group], _Over(held.group, self._leaders[held.group]))
+        if held.name == LEADER:
+            self.follow(held.group, record.peer, record.name, held.term, now + held.milliseconds / 1000, now)
 
     def _on_release(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
         release = decode_extension(leases.Release, frames[1])
-        voter_state = self._voter_state(release.group, release.name)
+        voter_state = self.voter_state(release.group, release.name)
         if voter_state.release(record.peer, release.term):
             claim = self._claims.get((release.group, release.name))
             if claim is not None and claim.resting:
-                self._timers.add(now + 0.1 * self._retry_delay(claim), _Due(claim, claim.attempt))
+                self.ask_at(claim, now + 0.1 * self._retry_delay(claim))
         if release.name == LEADER:
-            self._clear_leader(release.group, record.peer)
+            self.clear_leader(release.group, record.peer)
 
     # -- group leaders -------------------------------------------------------------------------------------------
+
+    def follow(self, group: str, peer: PeerId, name: str, term: int, until: float, now: float) -> None:
+        """Accept a peer as the leader, unless a later one is known."""
+        if self._last_term.get(group, 0) <= term:
+            if self.leading(group, now) is None:  # as in ``_count``
+                self.clear_leader(group, peer)
+            self._set_leader(group, peer, name, term)
+            self._led_until[group] = until
+            self._timers.add(until, _Over(group, self._leaders[group]))
 
     def _set_leader(self, group: str, peer: PeerId, name: str, term: int) -> None:
         known = self._leaders.get(group)
@@ -341,7 +388,7 @@ class Leases(Part):
             self._last_term[group] = term
             self._events.append(Leader(peer, name, group, term, token))
 
-    def _clear_leader(self, group: str, peer: PeerId) -> None:
+    def clear_leader(self, group: str, peer: PeerId) -> None:
         known = self._leaders.get(group)
         if known is not None and known.peer == peer:
             del self._leaders[group]
@@ -350,7 +397,7 @@ class Leases(Part):
     def _on_over(self, over: _Over, now: float) -> None:
         known = self._leaders.get(over.group)
         if known == over.leadership and not now < self._led_until.get(over.group, now):
-            self._clear_leader(over.group, known.peer)
+            self.clear_leader(over.group, known.peer)
 
     def left(self, record: PeerRecord) -> None:
         """Delete the leadership of a peer that has disconnected. The application gets the peer's Exit event, so there

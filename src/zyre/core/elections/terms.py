@@ -33,11 +33,11 @@ from zyre.wire import zre
 from zyre.wire.elections import terms
 from zyre.wire.extensions import decode_extension, encode_extension
 
-__all__ = ["LeaderTerm", "Terms"]
+__all__ = ["MOST", "LeaderTerm", "Terms"]
 
 _FEATURE: Final = "terms"
 #: Messages with this term or a higher one are ignored. Otherwise a peer could send a term that no leader can exceed.
-_MOST: Final = 1 << 62
+MOST: Final = 1 << 62
 
 
 @dataclass(slots=True, eq=False)
@@ -146,6 +146,28 @@ class Terms(Part):
         else:
             self._ask_leader(group, leader_term, now)
 
+    def leader(self, group: str) -> PeerId | None:
+        """The winner of a group's election, even if its term is not known yet."""
+        return self._of(group).leader
+
+    def highest(self, group: str) -> int:
+        return self._of(group).highest
+
+    def note(self, group: str, term: int) -> bool:
+        """Remember a term that a member knows. Returns whether it is the highest so far."""
+        leader_term = self._of(group)
+        former, leader_term.highest = leader_term.highest, max(leader_term.highest, term)
+        return term > former
+
+    def follow(self, group: str, leader: PeerId, term: int) -> None:
+        """Accept a leader from its poll. It is reported when its term is the highest one."""
+        leader_term = self._of(group)
+        if leader_term.leader != leader:
+            leader_term.leader, leader_term.term = leader, None
+        if term >= leader_term.highest:
+            leader_term.highest = term
+            self._report(group, leader_term, term)
+
     def remove_leader(self, group: str, peer: PeerId) -> None:
         """Forget that a peer leads a group, because it has left the group."""
         leader_term = self._leader_terms.get(group)
@@ -203,9 +225,9 @@ class Terms(Part):
 
     def _concerns(self, record: PeerRecord, group: str, term: int) -> bool:
         """Whether to handle a peer's message about a term: this node and the peer must be members of the group, and the
-        term must be valid. A group that is too large has no elections."""
+        term must be valid. In a large group, polls carry the terms."""
         is_shared = group in self._groups.own and group in record.groups
-        return is_shared and term < _MOST and not self._is_too_large(group)
+        return is_shared and term < MOST and not self._is_too_large(group)
 
     def _on_ask(self, timer: _Ask, now: float) -> None:
         group, leader_term = timer

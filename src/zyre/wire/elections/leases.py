@@ -10,14 +10,16 @@ from typing import Final
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number4, Number8, ShortStr
 
-__all__ = ["CLAIM", "HELD", "MESSAGE_NAMES", "RELEASE", "VOTE", "Claim", "Release", "Vote"]
+__all__ = ["CLAIM", "HELD", "MESSAGE_NAMES", "POLLING", "RELEASE", "VOTE", "Claim", "Release", "Vote"]
 
 CLAIM: Final = 48
 VOTE: Final = 49
 HELD: Final = 50
 RELEASE: Final = 51
+#: Has a message of ``polls``.
+POLLING: Final = 60
 
-MESSAGE_NAMES: Final = {CLAIM: "CLAIM", VOTE: "VOTE", HELD: "HELD", RELEASE: "RELEASE"}
+MESSAGE_NAMES: Final = {CLAIM: "CLAIM", VOTE: "VOTE", HELD: "HELD", RELEASE: "RELEASE", POLLING: "LEASE-POLLING"}
 
 
 class Claim(NamedTuple):

@@ -10,12 +10,14 @@ from typing import Final
 from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Number8, ShortStr
 
-__all__ = ["MESSAGE_NAMES", "SEEN", "TERM", "GroupTerm"]
+__all__ = ["MESSAGE_NAMES", "POLLING", "SEEN", "TERM", "GroupTerm"]
 
 TERM: Final = 52
 SEEN: Final = 53
+#: Has a message of ``polls``.
+POLLING: Final = 61
 
-MESSAGE_NAMES: Final = {TERM: "TERM", SEEN: "SEEN"}
+MESSAGE_NAMES: Final = {TERM: "TERM", SEEN: "SEEN", POLLING: "LEADER-POLLING"}
 
 
 class GroupTerm(NamedTuple):

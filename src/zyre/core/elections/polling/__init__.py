@@ -1,0 +1,1 @@
+"""Leaders and locks in large groups."""

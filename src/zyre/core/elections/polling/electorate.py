@@ -1,0 +1,96 @@
+"""The members of one large group, and this node's neighbours among them."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Collection
+from typing import Final
+
+from zyre.core.effects import Warn
+from zyre.core.elections.large_groups import FOR_POLLS, wrong_size
+from zyre.core.overlay.entry import places_of
+from zyre.core.part import Component, Shared
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+
+__all__ = ["Electorate"]
+
+#: Least number of seconds between two warnings about members without polls, and the most names in one.
+_WARNING_PAUSE, _MOST_NAMES = 60.0, 8
+_VOTES: Final = "leases"
+
+
+class Electorate(Component):
+    """Neighbours are adjacent in the rings of the cluster, but only members count. So other nodes learn nothing about
+    the group's locks, and a group of all nodes needs no further connection."""
+
+    __slots__ = (
+        "_group", "_has_complained", "_known", "_mesh", "_named", "_named_at", "_own", "able", "neighbours", "unable",
+        "voters",
+    )  # fmt: skip
+
+    def __init__(self, shared: Shared, group: str) -> None:
+        super().__init__(shared)
+        self._group, self._own, self._mesh = group, shared.profile.identity, shared.profile.config.limits.mesh
+        self.able: set[PeerId] = set()
+        """The other members that take part in polls."""
+        self.unable: list[PeerId] = []
+        self.voters = 1
+        """Number of members with a vote, this node included. Those without polls count, as they do in small groups."""
+        self.neighbours: list[PeerId] = []
+        self._known: tuple[tuple[PeerId, ...], ...] = ((), ())
+        self._named: set[PeerId] = set()
+        self._named_at = -NEVER
+        self._has_complained = False
+
+    def update(self) -> None:
+        listed, connected = self._directory.listed_in(self._group), self._groups.connected(self._group)
+        former, self._known = self._known, (listed, tuple(connected))
+        if former == self._known:
+            return
+        entries = self._directory.listed
+        offers = {peer: public.extensions for peer in listed if (public := entries[peer].public) is not None}
+        offers.update((peer, record.extensions) for peer, record in connected.items())
+        lacking = {extensions for extensions in set(offers.values()) if not extensions >= FOR_POLLS}
+        self.unable = [peer for peer, extensions in offers.items() if extensions in lacking] if lacking else []
+        able = offers.keys() - self.unable
+        self.voters = 1 + len(able) + sum(_VOTES in offers[peer] for peer in self.unable)
+        near = (able - self.able).union(self.neighbours) if able.issuperset(self.neighbours) else able
+        self.able, self.neighbours = able, _adjacent(self._own, near)
+
+    def name_of(self, peer: PeerId) -> str:
+        entry = self._directory.listed.get(peer)
+        return entry.public.name if entry is not None and entry.public else self._directory.by_id[peer].name
+
+    def name_unable(self, now: float) -> None:
+        """Warn about members that cannot take part, unless they were named before."""
+        if self._named.issuperset(self.unable) or now < self._named_at + _WARNING_PAUSE:
+            return
+        if len(self.able) + len(self.unable) <= self._mesh:
+            return  # they take part again as soon as the cluster has stopped growing
+        self._named, self._named_at = set(self.unable), now
+        names = sorted(map(self.name_of, self.unable))
+        more = f" and {len(names) - _MOST_NAMES} more" if len(names) > _MOST_NAMES else ""
+        text = (
+            f"the group {self._group!r} has more than {self._mesh:,} other nodes, so these take no part in its leaders "
+            f"and locks: {', '.join(names[:_MOST_NAMES])}{more}. Run them with this version of zyre, or use smaller "
+            "groups"
+        )
+        self._delivery.effects.append(Warn(text))
+
+    def check_size(self, size: int) -> None:
+        """Warn once if the group has outgrown the size that the program has stated."""
+        if not self._has_complained and (complaint := wrong_size(self._group, self.voters, size)):
+            self._has_complained = True
+            self._delivery.effects.append(Warn(complaint))
+
+
+def _adjacent(own: PeerId, members: Collection[PeerId]) -> list[PeerId]:
+    """The members before and after a node in each ring."""
+    peers = sorted(members)  # the order of a set differs between processes, and two places can be equal
+    found: dict[PeerId, None] = {}
+    for place, column in zip(places_of(own), zip(*map(places_of, peers), strict=True), strict=False):
+        order = sorted(column)
+        after = bisect_left(order, place)
+        found.update((peers[column.index(order[at % len(order)])], None) for at in (after - 1, after))
+    return list(found)

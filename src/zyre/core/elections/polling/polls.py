@@ -1,0 +1,277 @@
+"""Asks all members of a large group over a few connections each: the echo algorithm.
+
+A member passes a poll on to its neighbours, and sends their answers with its own to the neighbour from which it came.
+A link that carries a duplicate is left out of later polls, so these follow a tree, and cost two messages for each
+member. If a poll reaches too few members, the next one floods all links, and builds a new tree.
+
+Of several origins that compete, members pass on only the best one, the *favourite*. So a thousand simultaneous polls
+cost as much as a few. Nothing here decides on safety: a poll may be lost, late or repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, Final
+
+from zyre.core.elections.large_groups import LargeGroups, Wake
+from zyre.core.part import Component
+from zyre.core.peers.peer import PeerRecord
+from zyre.core.peers.reach import Reach
+from zyre.core.timers import NEVER
+from zyre.errors import DecodeError
+from zyre.identity import PeerId
+from zyre.wire.elections.polls import CODEC, DUPLICATE, FLOOD, HOLDS, LAST, Answer, Outcome, Poll, decode
+from zyre.wire.zre import HEADER_SIZE
+
+__all__ = ["UUID_BYTES", "Polls", "Round", "Tally", "Topic"]
+
+UUID_BYTES: Final = 16
+#: Seconds for which answers wait for those of further neighbours, which may be dead.
+_PATIENCE: Final = 0.04
+#: Number of rounds that a topic remembers, to recognise late duplicates.
+_MOST_ROUNDS: Final = 32
+#: Largest number of topics, and the seconds after which an unused one is forgotten. Programs may use countless names.
+_MOST_TOPICS, _UNUSED = 10_000, 60.0
+#: Seconds between two floods while the tree still reaches as many members as the last flood, but not all.
+_FLOOD_PAUSE: Final = 5.0
+
+
+@dataclass(slots=True, eq=False)
+class Tally:
+    """The merged answers of some members."""
+
+    members: int = 0
+    highest: int = 0
+    rival: PeerId | None = None
+    """Of the rivals that they have named, the next one after the origin in the order of identities."""
+    voters: bytes = b""
+
+    def add(self, answer: Answer) -> None:
+        self.members += answer.members
+        self.highest = max(self.highest, answer.highest)
+        self.voters += answer.voters
+        if answer.rival is not None:
+            self.rival = min(self.rival or answer.rival, answer.rival, key=lambda peer: (peer <= answer.origin, peer))
+
+
+@dataclass(slots=True, eq=False)
+class Round:
+    """One poll at one node."""
+
+    poll: Poll
+    parent: PeerId | None
+    """The neighbour that gets the answers; None at the origin."""
+    began_at: float
+    tally: Tally | None
+    """The answers that were not sent yet. The origin keeps all."""
+    children: list[PeerId] = field(default_factory=list)
+    awaited: list[PeerId] = field(default_factory=list)
+    is_timed: bool = False
+    is_won: bool = False
+    is_ended: bool = False
+
+    @property
+    def reached(self) -> int:
+        """At the origin: the number of members that have answered, itself included."""
+        return 0 if self.tally is None else self.tally.members
+
+
+@dataclass(slots=True, eq=False)
+class Topic:
+    """The polls about one lease, or about the leadership of one group."""
+
+    group: str
+    name: str
+    used_at: float = 0.0
+    rounds: dict[tuple[PeerId, int], Round] = field(default_factory=dict)
+    pruned: set[PeerId] = field(default_factory=set)
+    """The neighbours outside of the tree."""
+    favourite: PeerId | None = None
+    favoured_until: float = -NEVER
+    is_held: bool = False
+    """Whether the favourite has won."""
+    own_round: Round | None = None
+    own_flood: Round | None = None
+
+    def favour(self, peer: PeerId | None, until: float, *, is_held: bool = False) -> None:
+        self.favourite, self.favoured_until, self.is_held = peer, until, is_held
+
+    def favourite_at(self, now: float) -> PeerId | None:
+        return self.favourite if now < self.favoured_until else None
+
+
+class Polls(Component):
+    """Carries polls. A subclass begins them, and gives this node's answers."""
+
+    # A checkpoint can restore only slots in objects that a new node lacks.
+    __slots__ = ("_large", "_most_members", "_number", "_own", "_reach", "_topics")
+
+    message_id: ClassVar[int]
+    most_term: ClassVar[int]
+    """Messages with this term or a higher one are malformed, because no later term could exceed it."""
+
+    def __init__(self, large: LargeGroups, reach: Reach) -> None:
+        super().__init__(large.shared)
+        profile = large.shared.profile
+        self._large, self._reach, self._own = large, reach, profile.identity
+        self._number = profile.incarnation  # so a restarted node uses no number twice
+        self._most_members = profile.config.limits.members
+        self._topics: dict[tuple[str, str], Topic] = {}
+
+    # -- for subclasses ------------------------------------------------------------------------------------------
+
+    def _judge(self, topic: Topic, poll: Poll, now: float) -> Tally:
+        """This node's answer to a poll. With ``members`` 0, the poll is not passed on."""
+        raise NotImplementedError
+
+    def _on_tally(self, topic: Topic, own: Round, tally: Tally, now: float) -> None:
+        """Called when a poll of this node has got further answers."""
+        raise NotImplementedError
+
+    def _on_outcome(self, topic: Topic, outcome: Outcome, now: float) -> None:
+        raise NotImplementedError
+
+    def _topic(self, group: str, name: str, now: float) -> Topic:
+        topics = self._topics
+        topic = topics.pop((group, name), None) or Topic(group, name)
+        while topics and (now > next(iter(topics.values())).used_at + _UNUSED or len(topics) >= _MOST_TOPICS):
+            del topics[next(iter(topics))]
+        topic.used_at, topics[group, name] = now, topic
+        return topic
+
+    def _begin(self, topic: Topic, flags: int, term: int, milliseconds: int, tally: Tally, now: float) -> Round:
+        """Send a poll. ``tally`` is this node's own answer."""
+        self._number += 1
+        flags |= FLOOD * self._is_tree_broken(topic, now)
+        poll = Poll(topic.group, topic.name, self._own, self._number, flags, term, milliseconds)
+        own = topic.own_round = Round(poll, None, now, tally)
+        if flags & FLOOD:
+            topic.own_flood = own
+        self._pass_on(topic, own, CODEC.encode(poll), now)
+        return own
+
+    def _is_tree_broken(self, topic: Topic, now: float) -> bool:
+        last, flood = topic.own_round, topic.own_flood
+        if last is None or last.reached > len(self._large.electorate(topic.group).able):
+            return False
+        return flood is None or last.reached < flood.reached or now >= flood.began_at + _FLOOD_PAUSE
+
+    def _end(self, topic: Topic, flags: int, term: int, successor: PeerId | None) -> None:
+        """End all polls of this node about a topic."""
+        topic.own_round = topic.own_flood = None
+        outcome = Outcome(topic.group, topic.name, self._own, self._number, flags, term, 0, successor)
+        self._spread(topic, outcome, None)
+
+    # -- messages ------------------------------------------------------------------------------------------------
+
+    def receive(self, record: PeerRecord, frame: bytes, now: float) -> None:
+        """Handle the message of a neighbour. Raises DecodeError."""
+        message = decode(fields := bytes(frame[HEADER_SIZE:]))
+        if (message.highest if isinstance(message, Answer) else message.term) >= self.most_term:
+            raise DecodeError("the term of a poll is too high")
+        if message.group not in self._groups.own or message.group not in record.groups:
+            return
+        topic = self._topic(message.group, message.name, now)
+        if isinstance(message, Poll):
+            self._on_poll(topic, record.peer, message, fields, now)
+        elif isinstance(message, Answer):
+            self._on_answer(topic, record.peer, message, now)
+        elif message.origin != self._own and self._spread(topic, message, record.peer):
+            self._on_outcome(topic, message, now)
+
+    def _on_poll(self, topic: Topic, sender: PeerId, poll: Poll, fields: bytes, now: float) -> None:
+        known = topic.rounds.get((poll.origin, poll.number))
+        if known is not None and sender in known.awaited:  # the two copies have crossed, and each serves as the answer
+            self._on_answer(topic, sender, Answer(*poll[:4], LAST | DUPLICATE, 0, 0, None, b""), now)
+        elif known is not None or poll.origin == self._own:
+            self._answer(sender, poll, LAST | DUPLICATE, Tally(), now)
+        elif not (tally := self._judge(topic, poll, now)).members:
+            self._answer(sender, poll, LAST, tally, now)
+        else:
+            topic.pruned.discard(sender)
+            self._pass_on(topic, new := Round(poll, sender, now, tally), fields, now)
+            self._answer_soon(new, now)
+
+    def _pass_on(self, topic: Topic, new: Round, fields: bytes, now: float) -> None:
+        topic.rounds[new.poll.origin, new.poll.number] = new
+        if len(topic.rounds) > _MOST_ROUNDS:
+            del topic.rounds[next(iter(topic.rounds))]
+        neighbours = self._large.electorate(topic.group).neighbours
+        topic.pruned.intersection_update(() if new.poll.flags & FLOOD else neighbours)
+        others = (peer for peer in neighbours if peer != new.parent and peer not in topic.pruned)
+        new.children = self._send(others, fields, now)
+        new.awaited = list(new.children)
+
+    def _on_answer(self, topic: Topic, sender: PeerId, answer: Answer, now: float) -> None:
+        known = topic.rounds.get((answer.origin, answer.number))
+        if known is None or sender not in known.awaited:
+            return
+        voters, rest = divmod(len(answer.voters), UUID_BYTES)
+        if rest or not voters <= answer.members <= self._most_members - known.reached:
+            raise DecodeError("the answer to a poll has an impossible number of members")
+        if answer.flags & (LAST | DUPLICATE):
+            known.awaited.remove(sender)
+        if answer.flags & DUPLICATE:
+            known.children.remove(sender)
+            if known is next(reversed(topic.rounds.values())):  # the tree of a later poll may need this link
+                topic.pruned.add(sender)
+        elif not known.is_ended:
+            known.tally = known.tally or Tally()
+            known.tally.add(answer)
+        if known.parent is not None:
+            self._answer_soon(known, now)
+        elif known.tally is not None and not known.is_ended:
+            self._on_tally(topic, known, known.tally, now)
+
+    def _answer_soon(self, known: Round, now: float) -> None:
+        if not known.awaited:
+            self._flush(known, now)
+        elif known.tally is not None and not known.is_timed:
+            known.is_timed = True
+            self._timers.add(now + _PATIENCE, Wake(self, known))
+
+    def on_wake(self, subject: Any, now: float) -> None:
+        subject.is_timed = False
+        if subject.tally is not None:
+            self._flush(subject, now)
+
+    def _flush(self, known: Round, now: float) -> None:
+        tally, known.tally = known.tally or Tally(), None
+        if known.parent is not None and not known.is_ended:
+            self._answer(known.parent, known.poll, 0 if known.awaited else LAST, tally, now)
+
+    def _answer(self, peer: PeerId, poll: Poll, flags: int, tally: Tally, now: float) -> None:
+        answer = Answer(*poll[:4], flags, tally.members, tally.highest, tally.rival, tally.voters)
+        self._send((peer,), CODEC.encode(answer), now)
+
+    def _spread(self, topic: Topic, outcome: Outcome, sender: PeerId | None) -> bool:
+        """Send an outcome on the ways that its polls have taken. Returns False if it is no news."""
+        if outcome.flags & HOLDS:
+            known = topic.rounds.get((outcome.origin, outcome.number))
+            if known is None or known.is_won or known.is_ended:
+                return False
+            known.is_won, peers = True, known.children
+        else:
+            keys = (key for key in topic.rounds if key[0] == outcome.origin and key[1] <= outcome.number)
+            if not (ending := [topic.rounds[key] for key in keys if not topic.rounds[key].is_ended]):
+                return False
+            peers = list(self._large.electorate(topic.group).neighbours) if outcome.flags & FLOOD else []
+            for known in ending:
+                known.is_ended, known.tally = True, None
+                peers += known.children
+        if others := [peer for peer in dict.fromkeys(peers) if peer != sender]:
+            self._send(others, CODEC.encode(outcome), topic.used_at)
+        return True
+
+    def _send(self, peers: Iterable[PeerId], fields: bytes, now: float) -> list[PeerId]:
+        """Returns the peers that can be reached."""
+        reached = []
+        for peer in peers:
+            record = self._reach.receiver(peer)
+            if record is not None and "polls" in record.extensions:  # it may have restarted with another version
+                if record.overlay is not None:
+                    record.overlay.used_at = max(record.overlay.used_at, now)
+                self._delivery.send(record, self.message_id, fields)
+                reached.append(peer)
+        return reached
