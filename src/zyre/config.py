@@ -85,6 +85,7 @@ PEER_PORTS: Final = 64
 #: ``live``         a sender tells a reader to keep only the newest shout of a group
 #: ``memory``       large frames pass through shared memory, between processes of one user on Linux
 #: ``news``         header changes are sent to peers, and peers confirm a node's groups and headers
+#: ``polls``        the members of a large group pass votes on, for its leaders and locks
 #: ``probe``        a node asks other peers about a peer that has become silent
 #: ``reliable``     messages are kept and sent again until the peer's node confirms them
 #: ``renewal``      connections are replaced when keys change, without losing messages
@@ -98,7 +99,7 @@ SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways", "live", "calm", "crowd"),
+        *("memory", "newest", "roll", "ways", "live", "calm", "crowd", "polls"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

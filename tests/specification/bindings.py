@@ -44,7 +44,7 @@ from zyre.wire import (
     zre,
 )
 from zyre.wire.discovery import beacon, gossip, introductions, sealed_beacon, zgossip
-from zyre.wire.elections import leases, terms
+from zyre.wire.elections import leases, polls, terms
 from zyre.wire.extensions import decode_extension, encode_extension
 from zyre.wire.security import key_rotation, revocations
 from zyre.wire.security.signed_roster import SignedCopy, SignedEntry
@@ -111,6 +111,10 @@ def proof(kind, subject):
         lambda value: value.encode().removeprefix(before),
         lambda data: kind.decode(before + data),
     )
+
+
+def polling(id, kind):
+    return command(id, of(kind), polls.CODEC.encode, lambda data: polls.decode(data[zre.HEADER_SIZE :]))
 
 
 def carrier(id, make, encode, decode):
@@ -289,6 +293,10 @@ BINDINGS = {
     "VOTE": extension(leases.VOTE, leases.Vote),
     "HELD": extension(leases.HELD, leases.Claim),
     "RELEASE": extension(leases.RELEASE, leases.Release),
+    "POLL": polling(leases.POLLING, polls.Poll),
+    "POLL-ANSWER": polling(leases.POLLING, polls.Answer),
+    "POLL-OUTCOME": polling(leases.POLLING, polls.Outcome),
+    "LEADER-POLL": polling(terms.POLLING, polls.Poll),
     # wire-delivery.md
     "OPEN": command(
         reliable.OPEN, lambda f: (f.stream, f.base, f.bytes), spread(reliable.encode_open), reliable.decode_open

@@ -25,6 +25,7 @@ from zyre.core.discovery.roll_call import RollCalls
 from zyre.core.dispatch import Dispatch
 from zyre.core.effects import Effect, LinkRefused, PeerRefused, Report
 from zyre.core.elections.election_messages import Elections
+from zyre.core.elections.large_groups import LargeGroups
 from zyre.core.elections.lease_voting import Leases
 from zyre.core.guests.relay import new_guest_relay
 from zyre.core.io_layer import Signer
@@ -195,7 +196,7 @@ class NodeMachine:
             self.direct_links,
             self._ways,
             *membership.watch,
-            *(self._elections.terms, self._elections, self.leases),
+            *(self._elections.large, self._elections.terms, self._elections, self.leases),
             *(collisions, self.handshake, self.introductions, self._gossip),
             self._delivery_reports,
             self._access_control,
@@ -225,6 +226,10 @@ class NodeMachine:
 
     def _is_large(self) -> bool:
         return self.overlay.is_running
+
+    def is_sparse(self) -> bool:
+        """Whether this node keeps connections only to some peers."""
+        return self.overlay.density.is_sparse
 
     def _follow_changes(self, now: float) -> None:
         """Handle the changes of peers and groups that an input has caused."""
@@ -274,8 +279,9 @@ class NodeMachine:
         self.state_sync = StateSync(
             shared, everyone=membership.everyone, peer_updates=membership.peer_updates, publish=overlay.on_change
         )
-        self._elections = Elections(shared, reach, overlay.is_too_large)
-        self.leases = Leases(shared, reach, overlay.is_too_large, self._elections.terms, asides=self.asides)
+        large = LargeGroups(shared, overlay.is_too_large, self.is_sparse)
+        self._elections = Elections(shared, reach, large)
+        self.leases = Leases(shared, reach, large, self._elections.terms, asides=self.asides)
 
     # -- start and stop of the node ------------------------------------------------------------------------------
 
@@ -297,6 +303,7 @@ class NodeMachine:
         if not self._running:
             return
         self._elections.abdicate()
+        self.leases.end_polls()
         for record in self._membership.everyone():
             for part in self._parts:
                 part.take_leave(record)

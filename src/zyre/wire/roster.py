@@ -90,7 +90,7 @@ SEPARATOR: Final = b"\n"
 _EXTENSIONS: Final = (
     *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
     *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms", "private", "same-uuid"),
-    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm", "crowd"),
+    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm", "crowd", "polls"),
 )
 
 _STATUS: Final = struct.Struct(">BIQ16sB")
