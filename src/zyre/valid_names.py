@@ -10,6 +10,7 @@ from zyre.errors import InvalidConfig, InvalidName
 
 __all__ = [
     "RESERVED_PREFIX",
+    "ROLE_PREFIXES",
     "check_cluster",
     "check_collection",
     "check_group",
@@ -24,6 +25,8 @@ __all__ = [
 STRING_MAX = 255
 #: Names of headers that begin with this belong to the protocol. Programs do not see them.
 RESERVED_PREFIX: Final = "X-ZYRE-"
+#: The workers and the issuers of jobs in a large group also join a group with one of these before its name.
+ROLE_PREFIXES: Final = ("zyre.workers/", "zyre.issuers/")
 
 
 def check_text(kind: str, value: object, *, least: int = 1, most: int = STRING_MAX) -> str:

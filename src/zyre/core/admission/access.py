@@ -23,7 +23,7 @@ from zyre.events import Refused
 from zyre.identity import NOBODY, PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import is_key
-from zyre.support.light.dataclasses import replace
+from zyre.valid_names import ROLE_PREFIXES
 
 __all__ = ["FAILURES", "VIOLATIONS", "AccessControl"]
 
@@ -57,6 +57,8 @@ FAILURES: Final[Mapping[RefusalCode, str]] = {"no descriptors": "descriptors"}
 
 def permits(permitted: tuple[str, ...], group: str) -> bool:
     """Whether a group's name equals one of the patterns, or matches one, for example ``lab-*``."""
+    if group.startswith(ROLE_PREFIXES):  # the right to a group includes its roles
+        group = group.partition("/")[2]
     return group in permitted or any(fnmatchcase(group, pattern) for pattern in permitted)
 
 
