@@ -264,8 +264,7 @@ class Services:
         If a worker vanishes or fails, another one gets its job. With ``Node(store=...)``, jobs and results are also
         kept on disk, beside the store, and survive a restart of the node that has put them.
 
-        Raises InvalidName, NodeNotStarted, StoreError. While the group has more than ``Limits.mesh`` other nodes,
-        this call and ``put`` raise UsageError.
+        Raises InvalidName, NodeNotStarted, StoreError.
         """
         from zyre.jobs import Jobs
         from zyre.jobs.service import JobsService
@@ -273,6 +272,5 @@ class Services:
         node = cast("BaseNode", self)
         check_group(group)
         jobs = self._service("jobs", JobsService)
-        jobs.require_room(group)
         node.join(group)
         return Jobs(jobs.open(group))
