@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from zyre.identity import PeerId
+from zyre.jobs.contacts import Contacts
 from zyre.jobs.issuer import Issuer
 from zyre.jobs.store import Book
 from zyre.jobs.wire import SURVEY, Flag, List, Listed, Row, SurveyMessage, TakeBack, TakenBack
@@ -40,7 +41,9 @@ class Answers:
 class Survey:
     """Asks the members of a group about their jobs, and answers them."""
 
-    def __init__(self, group: str, book: Book, issuer: Issuer, send: Callable[[PeerId, Frames], None]) -> None:
+    def __init__(
+        self, group: str, book: Book, issuer: Issuer, contacts: Contacts, send: Callable[[PeerId, Frames], None]
+    ) -> None:
         self.members: set[PeerId] = set()
         """Other members whose programs use jobs."""
         self.has_news = False
@@ -48,6 +51,7 @@ class Survey:
         self._group = group
         self._book = book
         self._issuer = issuer
+        self._contacts = contacts
         self._send = send
         self._open: dict[int, Answers] = {}
         self._last = 0
@@ -57,18 +61,18 @@ class Survey:
     def list(self, state: int | None, limit: int) -> tuple[int, Answers]:
         """Ask all other members for their lists of jobs. Returns the number of the request, which ``end`` needs, and
         the object that collects the answers."""
-        answers = Answers(set(self.members), _ALL_STATES if state is None else state, limit)
+        answers = Answers(self._contacts.with_jobs(self.members), _ALL_STATES if state is None else state, limit)
         request = self._begin(answers)
-        for peer in answers.missing:
+        for peer in sorted(answers.missing):
             self._ask_for_rows(peer, request, 0, answers)
         return request, answers
 
     def cancel(self, queue: bytes, numbers: Sequence[int]) -> tuple[int, Answers]:
         """Ask all other members to cancel jobs from the list ``queue``, because it is not known which member has this
         list."""
-        answers = Answers(set(self.members))
+        answers = Answers(self._contacts.with_jobs(self.members))
         request = self._begin(answers)
-        for peer in answers.missing:
+        for peer in sorted(answers.missing):
             self._tell(peer, TakeBack(self._group, request, queue, tuple(numbers)))
         return request, answers
 

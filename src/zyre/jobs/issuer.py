@@ -98,6 +98,9 @@ class Issuer:
         """The latest progress report of each job. ``GroupJobs`` takes these reports from here, to tell the program."""
         self.waits: set[object] = set()
         """An object for each job of this node's program that waits for a job in this list."""
+        self.has_put = any(count for (name, _), count in book.counts.items() if name == group)
+        self.assigned = 0
+        """Number of assignments so far."""
         self._book = book
         self._send = send
         self._clock = clock
@@ -148,12 +151,20 @@ class Issuer:
         """The members that take jobs."""
         return {peer for peer, member in self._members.items() if member.works}
 
+    @property
+    def busy_workers(self) -> Collection[PeerId]:
+        """The worker of each assigned job."""
+        return self._owners.values()
+
+    def is_worker(self, peer: PeerId) -> bool:
+        return peer in self._members and self._members[peer].works
+
     # -- the program's side ------------------------------------------------------------------------------------------
 
     def put(self, content: bytes, priority: int, tries: int, now: float) -> int:
         """Add a job, and return its number."""
         number = self._book.put(self.group, content, priority, tries, self._clock())
-        self.changed[number] = State.WAITING
+        self.changed[number], self.has_put = State.WAITING, True
         if not self._owners:
             self._announce(now)
         elif self._answer == NEVER:
@@ -205,6 +216,11 @@ class Issuer:
         member = self._members.setdefault(peer, _Member(""))
         member.until = NEVER
         return member
+
+    def dismiss(self, peer: PeerId) -> None:
+        """Offer no more jobs to a worker, so that its connection can close."""
+        self._members[peer].works = False
+        self._requests.pop(peer, None)
 
     def member_left(self, peer: PeerId, now: float, may_return: bool = False) -> None:
         """Assign the jobs of a worker again, because it is gone. If it ``may_return``, it keeps those that it has begun
@@ -268,8 +284,12 @@ class Issuer:
             if stays:
                 self._requests[peer] = _Request(request, count)
             else:
-                self._send(peer, wire.encode_jobs(self.group, request, self._book.queue, False, ()))
+                self.turn_away(peer, request)
         self._plan(now)
+
+    def turn_away(self, peer: PeerId, request: int) -> None:
+        """Answer a request without a job."""
+        self._send(peer, wire.encode_jobs(self.group, request, self._book.queue, False, ()))
 
     def _give(self, peer: PeerId, member: _Member, request: int, count: int, now: float) -> bool:
         """Assign up to ``count`` jobs to a worker. Returns False if there is none for it."""
@@ -289,6 +309,7 @@ class Issuer:
     def _assign(self, number: int, before: int, peer: PeerId, member: _Member) -> None:
         self._retries.pop(number, None)
         self._book.assign(self.group, number, before, peer, member.name, self._clock())
+        self.assigned += 1
         member.jobs[number] = self._turn
         self._owners[number] = peer
         self.changed[number] = State.RUNNING

@@ -117,7 +117,7 @@ class Jobs:
 
     def list_all(self, state: str | None = None, limit: int = 1000, timeout: float = 5.0) -> Infos:
         """Return the jobs of all members, up to about ``limit`` from each. Members that do not answer within
-        ``timeout`` seconds are left out."""
+        ``timeout`` seconds are left out. Raises UsageError if there are too few descriptors for all issuers."""
         with self._group.asking(lambda survey: survey.list(_state(state), limit)) as answers:
             self._group.finished.wait(lambda: not answers.missing, timeout)
         return self._all(state, limit, answers)
@@ -132,7 +132,7 @@ class Jobs:
         """Wait until another member puts or does jobs. Then wait ``settle`` seconds longer, to find more such members.
         Returns False after ``timeout`` seconds."""
         finished = self._group.finished
-        if not finished.wait(lambda: self._group.members > 0, timeout):
+        if not finished.wait(lambda: self._group.has_members, timeout):
             return False
         finished.wait(lambda: False, settle)
         return True

@@ -17,6 +17,7 @@ from zyre.errors import DecodeError, StoreError
 from zyre.identity import PeerId
 from zyre.jobs import wire
 from zyre.jobs.all_jobs import Survey
+from zyre.jobs.contacts import Contacts, Surroundings
 from zyre.jobs.issuer import Issuer
 from zyre.jobs.store import Book
 from zyre.jobs.wire import Flag
@@ -42,11 +43,12 @@ class Section(NamedTuple):
     worker: Worker
     survey: Survey
     silent: Collection[PeerId]
+    contacts: Contacts
 
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self.issuer.next_timeout, self.worker.next_timeout)
+        return min(self.issuer.next_timeout, self.worker.next_timeout, self.contacts.next_timeout)
 
     def handle_timeout(self, now: float) -> None:
         """Run the timers that are due."""
@@ -59,15 +61,17 @@ class Section(NamedTuple):
         return False
 
     def enter(self, peer: PeerId, now: float) -> None:
-        """Greet a new member."""
-        self.worker.greet_one(peer)
+        """Greet a new member, unless the group is large."""
+        self.contacts.enter(peer)
 
     def greet(self, peer: PeerId, now: float) -> None:
         """Repeat what a member may not have got. When it answers, the issuer asks it which jobs it has."""
-        self.worker.repeat(peer, now)
+        if peer in self.contacts.greeted:
+            self.worker.repeat(peer, now)
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Assign the jobs of a member to other workers, because it is gone."""
+        self.contacts.leave(peer)
         self.worker.member_left(peer, now)
         self.survey.member_left(peer)
         self.issuer.member_left(peer, now, may_return=peer in self.silent)
@@ -86,6 +90,7 @@ class JobsMachine(GroupMachine[Section]):
         book: Book,
         clock: Callable[[], float],
         address_of: Callable[[PeerId], str | None] = lambda peer: None,
+        node: Surroundings | None = None,
     ) -> None:
         super().__init__()
         self.failure = ""
@@ -95,6 +100,7 @@ class JobsMachine(GroupMachine[Section]):
         checks the processes, and calls ``judge_silent``."""
         self._address_of = address_of
         self._addresses: dict[PeerId, str | None] = {}
+        self._node = node or Surroundings()
         self._own = own
         self._name = name
         self._book = book
@@ -111,15 +117,16 @@ class JobsMachine(GroupMachine[Section]):
         """Return the jobs of a group, which this node has joined."""
         section = self.groups.get(group)
         if section is None:
-            self.admit(group, now)
             issuer = self.read(lambda: Issuer(group, self._book, self._send, self._clock, now), now)
             worker = Worker(group, self._book.queue, self._send, self.transit)
-            survey = Survey(group, self._book, issuer, self._send)
-            section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys())
+            contacts = Contacts(self._own, issuer, worker, self._node)
+            survey = Survey(group, self._book, issuer, contacts, self._send)
+            section = self.groups[group] = Section(issuer, worker, survey, self.silent.keys(), contacts)
             worker.member_here(self._own, self._name, now, takes_final=True)
             issuer.member_here(self._own, self._name, False, now)
             for peer in self.members(group):
-                worker.greet_one(peer, asks=True)
+                contacts.enter(peer, asks=True)
+                contacts.take_roles(peer, self.peers[peer])
         return section
 
     def put(self, group: str, content: bytes, priority: int, tries: int, now: float) -> int:
@@ -178,6 +185,8 @@ class JobsMachine(GroupMachine[Section]):
             self._book.commit()
         except sqlite3.Error as error:
             self._undo(error, now)
+        for section in self.groups.values():
+            section.contacts.look(now)
 
     def _undo(self, error: sqlite3.Error, now: float) -> None:
         """Drop the changes that were not written, and all unsent messages, because they may depend on these changes.
@@ -253,10 +262,22 @@ class JobsMachine(GroupMachine[Section]):
             if not any(waits):
                 self.silent.pop(peer, None)
 
+    def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
+        """Greet a new member, or note its new role."""
+        super().peer_joined(peer, group, now)
+        self._take_roles(peer, group)
+
+    def _take_roles(self, peer: PeerId, group: str) -> None:
+        for name, section in self.groups.items():
+            if group == name or group in section.contacts.roles:
+                section.contacts.take_roles(peer, self.peers[peer])
+                section.survey.has_news |= group != name
+
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
         """Assign the jobs of a peer to other workers, because the peer has left the group."""
         with self._storing(now):
             super().peer_left(peer, group, now)
+        self._take_roles(peer, group)
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of another member."""
@@ -278,26 +299,32 @@ class JobsMachine(GroupMachine[Section]):
             queue = cursor.raw(wire.QUEUE_BYTES, "queue") if cursor.left else b""
             self._on_here(peer, section, flags, queue, now)
         elif kind in wire.TO_ISSUER:
-            _to_issuer(section.issuer, peer, kind, cursor, contents, now)
+            section.contacts.on_message(peer)
+            _to_issuer(section, peer, kind, cursor, contents, now)
         elif kind in wire.TO_WORKER:
+            section.contacts.on_message(peer)
             _to_worker(section.worker, peer, kind, cursor, contents, now)
         elif wire.LIST <= kind <= wire.TAKEN_BACK:
             section.survey.receive(peer, wire.SURVEY.decode(first))
 
     def _on_here(self, peer: PeerId, section: Section, flags: int, queue: bytes, now: float) -> None:
         name = self._names.get(peer, self._name)
-        if flags & Flag.ASKS:
-            section.worker.greet_one(peer)
+        section.contacts.on_greeting(peer, bool(flags & Flag.ASKS))
         section.worker.member_here(peer, name, now, queue, bool(flags & Flag.TAKES_FINAL))
         if peer != self._own:
             section.survey.member_here(peer)
-        section.issuer.member_here(peer, name, bool(flags & Flag.WORKS), now)
+        section.issuer.member_here(peer, name, bool(flags & Flag.WORKS) and section.contacts.may_work(peer), now)
 
 
-def _to_issuer(issuer: Issuer, peer: PeerId, kind: int, cursor: Cursor, contents: list[bytes], now: float) -> None:
+def _to_issuer(section: Section, peer: PeerId, kind: int, cursor: Cursor, contents: list[bytes], now: float) -> None:
+    issuer = section.issuer
     if kind == wire.WANT:
         request, count, slots = cursor.number4("request"), cursor.number2("jobs"), cursor.number2("slots")
-        issuer.want(peer, request, count, slots, bool(cursor.number1("flags") & Flag.STAYS), now)
+        stays = bool(cursor.number1("flags") & Flag.STAYS)
+        if section.contacts.may_work(peer):
+            issuer.want(peer, request, count, slots, stays, now)
+        elif count and not stays:
+            issuer.turn_away(peer, request)
     elif kind == wire.DONE:
         issuer.done(peer, wire.decode_done(cursor, contents), now)
     elif kind == wire.HELD:

@@ -16,6 +16,7 @@ from zyre.engine.node_host import NodeHost
 from zyre.engine.transport.silent_processes import CHECK_INTERVAL, ProcessChecks
 from zyre.errors import NodeStopped, StoreError, WouldBlock
 from zyre.jobs.machine import JobsMachine, Section
+from zyre.jobs.own_node import OwnNode
 from zyre.jobs.store import MOST_IN_MEMORY, Book, State, Syncing
 from zyre.jobs.tables import LOST
 from zyre.jobs.ticket import Ticket
@@ -25,7 +26,6 @@ from zyre.jobs.wire import Outcome, unpack_content
 from zyre.services.absence import why_absent
 from zyre.services.bell import Bell
 from zyre.services.feed import Feed
-from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
 
 if TYPE_CHECKING:
@@ -66,8 +66,7 @@ class JobsService:
         """Errors of the file with the jobs that were logged."""
         self._is_checking = False
         """Whether a thread checks the processes of silent workers."""
-        self._machine = JobsMachine(node.uuid, node.name, self.book, time.time, self._address_of)
-        self._limit = self._machine.limit = GroupLimit(node, "node.jobs")
+        self._machine = JobsMachine(node.uuid, node.name, self.book, time.time, self._address_of, OwnNode(node))
         try:
             self.runner = Runner(host, self._machine, self._after)
         except BaseException:  # the node has just stopped
@@ -85,11 +84,6 @@ class JobsService:
                 "node a store",
                 lost,
             )
-
-    def require_room(self, group: str) -> None:
-        """Raise UsageError if this node would begin to use a group that has too many members."""
-        if group not in self._groups:
-            self._limit.require_now(group)
 
     def open(self, group: str) -> GroupJobs:
         """Return the jobs of a group, which the node has joined."""
@@ -198,7 +192,7 @@ class GroupJobs:
     def tell(self, is_over: bool) -> bool:
         """Pass changes to the tickets, and wake waiting threads and tasks. ``is_over`` tells whether the node has
         stopped. Returns whether a job has changed."""
-        issuer, worker, survey, _ = self._section
+        issuer, worker, survey, _, _ = self._section
         changed, issuer.changed = issuer.changed, {}
         progress, issuer.progress = issuer.progress, {}
         for number, state in changed.items() if self._tickets else ():
@@ -256,11 +250,10 @@ class GroupJobs:
             raise
 
     def put(self, content: bytes, priority: int, tries: int) -> Ticket:
-        """Add a job. Raises StoreError, WouldBlock, UsageError, NodeStopped."""
+        """Add a job. Raises StoreError, WouldBlock, NodeStopped."""
         self.check_running("jobs")
         with self._runner.use() as machine:
             self.check_running("jobs")  # the node may have stopped, and closed the book, before the lock was free
-            machine.require_room(self.group)
             if self.service.book.is_full and not self.service.book.make_room():
                 raise WouldBlock(
                     f"{MOST_IN_MEMORY >> 20} MiB of jobs wait in memory: let workers finish some, or create the node "
@@ -297,7 +290,7 @@ class GroupJobs:
     def has_workers(self) -> bool:
         """Whether a member of the group takes jobs."""
         with self._use():
-            return bool(self._section.issuer.workers)
+            return bool(self._section.issuer.workers or self._section.contacts.workers)
 
     def why_unfinished(self, number: int) -> str:
         """Describe what a job waits for, and name the reason if no node takes jobs."""
@@ -332,7 +325,7 @@ class GroupJobs:
     def is_alone_with(self, other: GroupJobs) -> bool:
         """Whether no other node works for the group than that of ``other``."""
         with self._use():
-            return self._section.issuer.workers <= {other.service.own}
+            return self._section.issuer.workers | self._section.contacts.workers <= {other.service.own}
 
     @property
     def is_blocked(self) -> bool:
@@ -414,9 +407,10 @@ class GroupJobs:
     # -- other members -----------------------------------------------------------------------------------------------
 
     @property
-    def members(self) -> int:
-        """Number of other members whose programs use jobs."""
-        return len(self._section.survey.members)
+    def has_members(self) -> bool:
+        """Whether the program of another member uses jobs."""
+        contacts = self._section.contacts
+        return bool(self._section.survey.members or contacts.workers or contacts.issuers)
 
     @contextmanager
     def asking(self, question: Callable[[Survey], tuple[int, Answers]]) -> Iterator[Answers]:

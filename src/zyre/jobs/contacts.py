@@ -1,0 +1,206 @@
+"""Decides which members of a group this node greets. Only members that have greeted each other exchange jobs.
+
+In a small group, it greets all. In a large one, that would connect each worker to all others. There it shows its
+*roles* instead, by joining ``zyre.workers/GROUP`` and ``zyre.issuers/GROUP``, and ``hiring`` greets workers while jobs
+wait. Members need not agree on the size of the group, because a node that sees a role shows its own, too.
+"""
+
+from __future__ import annotations
+
+import logging
+import zlib
+from collections.abc import Collection
+from typing import Final
+
+from zyre.core.elections.large_groups import FEW
+from zyre.core.timers import NEVER
+from zyre.errors import UsageError
+from zyre.identity import PeerId
+from zyre.jobs.hiring import Hiring
+from zyre.jobs.issuer import Issuer
+from zyre.jobs.worker import Worker
+from zyre.valid_names import ROLE_PREFIXES
+
+__all__ = ["Contacts", "Surroundings"]
+
+#: Number of departed members that are greeted again when they return.
+_MOST_FORMER: Final = 1024
+#: Seconds from the arrival of an earlier version to the warning, which so names several, and the most names in it.
+_WARNING_DELAY, _MOST_NAMES = 2.0, 8
+_LONGEST_GROUP: Final = 255
+
+_log = logging.getLogger("zyre")
+
+
+class Surroundings:
+    """The node of a state machine. This base class stands for none: its groups are always small."""
+
+    mesh = 1 << 30
+    tells_versions = False
+    """Whether ``earlier_versions`` is exact. Otherwise it returns all peers."""
+
+    def is_sparse(self) -> bool:
+        return False
+
+    def earlier_versions(self, peers: list[PeerId]) -> dict[PeerId, str]:
+        """The names of the peers that know no roles."""
+        return {}
+
+    def join(self, group: str) -> bool:
+        """Returns False if the node has too many groups."""
+        return True
+
+    def lack(self, members: int) -> str:
+        """Make room for connections to so many members. Returns the remedy if that fails, and otherwise ""."""
+        return ""
+
+
+def _role(prefix: str, group: str) -> str:
+    name = (prefix + group).encode()
+    if len(name) > _LONGEST_GROUP:
+        name = name[: _LONGEST_GROUP - 8] + b"%08x" % zlib.crc32(name)
+    return name.decode(errors="ignore")
+
+
+class Contacts:
+    """The other members of one group."""
+
+    def __init__(self, own: PeerId, issuer: Issuer, worker: Worker, node: Surroundings) -> None:
+        self._own, self._issuer, self._worker, self._node = own, issuer, worker, node
+        self.roles = tuple(_role(prefix, issuer.group) for prefix in ROLE_PREFIXES)
+        self.workers: set[PeerId] = set()
+        """The members that show this role."""
+        self.issuers: set[PeerId] = set()
+        self.greeted = {own}
+        self.next_timeout = NEVER
+        self._members: set[PeerId] = set()
+        self._new: dict[PeerId, None] = {}
+        """Members that have come, or changed their roles, since the last ``look``."""
+        self._former = dict.fromkeys(issuer.busy_workers)
+        """Members that may still have jobs of this node or wait for some, although it has lost sight of them."""
+        self._earlier: dict[PeerId, str] = {}
+        """Earlier versions that wait until the group is small enough for them, each with its name until the warning."""
+        self._warn_at = NEVER
+        self._shown: set[str] = set()
+        self._hiring: Hiring | None = None
+        """None until the group is large."""
+
+    # -- members -------------------------------------------------------------------------------------------------
+
+    def enter(self, peer: PeerId, *, asks: bool = False) -> None:
+        self._members.add(peer)
+        if self._hiring is None and not self._is_crowded():
+            self._greet(peer, asks)
+        else:
+            self._new[peer] = None  # hundreds may follow before the next look
+
+    def _is_crowded(self) -> bool:
+        return self._node.is_sparse() or len(self._members) > self._node.mesh
+
+    def leave(self, peer: PeerId) -> None:
+        if peer in self.greeted and (self._hiring is not None or self._is_crowded()):
+            self._former[peer] = None
+            if len(self._former) > _MOST_FORMER:
+                del self._former[next(iter(self._former))]
+        for peers in (self._members, self.greeted, self.workers, self.issuers):
+            peers.discard(peer)
+        self._new.pop(peer, None)
+        self._earlier.pop(peer, None)
+
+    def take_roles(self, peer: PeerId, groups: Collection[str]) -> None:
+        for role, peers in zip(self.roles, (self.workers, self.issuers), strict=True):
+            if role in groups and peer in self._members:
+                peers.add(peer)
+                self._new[peer] = None
+                self._earlier.pop(peer, None)
+            else:
+                peers.discard(peer)
+
+    def _greet(self, peer: PeerId, asks: bool = True) -> None:
+        self.greeted.add(peer)
+        self._former.pop(peer, None)
+        self._earlier.pop(peer, None)
+        self._worker.greet_one(peer, asks)
+
+    def on_greeting(self, peer: PeerId, asks: bool) -> None:
+        if asks or peer not in self.greeted:
+            self._greet(peer, asks=False)
+
+    def on_message(self, peer: PeerId) -> None:
+        """Greet a member that exchanges jobs with this node, although this node has forgotten it."""
+        if peer not in self.greeted:
+            self._greet(peer)
+
+    def may_work(self, peer: PeerId) -> bool:
+        """Whether a member may get jobs of this node."""
+        return self._hiring is None or peer == self._own or self._hiring.admits(peer)
+
+    def with_jobs(self, greeted: set[PeerId]) -> set[PeerId]:
+        """The members that may have put jobs. Raises UsageError if this node cannot connect to so many."""
+        found = (greeted - self.workers) | self.issuers
+        if self._hiring is not None and (remedy := self._node.lack(len(found))):
+            raise UsageError(f"this call connects to the {len(found):,} issuers of {self._issuer.group!r}: {remedy}")
+        return found
+
+    # -- decisions -----------------------------------------------------------------------------------------------
+
+    def look(self, now: float) -> None:
+        """Act on all changes since the last call."""
+        if self._new:
+            self._meet(now)
+        if self._hiring is None:
+            return
+        for role, applies in zip(self.roles, (self._worker.works, self._issuer.has_put), strict=True):
+            if applies and role not in self._shown:
+                self._show(role)
+        if self._earlier and len(self._members) <= self._node.mesh:
+            for peer in list(self._earlier):
+                self._greet(peer)
+        if now >= self._warn_at:
+            self._name_earlier()
+        for peer in self._hiring.choose(self.workers, len(self.issuers) + 1, now):
+            self._greet(peer)
+        self.next_timeout = min(self._warn_at, self._hiring.next_timeout)
+
+    def _meet(self, now: float) -> None:
+        node, new, self._new = self._node, list(self._new), {}
+        is_large = self._is_crowded() and len(self._members) > min(FEW, node.mesh)
+        if self._hiring is None and (is_large or self.workers or self.issuers):
+            self._hiring = Hiring(self._own, self._issuer, node.lack)
+        self._make_room()
+        for peer in new:
+            if peer not in self.greeted and (self._hiring is None or (peer in self._former and self._is_partner(peer))):
+                self._greet(peer)
+        if self._hiring is not None and (others := [peer for peer in new if not self._is_known(peer)]):
+            self._earlier |= node.earlier_versions(others)
+            if any(self._earlier.values()) and node.tells_versions:
+                self._warn_at = min(self._warn_at, now + _WARNING_DELAY)
+
+    def _is_known(self, peer: PeerId) -> bool:
+        return peer in self.workers or peer in self.issuers or peer in self.greeted
+
+    def _is_partner(self, peer: PeerId) -> bool:
+        if peer in self.workers or peer in self.issuers:
+            return (peer in self.workers and self._issuer.has_put) or (peer in self.issuers and self._worker.works)
+        return len(self._members) <= self._node.mesh  # then it may never show a role
+
+    def _make_room(self) -> None:
+        """Raise the limit for descriptors before it is needed, because many members can connect at one moment."""
+        self._node.lack(max(len(self.workers) * self._issuer.has_put, len(self.issuers) * self._worker.works))
+
+    def _show(self, role: str) -> None:
+        self._shown.add(role)
+        self._make_room()
+        if not self._node.join(role):
+            _log.warning("the jobs of a large group need the group %r: leave others, or raise Limits.groups", role)
+
+    def _name_earlier(self) -> None:
+        names = sorted(filter(None, self._earlier.values()))
+        self._earlier, self._warn_at = dict.fromkeys(self._earlier, ""), NEVER
+        if names:
+            more = f" and {len(names) - _MOST_NAMES} more" if len(names) > _MOST_NAMES else ""
+            _log.warning(
+                "the group %r has more than %d other nodes, so these take no part in its jobs: %s%s. Run them with "
+                "this version of zyre, or use smaller groups",
+                *(self._issuer.group, self._node.mesh, ", ".join(names[:_MOST_NAMES]), more),
+            )

@@ -1,0 +1,80 @@
+"""The calls that the jobs of a large group need from their node."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from zyre.engine.node_host import NodeHost
+from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit
+from zyre.errors import NodeStopped
+from zyre.identity import PeerId
+from zyre.jobs.contacts import Surroundings
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
+
+__all__ = ["OwnNode"]
+
+#: Descriptors for one member, with its direct connection.
+_PER_MEMBER: Final = LINK + 1
+#: Connections that stay free: for neighbours, for members that were just replaced, and as descriptors for the program.
+_SPARE: Final = 56
+#: A node talks to this many members however few descriptors it has. Otherwise no job would be done.
+_LEAST: Final = 8
+#: Versions with this extension know the roles of ``contacts``.
+_EXTENSION: Final = "polls"
+
+
+class OwnNode(Surroundings):
+    def __init__(self, node: BaseNode) -> None:
+        self._host, self._limits = node._host, node._limits
+        self.mesh = node._limits.mesh
+        self.tells_versions = _EXTENSION in node._host.machine.extensions
+
+    def is_sparse(self) -> bool:
+        return self._host.machine.is_sparse()
+
+    def earlier_versions(self, peers: list[PeerId]) -> dict[PeerId, str]:
+        found = map(self._host.roster.get, peers)
+        return {peer.uuid: peer.name for peer in found if peer is not None and _EXTENSION not in peer.extensions}
+
+    def join(self, group: str) -> bool:
+        with suppress(NodeStopped):
+            if len(self._host.ask(lambda machine: machine.own_groups | {group})) > self._limits.groups:
+                return False
+            self._host.join(group, "jobs")
+        return True
+
+    def lack(self, members: int) -> str:
+        if members <= _LEAST:
+            return ""
+        if members + _SPARE > self._limits.peers > self.mesh:
+            return "raise Limits.peers"
+        if not isinstance(self._host, NodeHost) or _has_descriptors(members):
+            return ""
+        wanted = _PER_MEMBER * self._limits.peers
+        if _raise_limit(wanted) and open_limit() >= _PER_MEMBER * (members + _SPARE):
+            return ""
+        return f"raise the limit for open files, as with 'ulimit -n {max(wanted, 2 * open_limit())}'"
+
+
+def _has_descriptors(members: int) -> bool:
+    budget.take(0)  # updates ``are_scarce``, which also counts other groups and the program
+    return open_limit() >= _PER_MEMBER * (members + _SPARE) and not budget.are_scarce
+
+
+def _raise_limit(wanted: int) -> bool:
+    """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
+    if sys.platform != "win32":
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+        for limit in (highest, highest // 2):  # macOS refuses more than 10,240, whatever the hard limit is
+            if 0 <= soft < limit:
+                with suppress(ValueError, OSError):
+                    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+                    return True
+    return False
