@@ -87,8 +87,6 @@ def test_large_group_is_refused(lan, tmp_path):
     calls = {
         "node.state": lambda: node.state("ALL"),
         "node.eventlog": lambda: node.eventlog("ALL"),
-        "node.jobs": lambda: node.jobs("ALL"),
-        "node.contest": lambda: node.contest("ALL"),
         "node.timeline": lambda: node.timeline("film"),
         "node.files.share": lambda: node.files.share(tmp_path, "all"),
         "zyre.services.start": lambda: start(node, Service(), "ALL"),
@@ -97,10 +95,8 @@ def test_large_group_is_refused(lan, tmp_path):
         with pytest.raises(zyre.UsageError, match=rf"{name}\(\) .* has 30 other nodes, .* limit of 20: .*Limits.mesh"):
             call()
     assert "ALL" not in node.groups
-    group = node.group("ALL")
-    for call in (lambda: group.contest(size=31), group.lock("door").acquire, lambda: group.barrier("go", 31)):
-        with pytest.raises(zyre.UsageError, match="has 30 other nodes"):
-            call()
+    with pytest.raises(zyre.UsageError, match="has 30 other nodes"):
+        node.group("ALL").barrier("go", 31)
 
 
 def test_document_is_refused_in_a_large_cluster(lan):
@@ -120,7 +116,7 @@ def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
     lan.run_for(5)
     assert links(nodes) < min(before + 30, 40)
     assert sum("node.state()" in message for message in caplog.messages) == len(nodes)
-    for write in (lambda: state.update(late=1), lambda: log.append(b"late"), lambda: jobs.put("late")):
+    for write in (lambda: state.update(late=1), lambda: log.append(b"late")):
         with pytest.raises(zyre.UsageError, match="'ALL' has 49 other nodes"):
             write()
 

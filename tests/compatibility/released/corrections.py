@@ -9,8 +9,14 @@ import pytest
 #: Begins the reason of a test that fails only now and then, also with its own release. Such a test may pass.
 RACE = "a race: "
 _SILENT_DROP = "a full event queue dropped messages without a Gap"
+_LARGE_GROUP = "it expects the error for a group above Limits.mesh, in which these calls work now"
 
 CORRECTED = {
+    ("8a5a45de", "tests/services/test_large_groups.py::test_large_group_is_refused"): _LARGE_GROUP,
+    (
+        "8a5a45de",
+        "tests/services/test_large_groups.py::test_group_that_outgrows_the_limit_refuses_writes_and_resumes",
+    ): _LARGE_GROUP,
     ("eb1b977c", "tests/examples/test_wishes.py::test_votes_from_both_sides_of_a_cut_count_once"): (
         "a folder was open to the whole network without a word. The example works, but this test allows no warning"
     ),
