@@ -1,6 +1,8 @@
 """Leaders and locks in groups with more members than ``Limits.mesh``."""
 
+import errno
 import json
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -169,6 +171,16 @@ def test_a_size_that_counts_only_the_candidates_is_named(lan):
     for call in (lambda: group.contest(size=3), group.lock("door", size=3).acquire):
         with pytest.raises(zyre.UsageError, match="has 9 members, but size=3"):
             call()
+
+
+@pytest.mark.parametrize("size", [None, 9])
+def test_an_election_waits_for_a_descriptor_to_load_its_code(lan, size):
+    nodes = crowd(lan, 9)
+    with patch("zyre.core.elections.large_groups._load", Mock(side_effect=OSError(errno.EMFILE, "none left"))):
+        nodes[0].group("ALL").contest(size=size)
+        lan.run_for(3)
+    assert leaders(nodes) == {None}
+    lan.run_until(lambda: leaders(nodes) == {nodes[0].uuid}, within=5)
 
 
 def test_a_checkpoint_keeps_the_polls(lan):

@@ -23,6 +23,7 @@ from zyre.events import Refused
 from zyre.identity import NOBODY, PeerId
 from zyre.refusals import RefusalCode
 from zyre.security.keys import is_key
+from zyre.support.light.dataclasses import replace
 from zyre.valid_names import ROLE_PREFIXES
 
 __all__ = ["FAILURES", "VIOLATIONS", "AccessControl"]

@@ -13,10 +13,10 @@ In a large group, this election is postponed, and ``polling.rankings`` finds the
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from zyre.core.elections.election import Ballot, Election
-from zyre.core.elections.large_groups import LargeGroups
+from zyre.core.elections.large_groups import LargeGroups, has_polling
 from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
 from zyre.core.part import Handler, Part, ReportHandler, Shared
@@ -172,7 +172,7 @@ class Elections(Part):
             return False
         if self.large.can_poll and (election := self._by_group.get(group)) is not None:
             election.wave = None
-            if election.candidate:
+            if election.candidate and has_polling():
                 self._polling().stand(group, now)
         if group in self._by_group and group not in self._postponed:
             self._postponed.add(group)
@@ -198,7 +198,8 @@ class Elections(Part):
         return self._rankings
 
     def _on_polling(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        self._polling().receive(record, frames[1], now)
+        if has_polling():
+            self._polling().receive(record, frames[1], now)
 
     def is_candidate(self, group: str) -> bool:
         return group in self._by_group and self._by_group[group].candidate

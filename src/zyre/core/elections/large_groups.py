@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.part import Part, ReportHandler, Shared
+from zyre.support.light.tuples import NamedTuple
 
 if TYPE_CHECKING:
     from zyre.core.elections.polling.electorate import Electorate
     from zyre.core.elections.polling.polls import Polls
 
-__all__ = ["FEW", "FOR_POLLS", "LargeGroups", "Wake", "wrong_size"]
+__all__ = ["FEW", "FOR_POLLS", "LargeGroups", "Wake", "has_polling", "wrong_size"]
 
 #: The extensions of a node that takes part in polls.
 FOR_POLLS: Final = frozenset({"leases", "polls", "roster", "terms"})
@@ -29,6 +31,20 @@ def wrong_size(group: str, members: int, size: int) -> str:
         f"the group {group!r} has {members:,} members, but size={size}, so each side of a partition could have a "
         "leader or hold a lock: give the largest number of all members, not that of the candidates"
     )
+
+
+@cache
+def _load() -> None:
+    from zyre.core.elections.polling import campaigns, electorate, rankings  # noqa: F401
+
+
+def has_polling() -> bool:
+    """Load ``polling``. Returns False while no descriptor is left for that; all its callers try again."""
+    try:
+        _load()
+    except OSError:
+        return False
+    return True
 
 
 class Wake(NamedTuple):
@@ -66,7 +82,7 @@ class LargeGroups(Part):
         return self._is_too_large(group) or (self._exceeds(group, self._few) and not self.electorate(group).unable)
 
     def is_polled(self, group: str) -> bool:
-        return self.can_poll and self.is_large(group)
+        return self.can_poll and self.is_large(group) and has_polling()
 
     def may_seem_large(self, group: str) -> bool:
         """Whether other members may count the group as large, because they know a few more members."""
@@ -75,7 +91,7 @@ class LargeGroups(Part):
     def _exceeds(self, group: str, members: int) -> bool:
         if not (self.can_poll and self._is_sparse()):
             return False
-        return len(self._directory.listed_in(group)) + len(self._groups.connected(group)) > members
+        return len(self._directory.listed_in(group)) + len(self._groups.connected(group)) > members and has_polling()
 
     def electorate(self, group: str) -> Electorate:
         """The present members of a group."""

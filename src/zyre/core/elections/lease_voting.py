@@ -11,9 +11,9 @@ for the duration of the requested lease, because a lease that it granted before 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-from zyre.core.elections.large_groups import LargeGroups
+from zyre.core.elections.large_groups import LargeGroups, has_polling
 from zyre.core.elections.lease_state import LEADER, MOST_TERM, Claim, VoterState, token_of
 from zyre.core.elections.terms import Terms
 from zyre.core.own_addresses import Locality
@@ -130,7 +130,8 @@ class Leases(Part):
         return self._campaigns is not None and self._campaigns.runs(claim) and self._large.is_large(claim.group)
 
     def _on_polling(self, record: PeerRecord, frames: Sequence[bytes], now: float) -> None:
-        self._polling().receive(record, frames[1], now)
+        if has_polling():
+            self._polling().receive(record, frames[1], now)
 
     def timer_handlers(self) -> Mapping[type, ReportHandler]:
         return {_Due: self._on_due, _Over: self._on_over}

@@ -6,9 +6,10 @@ They are the content of ``leases.POLLING`` and ``terms.POLLING``. Specified in d
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final
 
 from zyre.identity import PeerId
+from zyre.support.light.tuples import NamedTuple
 from zyre.wire.codec import Codec, Number1, Number4, Number8, ShortStr
 
 __all__ = ["CODEC", "DUPLICATE", "FLOOD", "HOLDS", "LAST", "Answer", "Outcome", "Poll", "decode"]

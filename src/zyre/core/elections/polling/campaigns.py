@@ -10,7 +10,6 @@ favourite, and gives way to a lower identity. A node that releases a lease names
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from zyre.core.elections.large_groups import LargeGroups, Wake
@@ -18,6 +17,7 @@ from zyre.core.elections.lease_state import LEADER, MOST_TERM, Claim, VoterState
 from zyre.core.elections.polling.polls import UUID_BYTES, Polls, Round, Tally, Topic
 from zyre.core.peers.reach import Reach
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.elections import leases
 from zyre.wire.elections.polls import FLOOD, HOLDS, Outcome, Poll
 

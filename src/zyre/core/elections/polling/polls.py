@@ -11,7 +11,6 @@ cost as much as a few. Nothing here decides on safety: a poll may be lost, late 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from typing import Any, ClassVar, Final
 
 from zyre.core.elections.large_groups import LargeGroups, Wake
@@ -21,6 +20,7 @@ from zyre.core.peers.reach import Reach
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass, field
 from zyre.wire.elections.polls import CODEC, DUPLICATE, FLOOD, HOLDS, LAST, Answer, Outcome, Poll, decode
 from zyre.wire.zre import HEADER_SIZE
 

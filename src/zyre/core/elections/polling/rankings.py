@@ -8,7 +8,6 @@ it. Their answers have the highest term, which the leader then exceeds.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from zyre.core.elections.large_groups import LargeGroups, Wake
@@ -17,6 +16,7 @@ from zyre.core.elections.polling.polls import Polls, Round, Tally, Topic
 from zyre.core.elections.terms import MOST, Terms
 from zyre.core.peers.reach import Reach
 from zyre.identity import PeerId
+from zyre.support.light.dataclasses import dataclass
 from zyre.wire.elections.polls import FLOOD, HOLDS, Outcome, Poll
 from zyre.wire.elections.terms import POLLING
 

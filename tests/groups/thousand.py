@@ -1,4 +1,4 @@
-"""Leaders, locks and jobs in one simulated group: ``python -m bench.deciding [--nodes 1000]``.
+"""Leaders, locks and jobs in one simulated group: ``python -m tests.groups.thousand [--nodes 1000]``.
 
 All nodes run the same program, with the default settings. Times are simulated ones.
 """
@@ -89,7 +89,7 @@ def _agree(nodes: list[zyre.Node]) -> bool:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m bench.deciding", description="Leaders, locks and jobs.")
+    parser = argparse.ArgumentParser(prog="python -m tests.groups.thousand", description="Leaders, locks and jobs.")
     parser.add_argument("--nodes", type=int, default=1000)
     options = parser.parse_args()
     gc.disable()  # a collection among millions of live objects takes longer than a step
