@@ -13,7 +13,7 @@ from tests.support.patience import PATIENCE
 from zyre.core.elections.lease_state import Claim, VoterState
 from zyre.core.journal.checkpoint import freeze, thaw
 from zyre.errors import DecodeError
-from zyre.wire.elections.polls import CODEC, Answer, Poll
+from zyre.wire.elections.polls import CODEC, Answer, Outcome, Poll
 from zyre.wire.zre import HEADER_SIZE
 
 pytestmark = pytest.mark.slow
@@ -217,6 +217,22 @@ def test_a_vote_counts_once_and_only_for_a_member(lan):
     assert node.leader("ALL") is None
     vote(others[3].uuid.octets)
     assert node.leader("ALL") == node.uuid
+
+
+def test_a_release_follows_a_poll_that_it_has_crossed(lan):
+    """A neighbour that had the release before the poll kept its vote for a whole lease."""
+    sim, *others = lan.sims(crowd(lan, 9, 12))
+    campaigns, origin = sim.machine.leases._polling(), lan.world.new_identity()
+    first, second, *rest = campaigns._large.electorate("ALL").neighbours
+    campaigns._topic("ALL", "door", sim.box.clock.now()).pruned.update(rest)
+    poll, release = Poll("ALL", "door", origin, 1, 0, 5, 10_000), Outcome("ALL", "door", origin, 1, 0, 5, 0, None)
+    for peer, message in ((first, poll), (second, release)):
+        record = sim.machine.directory.by_id[peer]
+        campaigns.receive(record, bytes(HEADER_SIZE) + CODEC.encode(message), sim.box.clock.now())
+    sim.driver._settle()
+    lan.run_for(1)
+    votes = [other.machine.leases.voter_state("ALL", "door") for other in others]
+    assert {(vote.highest, vote.holder) for vote in votes} == {(5, None)}
 
 
 def test_backing_a_holder_neither_breaks_a_vote_nor_repeats_a_term():

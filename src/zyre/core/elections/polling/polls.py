@@ -29,8 +29,8 @@ __all__ = ["UUID_BYTES", "Polls", "Round", "Tally", "Topic"]
 UUID_BYTES: Final = 16
 #: Seconds for which answers wait for those of further neighbours, which may be dead.
 _PATIENCE: Final = 0.04
-#: Number of rounds that a topic remembers, to recognise late duplicates.
-_MOST_ROUNDS: Final = 32
+#: Number of rounds that a topic remembers, to recognise late duplicates and to pass releases on.
+_MOST_ROUNDS: Final = 64
 #: Largest number of topics, and the seconds after which an unused one is forgotten. Programs may use countless names.
 _MOST_TOPICS, _UNUSED = 10_000, 60.0
 #: Seconds between two floods while the tree still reaches as many members as the last flood, but not all.
@@ -256,12 +256,13 @@ class Polls(Component):
             keys = (key for key in topic.rounds if key[0] == outcome.origin and key[1] <= outcome.number)
             if not (ending := [topic.rounds[key] for key in keys if not topic.rounds[key].is_ended]):
                 return False
-            peers = list(self._large.electorate(topic.group).neighbours) if outcome.flags & FLOOD else []
+            neighbours = self._large.electorate(topic.group).neighbours if outcome.flags & FLOOD else ()
+            peers = [peer for peer in neighbours if peer != sender]
             for known in ending:
                 known.is_ended, known.tally = True, None
-                peers += known.children
-        if others := [peer for peer in dict.fromkeys(peers) if peer != sender]:
-            self._send(others, CODEC.encode(outcome), topic.used_at)
+                peers += known.children  # also the sender, which may get that poll only now
+        if peers:
+            self._send(dict.fromkeys(peers), CODEC.encode(outcome), topic.used_at)
         return True
 
     def _send(self, peers: Iterable[PeerId], fields: bytes, now: float) -> list[PeerId]:
