@@ -94,12 +94,13 @@ PEER_PORTS: Final = 64
 #: ``services``     messages of built-in services never reach a program whose node does not run the service
 #: ``tally``        peers report how many messages arrived, for the sender's delivery statistics
 #: ``terms``        elected leaders announce the number of their election (term)
+#: ``tree``         in a large group, shared data pass along a tree of their users; see docs/topics/wire-tree.md
 #: ``ways``         a pair with several networks uses the best one that works; see docs/topics/ways.md
 SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
         *("circuits", "gaps", "news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms"),
-        *("memory", "newest", "roll", "ways", "live", "calm", "crowd", "polls"),
+        *("memory", "newest", "roll", "ways", "live", "calm", "crowd", "polls", "tree"),
     }
 )
 #: Name that a private node lists among its extensions; see ``Node(private=True)``. It is a notice, not an extension:

@@ -313,7 +313,7 @@ class Driver:
         now, former = self._record("set_header", name, value), self.machine.headers.get(name)
         self.machine.state_sync.set_header(name, value, now)
         self._settle()
-        if value != former:
+        if self.machine.headers.get(name) != former:
             self._tell_own_headers({name: value}, frozenset())
 
     # The journal (the recording of all inputs) stores calls of the following methods as "change" records, which contain

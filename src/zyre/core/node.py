@@ -427,7 +427,7 @@ class NodeMachine:
     @property
     def headers(self) -> Mapping[str, str]:
         """The headers that this node shows to its peers."""
-        return self._own_hello.headers
+        return self._own_hello.public_headers
 
     @property
     def timing(self) -> Timing:

@@ -85,12 +85,14 @@ TRUSTS: Final = 128 << 8
 _DEPTH: Final = 63
 
 SEPARATOR: Final = b"\n"
+#: The header of an entry that lists the shared data which its member has open; see ``services.tree.uses``.
+USES_HEADER: Final = "X-ZYRE-USES"
 
 #: The extension for each bit of ``Details.extensions``, from the lowest. New names go to the end.
 _EXTENSIONS: Final = (
     *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
     *("news", "probe", "reliable", "renewal", "roster", "services", "tally", "terms", "private", "same-uuid"),
-    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm", "crowd", "polls"),
+    *("gaps", "circuits", "newest", "memory", "roll", "ways", "live", "calm", "crowd", "polls", "tree"),
 )
 
 _STATUS: Final = struct.Struct(">BIQ16sB")

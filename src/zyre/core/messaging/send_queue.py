@@ -47,7 +47,7 @@ from zyre.wire import bundle, chunk, delivery_reports, durable, relay, reliable,
 from zyre.wire.direct import Step, decode_link, is_link
 from zyre.wire.elections import leases
 
-__all__ = ["Delivery", "LossCounter", "MessagesLost", "PeerLate"]
+__all__ = ["Delivery", "LossCounter", "MessagesLost", "PeerLate", "UsesChanged"]
 
 _DATA: Final = (zre.WHISPER, zre.SHOUT, bundle.BUNDLE)
 #: Protocol messages that are dropped while the connection is full. A late heartbeat or acknowledgement is useless, and
@@ -111,6 +111,13 @@ class MessagesLost(NamedTuple):
 @dataclass(frozen=True, slots=True)  # as a tuple, it would be equal to ``MessagesLost``
 class PeerLate:
     """An event for services: a PING or a request for a delivery report is repeated, because it has no answer."""
+
+    peer: PeerId
+
+
+@dataclass(frozen=True, slots=True)
+class UsesChanged:
+    """An event for services: a member of a large cluster has a new entry with ``roster.USES_HEADER``."""
 
     peer: PeerId
 

@@ -108,7 +108,7 @@ class Exchange(Component):
         self._version += 1
         self._published, self._published_at = (own_hello.version, self._endpoint()), now
         about = profile.incarnation, roster.extension_bits(profile.extensions), self._published[1], profile.name
-        details = Details(*about, tuple(self._groups.own), own_hello.public_headers)
+        details = Details(*about, tuple(self._groups.own), dict(own_hello.headers))
         self._own = self._table.entry_of_self(Member(profile.identity, self._version, State.ALIVE, details))
         self.spread([self._own], now)
         return self._own

@@ -19,6 +19,7 @@ from typing import Final
 from zyre.core.effects import Probe
 from zyre.core.membership.membership import Membership
 from zyre.core.messaging.gaps import Gaps
+from zyre.core.messaging.send_queue import UsesChanged
 from zyre.core.overlay.copies import Copies
 from zyre.core.overlay.entry import Entry, entry_of, notice
 from zyre.core.overlay.rings import Rings
@@ -30,7 +31,7 @@ from zyre.core.timers import NEVER
 from zyre.events import Exit, ExitReason, Join, Leave, Returned, Updated
 from zyre.identity import PeerId
 from zyre.support.frozen_dict import FrozenDict
-from zyre.wire.roster import Member, State
+from zyre.wire.roster import USES_HEADER, Member, State
 
 __all__ = ["GRACE", "Table"]
 
@@ -44,6 +45,7 @@ _BACKLOG: Final = 0.3
 _REMEMBERED: Final = 600.0
 
 _ALIVE: Final = State.ALIVE
+_USES: Final = USES_HEADER.encode()
 _events: Final = attrgetter("events")
 
 
@@ -213,6 +215,8 @@ class Table(Component):
             if self._doubted.pop(peer, None) is not None:
                 self._answered_at = self.lived
             self._show(entry)
+            if _USES in entry.octets:
+                self._delivery.asides.append(UsesChanged(peer))
         else:
             if was_alive:
                 self.alive -= 1
