@@ -48,8 +48,10 @@ class Task:
         self._function = function
         self._arguments = arguments
         self._has_control = False
-        self._go = threading.Semaphore(0)
-        self._done = threading.Semaphore(0)
+        # Taken locks serve as signals. Semaphores would need several times as long for each change of control.
+        self._go, self._done = threading.Lock(), threading.Lock()
+        self._go.acquire()
+        self._done.acquire()
         self._thread = threading.Thread(target=self._run, name=f"sim-{name}", daemon=True)
         self._thread.start()
 

@@ -43,6 +43,8 @@ __all__ = ["CROWD", "SimNode", "World"]
 #: Number of nodes from which Python's garbage collector is turned off: searching their millions of live objects would
 #: take longer than the simulation itself.
 CROWD: Final = 100
+#: In a crowd, the chart gets this many of the events that a node has at once. A thousand nodes that meet have millions.
+_CHARTED: Final = 10
 
 
 class World:
@@ -407,7 +409,9 @@ class World:
         node = self._by_host[host]
         node.events.extend(events)
         if self._charting:
-            for event in events:
+            charted = events if len(self.nodes) < CROWD else events[-_CHARTED:]
+            self.chart.forgotten += len(events) - len(charted)
+            for event in charted:
                 self.chart.add(Mark(self.now(), node.name, describe_event(event)))
         if self._tracing:
             self._follow("".join(map(spell_event, events)).encode())
