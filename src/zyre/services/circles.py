@@ -35,6 +35,10 @@ class Circles:
         """Whether ``filter`` admits a peer, whatever the circle of this name is."""
         return self.filter is None or self.filter(name, peer)
 
+    def is_limited(self, name: str) -> bool:
+        """Whether a name has a circle."""
+        return name in self._peers
+
     def is_decided(self, name: str) -> bool:
         """Whether a name has a circle, or is open on purpose."""
         return name in self._peers or name in self._left_open

@@ -7,7 +7,7 @@ after the other for what it lacks. Of several members with the same digest, only
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Callable
 from typing import Final, Generic, TypeVar
 
@@ -16,7 +16,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict
-from zyre.services.passing_on import PassingOn
+from zyre.services.tree.routes import Copy
 
 __all__ = ["DigestExchange", "Partner"]
 
@@ -48,13 +48,20 @@ class Partner:
 P = TypeVar("P", bound=Partner)
 
 
-class DigestExchange(ABC, Generic[P]):
+class DigestExchange(Copy, Generic[P]):
     """The exchange of one copy with those of other members. Implements ``GroupProtocol``. ``new_partner`` creates the
     record of a partner. ``blank`` is the digest of a copy that has nothing new for this node."""
 
     def __init__(
-        self, own: PeerId, new_partner: Callable[[], P], now: float, blank: int = 0, transit: Transit | None = None
+        self,
+        own: PeerId,
+        new_partner: Callable[[], P],
+        now: float,
+        blank: int = 0,
+        transit: Transit | None = None,
+        subject: str = "",
     ) -> None:
+        super().__init__(own, subject)
         self._transit = transit or Transit()
         self._blank = blank
         self.partners: dict[PeerId, P] = {}
@@ -69,7 +76,6 @@ class DigestExchange(ABC, Generic[P]):
         """Time at which this node opened the content, or at which the latest member joined."""
         self._asked: PeerId | None = None
         self._asked_until = NEVER
-        self.passing_on = PassingOn(own)
 
     # -- for subclasses to define ------------------------------------------------------------------------------------
 
@@ -128,7 +134,7 @@ class DigestExchange(ABC, Generic[P]):
         """How far the exchange has come. Any thread may ask, but ``takers`` may still have messages in the outbox."""
         partners = self.partners.copy()
         answered = {peer: partner for peer, partner in partners.items() if partner.has_answered}
-        return Answers(
+        answers = Answers(
             silent=[peer for peer in self.members.copy() if peer not in answered and peer not in self._declined],
             has_content=any(partner.digest != self._blank for partner in answered.values()),
             is_fetching=self._asked is not None or any(partner.is_different for partner in partners.values()),
@@ -136,6 +142,18 @@ class DigestExchange(ABC, Generic[P]):
             takers=[peer for peer, partner in partners.items() if partner.is_served],
             was_taken=self.was_taken,
         )
+        return self.routes.complete(answers)
+
+    def has_partner(self, peer: PeerId) -> bool:
+        return peer in self.partners and self.partners[peer].has_answered
+
+    def branches_beside(self, source: PeerId) -> list[PeerId]:
+        """The partners that must get the news from ``source``. A later partner finds them by its first digest."""
+        return [peer for peer in self.routes.branches if peer != source and peer in self.partners]
+
+    def resume(self, peer: PeerId, now: float) -> None:
+        self.enter(peer, now)
+        self.ask(peer)  # a partner does not answer an equal digest
 
     def enter(self, peer: PeerId, now: float) -> None:
         """Add a peer, perhaps again after a restart of its program."""

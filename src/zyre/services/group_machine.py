@@ -10,7 +10,7 @@ from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.circles import Circles
 from zyre.services.group_limit import GroupLimit
-from zyre.services.machine import ServiceMachine
+from zyre.services.machine import ServiceMachine, changed_groups
 
 __all__ = ["GroupMachine", "GroupProtocol"]
 
@@ -62,7 +62,7 @@ class GroupMachine(ServiceMachine, Generic[P]):
         self.circles = Circles()
         """The service replaces them by those of its node."""
         self.groups: dict[str, P] = {}
-        self.peers: dict[PeerId, set[str]] = {}
+        self.peers: dict[PeerId, frozenset[str]] = {}
         """The groups that each peer has joined, whether this node uses the service in them or not. A group in which
         the peer waits is left out."""
         self._sizes: Counter[str] = Counter()
@@ -85,7 +85,7 @@ class GroupMachine(ServiceMachine, Generic[P]):
             return
         self._warned.discard(group)
         for peer in self._waiting.pop(group, ()):
-            self.peers[peer].add(group)
+            self.peers[peer] = changed_groups(self.peers[peer], group, True)
             for protocol in self.protocols(group):
                 protocol.enter(peer, now)
                 protocol.greet(peer, now)  # its messages were ignored while it waited
@@ -128,6 +128,10 @@ class GroupMachine(ServiceMachine, Generic[P]):
         """The protocols that get the events of a group."""
         return (self.groups[group],) if group in self.groups else ()
 
+    def _listeners(self, group: str) -> Sequence[GroupProtocol]:
+        """The objects that are told of the members of a group. A subclass may put others in front of the protocols."""
+        return self.protocols(group)
+
     def members(self, group: str) -> list[PeerId]:
         """The peers in a group."""
         return [peer for peer, groups in self.peers.items() if group in groups]
@@ -157,15 +161,16 @@ class GroupMachine(ServiceMachine, Generic[P]):
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
         """Begin the exchange with a new peer in all common groups."""
-        self.peer_exited(peer, now)
-        self.peers[peer] = set()
+        if peer in self.peers:
+            self.peer_exited(peer, now)
+        self.peers[peer] = frozenset()
         for group in groups:
             self.peer_joined(peer, group, now)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         """End the exchange with a peer that is gone."""
         waits_in = [group for group, waiting in self._waiting.items() if peer in waiting]
-        for group in (*self.peers.get(peer, ()), *waits_in):
+        for group in (*sorted(self.peers.get(peer, ())), *waits_in):
             self.peer_left(peer, group, now)
         self.peers.pop(peer, None)
 
@@ -179,8 +184,8 @@ class GroupMachine(ServiceMachine, Generic[P]):
             self._resize(limit, group, 1, now)
             if waits:
                 return
-        self.peers[peer].add(group)
-        for protocol in self.protocols(group):
+        self.peers[peer] = changed_groups(self.peers[peer], group, True)
+        for protocol in self._listeners(group):
             protocol.enter(peer, now)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
@@ -190,12 +195,12 @@ class GroupMachine(ServiceMachine, Generic[P]):
         if self.is_waiting(peer, group):
             del self._waiting[group][peer]
             return
-        self.peers[peer].discard(group)
-        for protocol in self.protocols(group):
+        self.peers[peer] = changed_groups(self.peers[peer], group, False)
+        for protocol in self._listeners(group):
             protocol.leave(peer, now)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         """Let both sides find out what they lack, in all common groups."""
         for group in sorted(self.peers[peer]):
-            for protocol in self.protocols(group):
+            for protocol in self._listeners(group):
                 protocol.greet(peer, now)

@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import lru_cache
 from typing import ClassVar, Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.meeting.transit import Transit
 
-__all__ = ["ANSWER_TIME", "Frames", "ServiceMachine"]
+__all__ = ["ANSWER_TIME", "Frames", "ServiceMachine", "changed_groups"]
 
 Frames = tuple[bytes | memoryview, ...]
 
 ANSWER_TIME: Final = 0.5
 """Timeout in seconds for a peer's answer to the first message of a service. A peer without an answer probably does not
 use the service."""
+
+
+@lru_cache(maxsize=64)
+def changed_groups(groups: frozenset[str], group: str, is_member: bool) -> frozenset[str]:
+    """Return the groups of a peer that has joined or left one. Cached, so that a thousand peers share one set."""
+    return groups | {group} if is_member else groups - {group}
 
 
 class ServiceMachine:
@@ -90,6 +97,9 @@ class ServiceMachine:
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
         """Called when a peer has left a group."""
+
+    def uses_changed(self, peers: Collection[PeerId], now: float) -> None:
+        """Called when members of a large cluster may have opened or closed shared data; see ``tree.uses``."""
 
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message from the same service on a peer. ``now`` is the time at which the message arrived."""

@@ -82,12 +82,14 @@ class PassingOn:
         self.audience = crc32(own.octets)
         self.takes_changes = True
         """Whether this node keeps the changes of others. If not, no round may rely on it."""
+        self.is_muted = False
+        """Whether a ``Tree`` passes the changes on instead."""
         self._own = self._helper = own
         self._partners: dict[PeerId, _Partner] = {}
         self._due: dict[PeerId, None] = {}
         self._unreached: dict[PeerId, None] = {}
         self._round_at = NEVER
-        self._wrote_at = self._paused_until = -NEVER
+        self.wrote_at = self._paused_until = -NEVER
 
     # -- partners ----------------------------------------------------------------------------------------------------
 
@@ -149,12 +151,12 @@ class PassingOn:
 
     def on_sent(self, now: float) -> None:
         """Note that this node has sent a change of its own to all partners."""
-        self._wrote_at = now
+        self.wrote_at = now
 
     def on_received(self, writer: PeerId, now: float) -> bool:
         """Note a change that ``writer`` has sent to all its partners. Returns whether it is passed on."""
         source = self._partners.get(writer)
-        if source is None:
+        if source is None or self.is_muted:
             return False
         source.relied_at = now
         if source.audience == self.audience:
@@ -166,6 +168,8 @@ class PassingOn:
 
     def on_fetched(self, peer: PeerId, now: float, *, is_complete: bool = True) -> None:
         """Note changes that a partner has sent to this node alone. Without ``is_complete``, more will follow."""
+        if self.is_muted:
+            return
         source = self._partners.get(peer) or _Partner()
         source.relied_at = now
         self._owe(source, skips_twins=False)
@@ -177,7 +181,7 @@ class PassingOn:
         if partner is None:
             return
         partner.late_until = now + _LATE
-        if now < max(self._wrote_at, partner.told_at) + _UNASKED + _RECENT:
+        if now < max(self.wrote_at, partner.told_at) + _UNASKED + _RECENT:
             self._unreached[peer] = None
             self.due_at = min(self.due_at, now + _PAUSE)  # reports of other peers follow, which are no helpers then
         if now < partner.relied_at + _RECENT:
@@ -203,6 +207,8 @@ class PassingOn:
         """Return the partners that must get this node's digest now."""
         if now < self.due_at:
             return []
+        if self.is_muted:
+            self._due, self._unreached, self._round_at = {}, {}, NEVER
         if now >= self._round_at:
             self._continue_round(now)
         if self._unreached:

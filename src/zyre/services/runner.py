@@ -18,12 +18,12 @@ from operator import itemgetter
 from typing import Any, Final, Generic, TypeVar
 
 from zyre.core.host import Host, Waker
-from zyre.core.messaging.send_queue import MessagesLost, PeerLate
+from zyre.core.messaging.send_queue import MessagesLost, PeerLate, UsesChanged
 from zyre.events import Enter, Exit, Join, Leave, Whisper, new_whisper
 from zyre.identity import PeerId
 from zyre.large_content import frames_of
-from zyre.roster import Roster
-from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
+from zyre.roster import Peer, Roster
+from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine, changed_groups
 from zyre.services.sending import EXTENSION, send_to, send_to_all
 from zyre.support.signals import ShieldedLock
 from zyre.wire.services import MARK, is_service_message
@@ -91,7 +91,7 @@ class Runner(Generic[M]):
         self._mark = MARK + bytes([machine.service])
         self._lock = ShieldedLock()
         self._arrived: deque[tuple[float, Any]] = deque()
-        self._members: dict[PeerId, set[str]] = {}
+        self._members: dict[PeerId, frozenset[str]] = {}
         self._backlogs: dict[PeerId, _Backlog] = {}
         self._defective: set[PeerId] = set()
         """The connected peers with a message that was refused, and has been logged."""
@@ -139,11 +139,14 @@ class Runner(Generic[M]):
     def hear(self, events: list[Any]) -> None:
         """Called by the node with all its events."""
         before = len(self._arrived)
+        users: list[PeerId] = []
         for event in events:
             if isinstance(event, Whisper):
                 frames = frames_of(event)
                 if is_service_message(frames) and frames[0] == self._mark:
                     self._arrived.append((self._host.unadjusted_time(), (event.peer, tuple(frames[1:]))))
+            elif type(event) is UsesChanged:
+                users.append(event.peer)
             elif isinstance(event, (Enter, Exit, Join, Leave, MessagesLost, PeerLate)):
                 now = self._host.unadjusted_time()
                 self._arrived.append((now, event))
@@ -151,6 +154,8 @@ class Runner(Generic[M]):
                     self._host.doubted_at.pop(event.peer, None)
                 elif isinstance(event, MessagesLost) and event.peer in self._node.directory.by_id:
                     self._host.doubted_at[event.peer] = now
+        if users:
+            self._arrived.append((self._host.unadjusted_time(), users))
         if len(self._arrived) != before:
             self._announce()
 
@@ -315,6 +320,8 @@ class Runner(Generic[M]):
                 peer, frames = item
                 if peer in self._members:
                     self._pass_message(peer, frames, now)
+            elif type(item) is list:
+                self._machine.uses_changed(item, now)
             else:
                 self._take_event(item, now)
 
@@ -361,16 +368,21 @@ class Runner(Generic[M]):
             if groups is None:
                 return
             if isinstance(event, Join) and event.group not in groups:
-                groups.add(event.group)
+                members[event.peer] = changed_groups(groups, event.group, True)
                 machine.peer_joined(event.peer, event.group, now)
             elif isinstance(event, Leave) and event.group in groups:
-                groups.discard(event.group)
+                members[event.peer] = changed_groups(groups, event.group, False)
                 machine.peer_left(event.peer, event.group, now)
         else:  # an Enter event, or a Peer that was already connected when the service started
-            peer = self._host.roster.get(event.peer) if isinstance(event, Enter) else event
+            peer = self._find(event.peer) if isinstance(event, Enter) else event
             if peer is not None and EXTENSION in peer.extensions:
-                members[peer.uuid] = set(peer.groups)
+                members[peer.uuid] = peer.groups
                 machine.peer_entered(peer.uuid, peer.name, peer.groups, now)
+
+    def _find(self, peer: PeerId) -> Peer | None:
+        """Look among the listed peers first, because the roster of a large cluster is copied after each change."""
+        entry = self._node.directory.listed.get(peer)
+        return self._host.roster.get(peer) if entry is None else entry.public
 
     # -- sending -----------------------------------------------------------------------------------------------------
 

@@ -25,3 +25,5 @@ class Answers(NamedTuple):
     """Members to which all writes of this node were sent."""
     was_taken: bool = False
     """Whether such a member has said goodbye since the last write."""
+    is_spreading: bool = False
+    """Whether the writes are on their way through a large group. Their takers may end, too, and pass nothing on."""

@@ -6,13 +6,13 @@ import logging
 from collections.abc import Callable
 from typing import Final, Self
 
-from zyre.core.host import CHECK, DISCOVERY, Host
+from zyre.core.host import DISCOVERY, Host
 from zyre.errors import NodeStopped
 from zyre.node.waiting import new_async_parker
 from zyre.services.closing import Closable
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import HELD_UP, Search
+from zyre.services.meeting.search import HELD_UP, Search, check_pause
 from zyre.support.haste import handling, is_in_haste
 
 __all__ = ["FirstCopy", "SharedData"]
@@ -65,7 +65,7 @@ class FirstCopy:
             handling.is_active = True  # a signal handler that interrupts the wait must not begin another one
             while not self._is_over():
                 self._has_waited = True
-                self._host.new_parker().park(CHECK)
+                self._host.new_parker().park(check_pause(self._host, self._opened_at))
         finally:
             handling.is_active = False
         return True
@@ -74,7 +74,7 @@ class FirstCopy:
         """Like ``wait``, for a task of asyncio or trio."""
         while not self._is_over():
             self._has_waited = True
-            await new_async_parker().park(CHECK)
+            await new_async_parker().park(check_pause(self._host, self._opened_at))
 
     def _was_cut_short(self) -> bool:
         host = self._host

@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from zyre.core.host import CHECK, Host
+from zyre.core.host import Host
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
-from zyre.services.meeting.search import HELD_UP, Search
+from zyre.services.meeting.search import HELD_UP, Search, check_pause
 
 if TYPE_CHECKING:
     from zyre.node.base import BaseNode
@@ -58,7 +58,7 @@ class Handover:
             is_patient = any(wait.is_on_its_way and (timeout < inf or wait.has_overtime()) for wait in waits)
             if now >= began + (timeout if is_patient else min(timeout, HELD_UP)) or not any(has_hope):
                 break
-            self._host.new_parker().park(CHECK)
+            self._host.new_parker().park(check_pause(self._host, began))
         for wait in waits:
             # A short timeout leaves no time for a confirmation. Writes that were sent have most probably arrived.
             if wait.is_at_risk and not (wait.is_sent and timeout < ANSWER_TIME):
@@ -119,6 +119,8 @@ class _Wait:
         # The second check is for the report that has just brought a confirmation, but also a loss.
         confirmed = self._trusted(self._copies.confirmed(self._trusted(answers.takers, now), now), now)
         self._is_taken |= answers.was_taken or bool(confirmed)
+        if answers.is_spreading:
+            return True
         # Two programs that start and end together must not rely on each other while they still meet members.
         if self._is_taken and (not self._is_new or self._copies.has_veteran(confirmed)):
             return False

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from zyre.core.host import Host
+from zyre.core.host import CHECK, Host
 from zyre.core.states import PENDING
 from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME
@@ -14,10 +14,19 @@ from zyre.services.machine import ANSWER_TIME
 if TYPE_CHECKING:
     from zyre.core.node import NodeMachine
 
-__all__ = ["HELD_UP", "Search", "is_connecting"]
+__all__ = ["HELD_UP", "Search", "check_pause", "is_connecting"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
+#: In a large cluster, the pause between two checks is this share of the wait so far, and at most this many seconds.
+_BACKOFF: Final = 0.2
+
+
+def check_pause(host: Host, began: float) -> float:
+    """Seconds until a wait for members is checked again. A thousand nodes may wait together, for seconds."""
+    if not host.machine.directory.listed:
+        return CHECK
+    return max(CHECK, _BACKOFF * min(1.0, host.unadjusted_time() - began))
 
 
 class Search:

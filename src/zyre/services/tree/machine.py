@@ -1,0 +1,166 @@
+"""Base class for the state machines of shared data, in groups of any size."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from zyre.identity import PeerId
+from zyre.services.circles import circles_of
+from zyre.services.group_limit import CLUSTER, GroupLimit
+from zyre.services.group_machine import GroupMachine, GroupProtocol
+from zyre.services.machine import Frames
+from zyre.services.tree.routes import Copy
+from zyre.services.tree.uses import Uses, key_of, uses_of
+
+if TYPE_CHECKING:
+    from zyre.node.base import BaseNode
+    from zyre.services.tree.tree import Tree
+
+__all__ = ["BRANCH", "SharedMachine"]
+
+#: The first frame of a ``Branch``. The messages of the services themselves begin with their version, 1.
+BRANCH: Final = b"\0"
+
+C = TypeVar("C", bound=Copy)
+
+
+class SharedMachine(GroupMachine[C]):
+    """Once the cluster has been large, a ``Tree`` stands in front of each copy, and chooses its partners.
+
+    A subclass gives messages that begin with ``BRANCH`` to ``receive_branch``, and checks all others with ``accepts``.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._uses: Uses | None = None
+        self._trees: dict[str, Tree] = {}
+        self._homes: dict[str, str] = {}
+        """The group of each open object."""
+
+    def attach(self, node: BaseNode, call: str) -> None:
+        """Use the settings of a node, before the first peer enters. ``call`` names the service in errors."""
+        self.circles, self._uses = circles_of(node), uses_of(node)
+        self.limit = GroupLimit(node, call) if self._uses is None else None
+
+    def require_opening(self, group: str) -> None:
+        """Raise UsageError if no further object can be opened in a group. Any thread may call this."""
+        if self.limit is not None:
+            self.limit.require_now(group)
+        elif self._uses is not None:
+            self._uses.require_room()
+
+    def admits(self, name: str, peer: PeerId) -> bool:
+        """Whether a member may get the content of an object."""
+        return self.circles.admits(name, peer)
+
+    def _has_circle(self, name: str) -> bool:
+        return self.circles.is_limited(name)
+
+    # -- objects -----------------------------------------------------------------------------------------------------
+
+    def add(self, group: str, protocol: C, now: float, name: str = "") -> None:
+        self._homes[name or group] = group
+        if self._trees or (self._uses is not None and self._uses.is_known):
+            self._plant_missing(now)
+            self.groups[name or group] = protocol
+            self._plant(name or group, now, has_met=False)
+        else:
+            super().add(group, protocol, now, name)
+
+    def remove(self, name: str, now: float) -> Collection[PeerId]:
+        """End the exchange of an object. Returns the members that must still be told."""
+        group, tree = self._homes.pop(name), self._trees.pop(name, None)
+        del self.groups[name]
+        return self.members(group) if tree is None else tree.close(now)
+
+    def _plant_if_large(self, now: float) -> None:
+        if not self._trees and self._uses is not None and self._uses.is_known:
+            self._plant_missing(now)
+
+    def _plant_missing(self, now: float) -> None:
+        for name in () if self._trees else self.groups:
+            self._plant(name, now, has_met=True)
+
+    def _plant(self, name: str, now: float, *, has_met: bool) -> None:
+        from zyre.services.tree.tree import Tree  # most clusters are never large
+        from zyre.services.tree.wire import encode_branch
+
+        assert self._uses is not None
+        self._trees[name] = tree = Tree(
+            *(self.groups[name], self._uses, key_of(self.service, name), now),
+            send=lambda peer, branch: self.send(peer, BRANCH, encode_branch(name, branch)),
+            admits=partial(self.admits, name),
+            has_circle=self._has_circle(name),
+        )
+        tree.begin(self.members(self._homes[name]), now, has_met=has_met)
+
+    def _listeners(self, group: str) -> Sequence[GroupProtocol]:
+        if not self._trees:
+            return self.protocols(group)
+        if group == CLUSTER:
+            return tuple(self._trees.values())
+        return (self._trees[group],) if group in self._trees else ()
+
+    # -- events ------------------------------------------------------------------------------------------------------
+
+    def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
+        self._plant_if_large(now)
+        super().peer_joined(peer, group, now)
+
+    def uses_changed(self, peers: Collection[PeerId], now: float) -> None:
+        self._plant_if_large(now)
+        for tree in self._trees.values():
+            tree.read_uses(peers, now)
+
+    def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
+        if name in self._trees:
+            self._trees[name].on_circle(peer, now)
+        else:
+            super().circle_changed(name, peer, group, now)
+
+    def peer_broke_off(self, peer: PeerId) -> None:
+        for copy in self.groups.values():
+            copy.doubt(peer)
+
+    def peer_is_late(self, peer: PeerId, now: float) -> None:
+        for copy in self.groups.values():
+            copy.passing_on.on_late(peer, now)
+        for tree in self._trees.values():
+            tree.on_late(peer, now)
+
+    def accepts(self, name: str, peer: PeerId, now: float) -> bool:
+        """Whether the copy of an open object must get a message of a peer."""
+        return self.admits(name, peer) and (not self._trees or self._trees[name].accepts(peer, now))
+
+    def receive_branch(self, peer: PeerId, frames: Frames, now: float) -> None:
+        from zyre.services.tree.wire import Branch, decode_branch, encode_branch
+
+        if self._uses is None or (found := decode_branch(frames[1:])) is None:
+            self.refuse(peer, "a message about the partners in a large group is truncated, or was not agreed on")
+            return
+        name, branch = found
+        self._plant_missing(now)
+        if name in self._trees:
+            self._trees[name].receive(peer, branch, now)
+        elif branch.flags:
+            self.send(peer, BRANCH, encode_branch(name, Branch()))
+
+    @property
+    def next_timeout(self) -> float:
+        earliest = self._admit_at
+        for protocol in (self._trees or self.groups).values():
+            if (timeout := protocol.next_timeout) < earliest:
+                earliest = timeout
+        return earliest
+
+    def handle_timeout(self, now: float) -> None:
+        if not self._trees:
+            super().handle_timeout(now)
+        for tree in self._trees.values():
+            if tree.next_timeout <= now:
+                tree.handle_timeout(now)
+
+    def has_undelivered(self, now: float) -> bool:
+        return any(protocol.has_undelivered(now) for protocol in (self._trees or self.groups).values())

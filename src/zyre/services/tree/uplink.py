@@ -1,0 +1,111 @@
+"""Keeps a node attached to the tree. If its parent does not answer, it chooses as if that member were gone.
+
+Former partners stay until the new one works. A cycle that this makes is harmless, because only news is passed on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+from zyre.services.tree.links import Link, Links
+from zyre.services.tree.users import Users
+from zyre.services.tree.uses import Use
+
+__all__ = ["Uplink"]
+
+#: Timeout in seconds for the chosen member. It grows with each one that is passed over, because the cause may be
+#: overload, which further connections would add to.
+_PATIENCE: Final = 1.6
+#: Seconds until the next choice after a refusal, for each member that is passed over.
+_PAUSE: Final = 0.05
+#: Largest number of former choices that stay while none works.
+_MOST_KEPT: Final = 3
+#: Largest number of voters and candidates that connect to each other: 25 voters, and two that take over votes.
+_MOST_VOTERS: Final = 27
+
+
+class Uplink:
+    """The partners that this node chooses: its ``target``, and for a voter or the root also the voters."""
+
+    def __init__(self, own: PeerId, users: Users, links: Links, admits: Callable[[PeerId], bool]) -> None:
+        self._own, self._users, self._links, self._admits = own, users, links, admits
+        self.target: PeerId | None = None
+        """The wanted parent. The root takes the next member instead, which has the content if the root is new."""
+        self.is_root = True
+        self.voters: list[PeerId] = []
+        self.fails_at = NEVER
+        self._parent: Link | None = None
+
+    @property
+    def parent(self) -> Link | None:
+        """The last wanted parent that has answered."""
+        link = self._parent
+        return link if link and link.is_chosen and self._links.all.get(link.peer) is link else None
+
+    def choose(self, use: Use, now: float) -> None:
+        self._users.order.retry(now)
+        former, (self.target, self.is_root) = self.target, self._find_target(use)
+        if self.is_root:
+            self._parent = None
+        if self.target != former or self.target not in self._links.all:
+            self.fails_at = NEVER
+            if self.target is not None:
+                self._links.choose(self.target, now)
+        self.voters = self._find_voters(use)
+        for peer in self.voters:
+            if peer not in self._users.order.avoided:
+                self._links.choose(peer, now)
+        for link in [link for link in self.spare() if link is not self._parent][:-_MOST_KEPT]:
+            self._links.release(link, now)
+
+    def _find_target(self, use: Use) -> tuple[PeerId | None, bool]:
+        """Users with a circle may refuse all others. So they form a tree of their own, below an open user if any."""
+        order, is_alike = self._users.order, partial(self._fits, use.has_circle)
+        parent = order.parent(is_alike)
+        if parent is None and use.is_leaf:
+            parent = order.lowest(is_alike)
+        if parent is None and use.has_circle:
+            parent = order.lowest(partial(self._fits, False))
+        return (order.lowest(is_alike), True) if parent is None else (parent, False)
+
+    def _fits(self, has_circle: bool, peer: PeerId) -> bool:
+        use = self._users.all[peer]
+        return not use.is_leaf and use.has_circle == has_circle and self._admits(peer)
+
+    def _find_voters(self, use: Use) -> list[PeerId]:
+        voters = [peer for peer, other in self._users.special.items() if other.vote]
+        voters = sorted([*voters, self._own] if use.vote else voters)[:_MOST_VOTERS]
+        return [peer for peer in voters if peer != self._own] if self.is_root or self._own in voters else []
+
+    def spare(self) -> list[Link]:
+        """The former choices."""
+        chosen = (link for link in self._links.branches.values() if link.is_chosen)
+        return [link for link in chosen if link.peer != self.target and link.peer not in self.voters]
+
+    def check(self, now: float) -> bool:
+        """Returns whether the target works. One that has not worked for too long is passed over."""
+        link = None if self.target is None else self._links.all.get(self.target)
+        if link is None or link.peer in self._users.order.avoided:  # the next choice is planned
+            self.fails_at = NEVER
+        elif self._links.works(link, now):
+            self.fails_at, self._parent = NEVER, None if self.is_root else link
+            self._users.order.trust(link.peer)
+            return True
+        elif self.fails_at == NEVER:
+            self.fails_at = now + _PATIENCE * (1 + len(self._users.order.avoided))
+        elif now >= self.fails_at:
+            self.fails_at = NEVER
+            self.on_lost(link.peer, now)
+        return False
+
+    def on_lost(self, peer: PeerId, now: float) -> None:
+        """Choose again soon if a wanted member is gone, has refused, or does not answer."""
+        if peer == self.target or peer in self.voters:
+            order = self._users.order
+            if peer in self._users.all and peer not in order.avoided:
+                order.avoid(peer, now)
+            self._users.calm.hurry(now + _PAUSE * (1 + len(order.avoided)))

@@ -1,0 +1,94 @@
+"""The members of a group, and how each of them uses one object."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+
+from zyre.core.timers import NEVER
+from zyre.identity import PeerId
+from zyre.services.tree.order import Calm, Order
+from zyre.services.tree.uses import Use, Uses
+
+__all__ = ["Users"]
+
+#: Largest number of members in one warning, and the shortest time in seconds between two warnings.
+_MOST_NAMED, _WARNING_PAUSE = 10, 60.0
+
+_log = logging.getLogger("zyre")
+
+
+class Users:
+    """Follows the entries of the members. A change costs no pass over all of them."""
+
+    def __init__(self, uses: Uses, key: str) -> None:
+        self._uses, self._key = uses, key
+        self.members: dict[PeerId, None] = {}
+        self.unable: dict[PeerId, bool] = {}
+        """The members that know no trees, and whether a warning has covered them."""
+        self.all: dict[PeerId, Use] = {}
+        self.special: dict[PeerId, Use] = {}
+        """Leaves, voters, and users with a circle."""
+        self.needing = 0
+        """Number of users that need a tree."""
+        self.order, self.calm = Order(uses.own), Calm()
+        self._warned_at = -NEVER
+
+    def add(self, peer: PeerId, now: float) -> None:
+        self.members[peer] = None
+        if self._uses.is_unable(peer):
+            self.unable[peer] = False
+        self.calm.on_change(now)
+        self.read((peer,), now)
+
+    def remove(self, peer: PeerId, now: float) -> None:
+        self.members.pop(peer, None)
+        self.unable.pop(peer, None)
+        self._change(peer, None, now)
+
+    def read(self, peers: Iterable[PeerId], now: float) -> None:
+        """Read new entries. A suspected member has none, and keeps its place until it is gone."""
+        for peer in peers:
+            found = self._uses.of(peer) if peer in self.members else None
+            if found is not None and (use := found.get(self._key)) != self.all.get(peer):
+                self._change(peer, use, now)
+
+    def _change(self, peer: PeerId, use: Use | None, now: float) -> None:
+        self.calm.on_change(now)
+        if (former := self.all.pop(peer, None)) is not None:
+            self.needing -= former.needs_tree
+            self.special.pop(peer, None)
+            self.order.remove(peer)
+        if use is not None:
+            self.all[peer] = use
+            self.needing += use.needs_tree
+            self.order.add(peer)
+            if use.is_leaf or use.has_circle or use.vote:
+                self.special[peer] = use
+
+    def is_too_large(self, was_too_large: bool) -> bool:
+        """Whether this node needs a tree. Members of earlier versions keep the group a mesh up to their limit."""
+        size, uses = len(self.members), self._uses
+        few = uses.few // 2 if was_too_large else uses.few  # so that one member does not switch back and forth
+        return uses.is_known and (size > uses.mesh or (size > few and not self.unable and uses.is_sparse))
+
+    def expected(self, admits: Callable[[PeerId], bool], has_circle: bool) -> int:
+        """Number of users that certainly share their changes with this node."""
+        doubtful = (peer for peer, use in self.special.items() if use.is_leaf or (use.has_circle and not has_circle))
+        return sum(map(admits, self.all)) - sum(map(admits, doubtful))
+
+    def name_unable(self, subject: str, now: float) -> None:
+        """Warn of the members that a tree leaves out."""
+        new = [peer for peer, is_named in self.unable.items() if not is_named]
+        if not new or len(self.members) <= self._uses.mesh or now < self._warned_at + _WARNING_PAUSE:
+            return
+        self._warned_at = now
+        self.unable.update(dict.fromkeys(new, True))
+        names = ", ".join(sorted(map(self._uses.name_of, new[:_MOST_NAMED])))
+        _log.warning(
+            "%s is not shared with %s: earlier versions of zyre, and nodes without the extensions 'roster' and 'tree', "
+            "take part only among up to %d other nodes, and there are %d. Upgrade them, or use smaller groups",
+            subject,
+            names if len(new) <= _MOST_NAMED else f"{names} and {len(new) - _MOST_NAMED} more",
+            *(self._uses.mesh, len(self.members)),
+        )
