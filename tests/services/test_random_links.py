@@ -45,8 +45,8 @@ def timeline(seed, size):
         network.add(lambda member: TimelineMachine(member.peer, lambda: network.now))
     return (
         network,
-        lambda member, step: member.service.add(str(step), Cue(network.now, 0, 1), member.now()),
-        lambda member: len(member.service.plans),
+        lambda member, step: member.service.copy.add(str(step), Cue(network.now, 0, 1), member.now()),
+        lambda member: len(member.service.copy.plans),
     )
 
 

@@ -57,16 +57,18 @@ def test_all_nodes_end_with_the_last_command(seed):
     net.loss = 0.3
     for step in range(20):
         one = net.random.choice(hosts)
-        one.service.add(net.random.choice(("film", "sound")), Cue(net.now + 1e6, step, 1.0), one.now())
+        one.service.copy.add(net.random.choice(("film", "sound")), Cue(net.now + 1e6, step, 1.0), one.now())
         if step == 10:
             net.cut(hosts[:2], hosts[2:])
         net.run_for(net.random.choice((0.0001, 0.01, 3)))
     net.heal()
     net.loss = 0.0
     net.run_for(60)
-    assert len({tuple(sorted(host.service.plans.items())) for host in hosts}) == 1
-    last = max(plan.stamp for host in hosts for plan in host.service.plans.values())
-    assert 19 in {cue.position for plan in hosts[0].service.plans.values() for cue in plan.cues if plan.stamp == last}
+    assert len({tuple(sorted(host.service.copy.plans.items())) for host in hosts}) == 1
+    last = max(plan.stamp for host in hosts for plan in host.service.copy.plans.values())
+    assert 19 in {
+        cue.position for plan in hosts[0].service.copy.plans.values() for cue in plan.cues if plan.stamp == last
+    }
 
 
 def test_nodes_remember_the_timelines_with_the_latest_commands():
@@ -76,12 +78,12 @@ def test_nodes_remember_the_timelines_with_the_latest_commands():
     for number in range(MOST_TIMELINES + 20):
         node = (first, second)[number % 2]
         is_playing = number != 500
-        node.service.add(f"film {number}", Cue(net.now + 1e6, 0.0, float(is_playing)), node.now())
+        node.service.copy.add(f"film {number}", Cue(net.now + 1e6, 0.0, float(is_playing)), node.now())
         net.run_for(0.01)
     late = add(net)
     net.run_for(60)
     latest = {f"film {number}" for number in range(19, MOST_TIMELINES + 20) if number != 500}
-    assert all(host.service.plans.keys() == latest for host in (first, second, late))
+    assert all(host.service.copy.plans.keys() == latest for host in (first, second, late))
     net.messages = 0
     net.reset(first, late)
     net.run_for(60)
@@ -99,19 +101,19 @@ def test_a_command_counts_although_the_clocks_do_not_agree_yet(ahead):
 
     first, second = add(net), add(net, lambda: ahead * (not is_settled()), is_settled=is_settled)
     net.run_for(1)
-    first.service.add("film", Cue(1e6 + 1, 50.0, 0.0), first.now())
+    first.service.copy.add("film", Cue(1e6 + 1, 50.0, 0.0), first.now())
     net.run_for(0.5)
-    second.service.add("film", Cue(1e6 + 1.5 + ahead, 7.0, 1.0), second.now())
-    assert second.service.plan("film", second.now()).cue_at(1e6 + 1.5 + ahead).position == 7
+    second.service.copy.add("film", Cue(1e6 + 1.5 + ahead, 7.0, 1.0), second.now())
+    assert second.service.copy.plan("film", second.now()).cue_at(1e6 + 1.5 + ahead).position == 7
     assert [host.service.has_undelivered(host.now()) for host in (first, second)] == [False, True]
     assert second.service.next_timeout > second.now()
     net.run_for(3)
-    assert first.service.plans["film"].stamp == pytest.approx(1e6 + 1.5, abs=0.01)
+    assert first.service.copy.plans["film"].stamp == pytest.approx(1e6 + 1.5, abs=0.01)
     for host in (first, second):
-        assert host.service.plans["film"].cue_at(1e6 + 4.5).position_at(1e6 + 4.5) == pytest.approx(10, abs=0.01)
-    first.service.add("film", Cue(1e6 + 4.5, 20.0, 0.0), first.now())
+        assert host.service.copy.plans["film"].cue_at(1e6 + 4.5).position_at(1e6 + 4.5) == pytest.approx(10, abs=0.01)
+    first.service.copy.add("film", Cue(1e6 + 4.5, 20.0, 0.0), first.now())
     net.run_for(1)
-    assert {host.service.plans["film"].cues[-1].position for host in (first, second)} == {20}
+    assert {host.service.copy.plans["film"].cues[-1].position for host in (first, second)} == {20}
 
 
 def test_a_clock_that_jumped_back_does_not_keep_an_old_command():
@@ -119,12 +121,12 @@ def test_a_clock_that_jumped_back_does_not_keep_an_old_command():
     net = Network(1)
     ahead = [3600.0]
     one = add(net, lambda: ahead[0])
-    one.service.add("film", Cue(1e6 + 3600, 7.0, 1.0), one.now())
+    one.service.copy.add("film", Cue(1e6 + 3600, 7.0, 1.0), one.now())
     ahead[0] = 0.0
     two = add(net)
-    two.service.add("film", Cue(1e6, 50.0, 0.0), two.now())
+    two.service.copy.add("film", Cue(1e6, 50.0, 0.0), two.now())
     net.run_for(30)
-    assert one.service.plans == two.service.plans
+    assert one.service.copy.plans == two.service.copy.plans
 
 
 @pytest.mark.parametrize("jump", [-3 * 86400.0, 40 * 86400.0])
@@ -133,15 +135,15 @@ def test_a_film_plays_on_when_the_time_jumps(jump):
     net = Network(1)
     ahead = [0.0]
     one = add(net, lambda: ahead[0], timescale=lambda: f"timescale {ahead[0]}")
-    one.service.add("film", Cue(1e6, 7.0, 1.0), one.now())
+    one.service.copy.add("film", Cue(1e6, 7.0, 1.0), one.now())
     net.run_for(5)
     ahead[0] = jump
     two = add(net, lambda: jump)
     for _ in range(2):
-        position = one.service.plan("film", one.now()).cue_at(1e6 + jump + 20).position_at(1e6 + jump + 20)
+        position = one.service.copy.plan("film", one.now()).cue_at(1e6 + jump + 20).position_at(1e6 + jump + 20)
         assert position == pytest.approx(27, abs=0.01)
         net.run_for(15)
-    assert two.service.plans == one.service.plans
+    assert two.service.copy.plans == one.service.copy.plans
 
 
 class Player:

@@ -1,7 +1,8 @@
 """The protocol of documents: a state machine without node, threads and clock.
 
 A node sends each edit to all peers that have the document open. ``DigestExchange`` finds out which older edits they
-lack: a node then sends a summary of its edits (its *state*), and gets the others.
+lack: a node then sends a summary of its edits (its *state*), and gets the others. In a large cluster, it sends its
+edits to its branches, which pass them on as if they were their own.
 
     frame 1   number-1 version, number-1 kind, number-8 number of the sender's last edit, string name of the document,
               number-4 audience (only for earlier versions)
@@ -21,9 +22,10 @@ from zyre.errors import DecodeError
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
 from zyre.services.group_limit import CLUSTER
-from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
+from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.routes import LARGE_ANSWER
 from zyre.wire.fields import Cursor, pack_string
 from zyre.wire.services import DOCUMENT
 
@@ -55,6 +57,12 @@ class Replica(Protocol):
     def apply(self, update: bytes) -> None:
         """Add edits to this copy. ``update`` is the result of ``missing`` of another copy. Raises ValueError."""
 
+    def take_news(self, update: bytes) -> list[bytes]:
+        """Like ``apply``. Returns the edits that were new."""
+
+    def join(self, updates: list[bytes]) -> bytes:
+        """Return one update with the edits of several."""
+
     def note_partner(self) -> None:
         """Note that another node has a copy."""
 
@@ -66,6 +74,10 @@ class DocPartner(Partner):
         super().__init__()
         self.last_edit = 0
         """Number of the last edit of the partner that this node has, or will have after its question."""
+        self.waiting: list[bytes] = []
+        """Edits of others that must be passed on to the partner."""
+        self.passed = 0
+        """Number of messages with such edits. They count as edits of this node."""
 
 
 class Exchange(DigestExchange[DocPartner]):
@@ -74,7 +86,9 @@ class Exchange(DigestExchange[DocPartner]):
     def __init__(
         self, name: str, own: PeerId, replica: Replica, send: Callable[..., object], now: float, transit: Transit
     ) -> None:
-        super().__init__(own, DocPartner, now, blank=replica.digest(), transit=transit)
+        super().__init__(
+            own, DocPartner, now, blank=replica.digest(), transit=transit, subject=f"the document {name!r}"
+        )
         self._name, self._replica, self._send_frames = name, replica, send
         self._edits = 0
         self._passed_on: dict[PeerId, float] = {}
@@ -87,11 +101,41 @@ class Exchange(DigestExchange[DocPartner]):
 
     def edited(self, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
+        if self.routes.is_tree:  # the edit may build on those of others
+            self.pass_on(now)
         self._edits += 1
         self.was_taken = False
         self.passing_on.on_sent(now)
         for peer in self.partners:
             self._send(peer, _EDIT, update)
+
+    def pass_on(self, now: float) -> None:
+        for peer in self.partners:
+            self._pass_to(peer)
+
+    def _pass_to(self, peer: PeerId) -> None:
+        if (partner := self.partners.get(peer)) is not None and partner.waiting:
+            updates, partner.waiting = partner.waiting, []
+            partner.passed += 1
+            self._send(peer, _EDIT, self._replica.join(updates))
+
+    def _apply(self, peer: PeerId, update: bytes, now: float, *, is_answer: bool) -> None:
+        """Add edits, and pass the new ones on to branches."""
+        if not (self.routes.is_tree and (branches := self.branches_beside(peer))):
+            self._replica.apply(update)
+            return
+        news = self._replica.take_news(update)
+        for branch in branches if news else ():
+            if is_answer and sum(map(len, news)) > LARGE_ANSWER:
+                self.greet(branch, now)
+            else:
+                self.partners[branch].waiting += news
+                self.routes.plan_passing(now)
+
+    def _may_lack_earlier(self, peer: PeerId, partner: DocPartner, number: int) -> bool:
+        """Whether an edit may build on missing ones. In a tree, only a branch sends those of others before it."""
+        is_shortcut = self.routes.is_tree and peer not in self.routes.branches
+        return partner.is_different or number != partner.last_edit + 1 or is_shortcut
 
     def greet(self, peer: PeerId, now: float) -> None:
         """Send the digest of this node's copy to a peer."""
@@ -123,18 +167,18 @@ class Exchange(DigestExchange[DocPartner]):
         elif kind == _HAVE:
             self._send(peer, _ANSWER, replica.missing(content))
             partner.is_served = True
-        elif kind == _EDIT and (partner.is_different or number != partner.last_edit + 1):
+        elif kind == _EDIT and self._may_lack_earlier(peer, partner, number):
             # An earlier edit is missing. Without it, Yjs could not pass this one on to others, if the partner ends now.
             partner.has_more()
         elif kind == _EDIT:
             partner.last_edit = number
-            replica.apply(content)
+            self._apply(peer, content, now, is_answer=False)
             self._passed_on[peer] = now
             self._pass_on_edits(now)
         else:
             partner.last_edit = number
             digest = replica.digest()
-            replica.apply(content)
+            self._apply(peer, content, now, is_answer=True)
             self.answered(peer)
             if replica.digest() != digest:
                 self.passing_on.on_fetched(peer, now)
@@ -148,12 +192,14 @@ class Exchange(DigestExchange[DocPartner]):
                 del self._passed_on[writer]
 
     def _send(self, peer: PeerId, kind: int, content: bytes) -> None:
+        self._pass_to(peer)
+        number = self._edits + (self.partners[peer].passed if peer in self.partners else 0)
         audience = _AUDIENCE.pack(self.passing_on.audience)
-        head = _HEAD.pack(_VERSION, kind, self._edits) + pack_string(self._name) + audience
+        head = _HEAD.pack(_VERSION, kind, number) + pack_string(self._name) + audience
         self._send_frames(peer, head, content, self.passing_on.frame_for(peer))
 
 
-class DocumentMachine(GroupMachine[Exchange]):
+class DocumentMachine(SharedMachine[Exchange]):
     """All documents of the node ``own``. They belong to no group, so each peer may have each document."""
 
     service = DOCUMENT
@@ -169,9 +215,10 @@ class DocumentMachine(GroupMachine[Exchange]):
         exchange = Exchange(name, self._own, replica, partial(self.send_within, name), now, self.transit)
         self.add(CLUSTER, exchange, now, name)
 
-    def close(self, name: str) -> None:
+    def close(self, name: str, now: float = 0.0) -> None:
         """End the exchange of a document, and tell all peers."""
-        self.groups.pop(name).close()
+        self.groups[name].close()
+        self.remove(name, now)
 
     def edited(self, name: str, update: bytes, now: float) -> None:
         """Send an edit of the program to all peers that have the document open."""
@@ -189,23 +236,18 @@ class DocumentMachine(GroupMachine[Exchange]):
         super().peer_exited(peer, now)
         self.users.discard(peer)
 
-    def peer_broke_off(self, peer: PeerId) -> None:
-        for exchange in self.groups.values():
-            exchange.doubt(peer)
-
-    def peer_is_late(self, peer: PeerId, now: float) -> None:
-        for exchange in self.groups.values():
-            exchange.passing_on.on_late(peer, now)
-
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of a peer about a document."""
+        if frames and frames[0] == BRANCH:
+            self.receive_branch(peer, frames, now)
+            return
         try:
             kind, number, name = _read_head(frames)
             self.users.add(peer)
             if name not in self.groups:
                 if kind == _CHECK:  # the peer's program may be waiting for an answer
                     self.send(peer, _HEAD.pack(_VERSION, _CLOSED, 0) + pack_string(name), b"")
-            elif self.circles.admits(name, peer) and not self.is_waiting(peer, CLUSTER):
+            elif self.accepts(name, peer, now) and not self.is_waiting(peer, CLUSTER):
                 self.groups[name].receive(peer, kind, number, bytes(frames[1]), frames[2:], now)
         except (ValueError, struct.error):  # DecodeError is a ValueError
             self.refused += 1

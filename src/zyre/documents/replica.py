@@ -84,6 +84,7 @@ class DocReplica:
         self._subscription = self._copy.observe(self._changed)
         self._is_edit = False
         self._changes: deque[bytes] = deque()
+        self._news: list[bytes] | None = None
 
     def note_change(self, update: bytes) -> None:
         """Called with each change of the program's copy, in the thread that has made it. ``take_edits`` must be called
@@ -106,6 +107,8 @@ class DocReplica:
     def _changed(self, event: pycrdt.TransactionEvent) -> None:
         if self._is_edit:
             self._on_edit(event.update)
+        elif self._news is not None:
+            self._news.append(event.update)
 
     def release(self) -> None:
         """End the use of this replica; see ``SharedDoc.release``."""
@@ -160,6 +163,19 @@ class DocReplica:
                 self._document.apply_update(update)
         except ExceptionGroup:
             _log.exception("a function that observes a document failed")
+
+    def take_news(self, update: bytes) -> list[bytes]:
+        """Like ``apply``. Returns the edits that were new."""
+        self._news = []
+        try:
+            self.apply(update)
+            return self._news
+        finally:
+            self._news = None
+
+    def join(self, updates: list[bytes]) -> bytes:
+        """Return one update with the edits of several."""
+        return updates[0] if len(updates) == 1 else pycrdt.merge_updates(*updates)
 
 
 def _numbers(encoded: bytes) -> Iterator[int]:

@@ -22,10 +22,9 @@ from zyre.documents.replica import DocReplica, first_update, new_document
 from zyre.documents.shared_doc import SharedDoc, holds_transaction
 from zyre.errors import InvalidConfig, NodeStopped, ObjectClosed, RecvTimeout
 from zyre.identity import PeerId
-from zyre.services.circles import circles_of
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
-from zyre.services.group_limit import CLUSTER, GroupLimit
+from zyre.services.group_limit import CLUSTER
 from zyre.services.machine import ANSWER_TIME, Frames, ServiceMachine
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy
@@ -54,6 +53,8 @@ _CHECK: Final = 0.005
 _LIFE_CHECK: Final = 0.5
 #: Longest time in seconds that the end of the program waits for edits that are still being processed.
 _EXIT_TIMEOUT: Final = 5.0
+#: Largest number of jobs that go before a due timer. A node that gets edits without a break must still pass them on.
+_MOST_OVERDUE: Final = 2000
 
 
 class _Relay(ServiceMachine):
@@ -72,6 +73,9 @@ class _Relay(ServiceMachine):
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self._plan(partial(self._machine.peer_exited, peer, now))
+
+    def uses_changed(self, peers: Collection[PeerId], now: float) -> None:
+        self._plan(partial(self._machine.uses_changed, peers, now))
 
     def peer_broke_off(self, peer: PeerId) -> None:
         self._plan(partial(self._machine.peer_broke_off, peer))
@@ -96,9 +100,8 @@ class Documents:
         self._files: dict[str, ContentFile] = {}
         self._replicas: dict[str, DocReplica] = {}
         self._machine = DocumentMachine(node.uuid)
-        self._limit = self._machine.limit = GroupLimit(node, "node.document")
+        self._machine.attach(node, "node.document")
         self._jobs: Feed[Job] = Feed(host)
-        self._machine.circles = circles_of(node)
         self._machine.circles.listeners.append(self._on_circle)
         self._runner = Runner(host, _Relay(self._machine, self._jobs.put), self._after)
         self._process = os.getpid()
@@ -133,13 +136,20 @@ class Documents:
 
     def _answers_after_sending(self, name: str) -> Answers:
         """Like ``_answers``, when the protocol's thread has sent all its messages."""
-        seen, done = self._answers(name), Feed[bool](self._host)
-        self._jobs.put(partial(done.put, True))
+        self._answers(name)  # raises ObjectClosed
+        seen: list[Answers] = []
+        done = Feed[bool](self._host)
+        self._jobs.put(partial(self._hand_over, name, seen), partial(done.put, True))
         try:
             done.get(ANSWER_TIME)
         except RecvTimeout:  # the thread waits for a transaction
             return Answers(is_serving=True)
-        return seen
+        return seen[0] if seen else self._answers(name)
+
+    def _hand_over(self, name: str, seen: list[Answers]) -> None:
+        if (exchange := self._machine.groups.get(name)) is not None:
+            exchange.routes.hand_over(self._host.unadjusted_time())
+            seen.append(self._answers(name))
 
     def wait_for(self, name: str, document: SharedDoc) -> None:
         """Wait until a document that was just opened has the edits of the present peers."""
@@ -165,7 +175,7 @@ class Documents:
             if document is None:
                 if self._host.life.over:
                     raise NodeStopped("document")
-                self._limit.require_now(CLUSTER)
+                self._machine.require_opening(CLUSTER)
                 document = new_document(name, partial(self._remove, name))
             if store is not None:
                 self._keep(name, document, store)
@@ -222,7 +232,7 @@ class Documents:
         replica = self._replicas[name]
         document.end(replica.take_edits)  # not under ``_guard``: the thread with the open transaction may need it
         replica.release()
-        self._machine.close(name)
+        self._machine.close(name, self._host.unadjusted_time())
         with self._guard:
             del self._documents[name], self._replicas[name]
             file = self._files.pop(name, None)
@@ -286,14 +296,19 @@ class Documents:
                     replica.release()
 
     def _process_jobs(self) -> None:
+        overdue = 0
         while True:
             left = self._machine.next_timeout - self._host.unadjusted_time()
+            overdue = overdue + 1 if left <= 0 else 0
             try:
                 self._jobs.get(None if left == NEVER else max(0.0, left))()
             except RecvTimeout:
-                self._machine.handle_timeout(self._host.unadjusted_time())
+                overdue = _MOST_OVERDUE
             except NodeStopped:
                 return
+            if overdue >= _MOST_OVERDUE:
+                overdue = 0
+                self._machine.handle_timeout(self._host.unadjusted_time())
             if self._machine.outbox:
                 with self._runner.use() as relay:
                     relay.outbox += self._machine.outbox

@@ -15,7 +15,6 @@ from zyre.core.host import Host, why_not
 from zyre.errors import DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
 from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
-from zyre.services.group_limit import GroupLimit
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy
@@ -107,16 +106,16 @@ class Content:
         sync: GroupSync,
         clock: Callable[[], float],
         remove: Callable[[Content], object],
-        limit: GroupLimit,
+        require_room: Callable[[str], None],
         handover: Handover,
     ) -> None:
         self.group = sync.group
-        self._subject = f"the state of {self.group!r}"
+        self._subject = sync.subject
         self.first_copy = FirstCopy(host, self._subject, f"node.state({self.group!r})", lambda: self._sync.answers)
         self.returned = ReturnedValues(self._subject)
         self._handover = handover
         self._has_written = False
-        self._limit = limit
+        self._require_room = require_room
         self._host, self._runner, self._clock, self._remove = host, runner, clock, remove
         self._open_sync: GroupSync | None = sync
         """None after the program has closed the state."""
@@ -140,8 +139,9 @@ class Content:
     def _closed(self) -> ObjectClosed:
         return ObjectClosed("state", self.group)
 
-    def _answers(self) -> Answers:
+    def _last_answers(self) -> Answers:
         with self._runner.use():
+            self._sync.routes.hand_over(self._host.unadjusted_time())
             return self._sync.answers
 
     @contextmanager
@@ -264,7 +264,7 @@ class Content:
             raise why_not(self._host.life, "state")
         with self._runner.use():
             replica = self._sync.replica
-            self._limit.require(self.group)
+            self._require_room(self.group)
             self._check_room(replica, {**values, **defaults} if defaults else values)
             everything = dict(values)
             for counter, amount in amounts.items():
@@ -281,7 +281,7 @@ class Content:
         """Write several keys, but first to the file, if there is one. Raises StoreError if the file does not accept
         them, and UsageError if the group is too large: then nothing has changed. Urgent writes are sent at once. The
         caller must hold the lock of the state machine."""
-        self._limit.require(self.group)
+        self._require_room(self.group)
         self.tell()
         replica, file = self._sync.replica, self._file
         time = max(round(self._clock() * SECOND), replica.latest + 1)
@@ -374,7 +374,7 @@ class Content:
         is the number of the other members."""
         feed: Feed[int] = Feed(self._host)
         with self._runner.use():
-            self._limit.require(self.group)
+            self._require_room(self.group)
             self._sync.begin_sync(self._host.unadjusted_time())
             self._waits.add(feed)
         if self._runner.over:
@@ -434,7 +434,7 @@ class Content:
     def writes(self) -> list[Writes]:
         """The program's writes, if it has made any."""
         is_kept = (self._file is not None and not self._file.failure) or self.is_for_guests
-        return [Writes(self._subject, self._answers, is_kept)] if self._has_written else []
+        return [Writes(self._subject, self._last_answers, is_kept)] if self._has_written else []
 
     def close(self) -> None:
         """Close the state on this node; see ``State.close``."""

@@ -1,6 +1,7 @@
 """Synchronises one node's copy of a shared state, the *replica*, with those of the other members of the group.
 
 A node sends each write to all members that use the state. ``DigestExchange`` finds out which older writes they lack.
+In a large group, it sends them to its branches, which pass them on.
 """
 
 from __future__ import annotations
@@ -11,10 +12,26 @@ from typing import Final
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
 from zyre.services.digest_exchange import DigestExchange, Partner
+from zyre.services.machine import Frames
 from zyre.services.meeting.transit import Transit
+from zyre.services.tree.routes import Routes, Survey
+from zyre.state.forwarding import Forwarding, is_large, news_in
 from zyre.state.replica import Replica, Slot
 from zyre.state.sync_requests import SyncRequests
-from zyre.state.wire import Body, Changes, Check, Closed, Flag, Have, Head, Listing, encode_body, encode_head
+from zyre.state.wire import (
+    Body,
+    Changes,
+    Check,
+    Closed,
+    Flag,
+    Have,
+    Head,
+    Listing,
+    decode_bases,
+    encode_bases,
+    encode_body,
+    encode_head,
+)
 from zyre.state.wrong_clocks import SECOND, clocks_differ
 
 __all__ = ["GroupSync"]
@@ -58,7 +75,7 @@ class GroupSync(DigestExchange[StatePartner]):
         now: float,
         transit: Transit | None = None,
     ) -> None:
-        super().__init__(own, StatePartner, now, transit=transit)
+        super().__init__(own, StatePartner, now, transit=transit, subject=f"the state of {group!r}")
         self.group = group
         self.replica = replica
         self.wants_reports = False
@@ -66,6 +83,9 @@ class GroupSync(DigestExchange[StatePartner]):
         self.stored: dict[int, int] = {}
         """Content of this node's store at the start: for each writer, the time up to which it had all writes."""
         self._ticket = 0
+        self._survey: Survey | None = None
+        """In a tree, the last call of ``sync``."""
+        self._forwarding = Forwarding(replica)
         self._requests = SyncRequests(self._request_report, self._report)
         self._send_frames = send
         self._time = time
@@ -88,16 +108,19 @@ class GroupSync(DigestExchange[StatePartner]):
     def agreeing(self) -> int:
         """Number of partners that have all writes of this node and of its store, according to their reports."""
         written = self.replica.known.get(self.replica.life, 0)
-        return sum(
+        partners = sum(
             partner.confirmed >= written and (partner.has_stored or not self.stored)
             for partner in self.partners.values()
         )
+        return partners if self._survey is None else max(partners, self._survey.count)
 
     @property
     def is_agreed(self) -> bool:
         """Whether this node and all other members have the same writes. False if there are no others."""
+        if self._survey is not None:
+            return self._survey.is_done and self._survey.count > 0
         have_answered = all(partner.ticket == self._ticket for partner in self.partners.values())
-        return have_answered and 0 < len(self.partners) == self.agreeing and self.is_settled
+        return have_answered and 0 < len(self.partners) == self.agreeing and self.is_settled and self.routes.is_informed
 
     @property
     def has_written(self) -> bool:
@@ -113,8 +136,16 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def leave(self, peer: PeerId, now: float) -> None:
         """Remove a member that has left the group."""
+        self._forwarding.waiting.pop(peer, None)
         self._refused.pop(peer, None)
         super().leave(peer, now)
+
+    def follow(self, routes: Routes, now: float) -> None:
+        super().follow(routes, now)
+        survey = self._survey
+        was_alone = survey is not None and survey.is_done and not survey.count and bool(routes.branches)
+        if self.wants_reports and self._ticket and (was_alone or routes.is_tree == (survey is None)):
+            self.begin_sync(now)
 
     def end_partnership(self, peer: PeerId, now: float) -> None:
         super().end_partnership(peer, now)
@@ -127,7 +158,7 @@ class GroupSync(DigestExchange[StatePartner]):
     def greet(self, peer: PeerId, now: float) -> None:
         """Send a digest (a hash) of this node's state to a peer. If the peer's digest differs, the peer asks for the
         writes that it lacks."""
-        if self.wants_reports:
+        if self.wants_reports and not self.routes.is_tree:
             self._request_report(peer, self._ticket)
         else:
             self._send(peer, Check(self.replica.digest))
@@ -143,6 +174,7 @@ class GroupSync(DigestExchange[StatePartner]):
         """Stop the exchange with a peer that has a wrong clock, and try again a second later."""
         self._remove_partner(peer, now)
         self._refused[peer] = None
+        self.routes.review(now)
         self._retry_at = min(self._retry_at, now + _RETRY)
 
     def handle_timeout(self, now: float) -> None:
@@ -161,7 +193,7 @@ class GroupSync(DigestExchange[StatePartner]):
     def write(self, values: dict[Slot, bytes | None], now: float) -> None:
         """Write several keys at once; the value None deletes a key."""
         time = self._time()
-        self.replica.write(values, time)
+        self._write(values, time)
         self._note_setting(time, now)
         self.was_taken = False
         self._plan(values, now)
@@ -177,10 +209,16 @@ class GroupSync(DigestExchange[StatePartner]):
 
     def write_confirmed(self, values: dict[Slot, bytes | None], now: float, time: int) -> None:
         """Like ``write``, with this ``time`` of the cluster. Partners confirm the write when they have it."""
-        self.replica.write(values, time)
+        self._write(values, time)
         self._note_setting(self._time(), now)
         self._flags = Flag.RECEIPT
         self._plan(values, now)
+
+    def _write(self, values: dict[Slot, bytes | None], time: int) -> None:
+        bases = self._forwarding.bases_before_write(values) if self.routes.is_tree else None
+        self.replica.write(values, time)
+        if bases:
+            self._forwarding.note_written(bases)
 
     def _note_setting(self, time: int, now: float) -> None:
         if self._settings is not None:
@@ -231,14 +269,19 @@ class GroupSync(DigestExchange[StatePartner]):
         """Ask for reports, and let ``is_agreed`` wait for the answers to this request."""
         self._ticket = (self._ticket or self.replica.life ^ self._time()) % _LAST_TICKET + 1
         self._requests.note(self._ticket)
-        self.request_reports(now)
+        self._survey = self.routes.survey(now)
+        if self._survey is None:
+            self.request_reports(now)
+        else:
+            self.flush(now)
 
     def request_reports(self, now: float) -> None:
         """Ask all partners which writes of this node they have."""
         self.flush(now)
         self.wants_reports = True
         for peer in self.partners:
-            self.greet(peer, now)
+            self._request_report(peer, self._ticket)
+            self._requests.repeat(peer)
 
     def close(self, now: float) -> None:
         """Send the last writes of this node, and tell all members that it takes part no longer."""
@@ -253,23 +296,31 @@ class GroupSync(DigestExchange[StatePartner]):
             return
         self._flushed_at = now
         self.passing_on.on_sent(now)
-        body = b""
+        frames: tuple[bytes, ...] = ()
         if self.partners:
             changes = self.replica.own_changes(self._unsent, self._sent_upto, self._unsent_defaults)
-            body = encode_body(changes._replace(flags=self._flags))
+            frames = self._encode(changes._replace(flags=self._flags))
         self._unsent.clear()
         self._unsent_defaults.clear()
         self._flags = Flag(0)
         self._sent_upto = self.replica.known[self.replica.life]
         for peer in self.partners:
-            self._send_encoded(peer, Changes, body)
-            if self.wants_reports:
+            self._send_encoded(peer, Changes, frames)
+            if self.wants_reports and not self.routes.is_tree:
                 self.greet(peer, now)
+
+    def pass_on(self, now: float) -> None:
+        for peer in list(self._forwarding.waiting):
+            self._pass_to(peer)
+
+    def _pass_to(self, peer: PeerId) -> None:
+        if peer in self._forwarding.waiting:
+            self._send(peer, self._forwarding.take(peer))
 
     # -- messages of partners ----------------------------------------------------------------------------------------
 
-    def receive(self, peer: PeerId, body: Body, head: Head, now: float) -> None:
-        """Process a message of a member."""
+    def receive(self, peer: PeerId, body: Body, head: Head, now: float, rest: Frames = ()) -> None:
+        """Process a message of a member. ``rest`` has its further frames."""
         if isinstance(body, Closed):
             self.end_partnership(peer, now)
             return
@@ -281,7 +332,7 @@ class GroupSync(DigestExchange[StatePartner]):
         digest = self.replica.digest
         if isinstance(body, Check):
             if body.flags & Flag.REPORT:
-                has_others = head.audience != self.passing_on.audience
+                has_others = head.audience != self.passing_on.audience and not self.routes.is_tree
                 is_deferred = self._requests.defers(peer, head.ticket, has_others=has_others)
                 self._report(peer, 0 if is_deferred else head.ticket)
             self.compare(partner, body.digest, digest)
@@ -290,7 +341,7 @@ class GroupSync(DigestExchange[StatePartner]):
             if body.flags & Flag.REPORT:
                 self._on_report(peer, partner, None if head.audience is None else head.ticket)
         elif isinstance(body, Changes):
-            self._on_changes(peer, partner, body, head.seen)
+            self._on_changes(peer, partner, body, self._merge(peer, body, head.seen, rest, now))
         else:
             self._on_listing(peer, partner, body)
         self.ask_next(now)
@@ -299,6 +350,27 @@ class GroupSync(DigestExchange[StatePartner]):
             self.passing_on.on_received(peer, now)
         elif self.replica.digest != digest:
             self.passing_on.on_fetched(peer, now)
+            for branch in self.branches_beside(peer) if isinstance(body, Listing) else ():
+                self.greet(branch, now)
+
+    def _merge(self, peer: PeerId, changes: Changes, seen: int, rest: Frames, now: float) -> bool:
+        """Like ``Replica.merge``, and pass the news on to branches."""
+        if not self.routes.is_tree:
+            return self.replica.merge(changes, seen)
+        branches, is_answer = self.branches_beside(peer), bool(changes.flags & Flag.ANSWER)
+        news = news_in(changes, self.replica.known) if branches else changes
+        bases = decode_bases(rest[0], changes) if rest else {}
+        if not self.replica.merge(changes, seen if is_answer else self.replica.latest, bases):
+            return False
+        self._forwarding.note_merged(changes, bases)
+        is_offered = is_answer and bool(branches) and is_large(news)
+        for branch in branches if news.writers else ():
+            if is_offered:
+                self.greet(branch, now)
+            else:
+                self._forwarding.waiting.setdefault(branch, []).append(news)
+                self.routes.plan_passing(now)
+        return True
 
     def _on_report(self, peer: PeerId, partner: StatePartner, ticket: int | None) -> None:
         if ticket in (None, self._ticket):
@@ -319,13 +391,13 @@ class GroupSync(DigestExchange[StatePartner]):
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
             self._send(peer, replica.changes_since(have.known, flags))
             partner.is_served = True
-            if self.wants_reports:  # the partner's last report does not include these changes
+            if self.wants_reports and not self.routes.is_tree:  # its last report does not include these changes
                 self.greet(peer, now)
 
-    def _on_changes(self, peer: PeerId, partner: StatePartner, changes: Changes, seen: int) -> None:
-        if changes.writers:  # if the partner has written something, it is the first writer
+    def _on_changes(self, peer: PeerId, partner: StatePartner, changes: Changes, is_complete: bool) -> None:
+        # If the partner has written something, it is the first writer. In a tree, most writes are those of others.
+        if changes.writers and not (self.routes.is_tree and changes.flags & (Flag.PASSED | Flag.ANSWER)):
             partner.life = changes.writers[0].life
-        is_complete = self.replica.merge(changes, seen)
         if not is_complete:
             partner.has_more()
         elif changes.flags & Flag.RECEIPT and changes.writers:
@@ -352,10 +424,17 @@ class GroupSync(DigestExchange[StatePartner]):
     # -- sending -----------------------------------------------------------------------------------------------------
 
     def _send(self, peer: PeerId, body: Body, ticket: int = 0) -> None:
-        self._send_encoded(peer, type(body), encode_body(body), ticket)
+        self._send_encoded(peer, type(body), self._encode(body), ticket)
 
-    def _send_encoded(self, peer: PeerId, kind: type[Body], body: bytes, ticket: int = 0) -> None:
+    def _encode(self, body: Body) -> tuple[bytes, ...]:
+        if self.routes.is_tree and isinstance(body, Changes) and (bases := self._forwarding.bases_in(body)):
+            return encode_body(body), encode_bases(bases)
+        return (encode_body(body),)
+
+    def _send_encoded(self, peer: PeerId, kind: type[Body], frames: Frames, ticket: int = 0) -> None:
+        if self._forwarding.waiting:  # the message may build on these writes
+            self._pass_to(peer)
         partner = self.partners.get(peer)
         seen = 0 if partner is None else self.replica.known.get(partner.life, 0)
         head = Head(self.group, self._time(), seen, self.passing_on.audience, ticket, self.passing_on.frame_for(peer))
-        self._send_frames(peer, encode_head(kind, head), body)
+        self._send_frames(peer, encode_head(kind, head), *frames)

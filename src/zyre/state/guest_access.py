@@ -92,13 +92,13 @@ class GuestAccess:
     def is_complete(self) -> bool:
         """Whether all members of the group have answered, and this node has their writes."""
         with self._content.locked() as sync:
-            return sync.is_settled and len(sync.partners) == len(sync.members)
+            return sync.is_settled and len(sync.partners) == len(sync.members) and sync.routes.is_informed
 
     @property
     def is_fetching(self) -> bool:
         """Whether a member has writes that are on their way to this node."""
         with self._content.locked() as sync:
-            return not sync.is_settled
+            return not (sync.is_settled and sync.routes.is_informed)
 
     @property
     def is_closed(self) -> bool:

@@ -9,8 +9,8 @@ from typing import Final
 
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import Frames
+from zyre.services.tree.machine import BRANCH, SharedMachine
 from zyre.state.group_sync import GroupSync
 from zyre.state.replica import Replica
 from zyre.state.wire import Changes, decode
@@ -25,7 +25,7 @@ __all__ = ["StateMachine"]
 _LARGE: Final = 65_536
 
 
-class StateMachine(GroupMachine[GroupSync]):
+class StateMachine(SharedMachine[GroupSync]):
     """All shared states of the node ``own``. ``clock`` returns the cluster's time in seconds. ``life`` is a number that
     identifies this run of the node."""
 
@@ -59,7 +59,8 @@ class StateMachine(GroupMachine[GroupSync]):
     def close(self, group: str, now: float) -> None:
         """End the exchange of a group's state, and begin a new ``life``, as after a restart. Members do not send a node
         the writes of its current ``life``, so it would lack them after opening the state again."""
-        self.groups.pop(group).close(now)
+        self.groups[group].close(now)
+        self.remove(group, now)
         self._life = _next_life(self._life, "closed")
         self._has_closed = True
 
@@ -82,16 +83,11 @@ class StateMachine(GroupMachine[GroupSync]):
         super().peer_exited(peer, now)
         self.wrong_clocks.pop(peer, None)
 
-    def peer_broke_off(self, peer: PeerId) -> None:
-        for sync in self.groups.values():
-            sync.doubt(peer)
-
-    def peer_is_late(self, peer: PeerId, now: float) -> None:
-        for sync in self.groups.values():
-            sync.passing_on.on_late(peer, now)
-
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Process a message of another member."""
+        if frames and frames[0] == BRANCH:
+            self.receive_branch(peer, frames, now)
+            return
         with without_collections(sum(map(len, frames)) >= _LARGE):
             self._receive(peer, frames, now)
 
@@ -102,7 +98,7 @@ class StateMachine(GroupMachine[GroupSync]):
             self.refuse(peer, error)
             return
         sync = self.groups.get(head.group)
-        if sync is None or head.group not in self.peers.get(peer, ()) or not self.circles.admits(head.group, peer):
+        if sync is None or head.group not in self.peers.get(peer, ()) or not self.accepts(head.group, peer, now):
             return
         time = self._time()
         is_wrong = clocks_differ(head.time, time)
@@ -117,7 +113,7 @@ class StateMachine(GroupMachine[GroupSync]):
         if isinstance(body, Changes) and not is_consistent(body):
             self.refuse(peer, "a write is later than all writes of its writer")
             return
-        sync.receive(peer, body, head, now)
+        sync.receive(peer, body, head, now, frames[2:])
 
 
 def _next_life(life: int, reason: object) -> int:

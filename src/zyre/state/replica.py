@@ -26,7 +26,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 from zyre.state.wire import Changes, Flag, Item, Writer
 
-__all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update"]
+__all__ = ["COUNTER", "MAP", "Replica", "Slot", "Update", "beats"]
 
 Slot: TypeAlias = tuple[str, str]
 """The section (the plain keys, a map or a counter) and the key of an item."""
@@ -228,9 +228,10 @@ class Replica:
         writers = [Writer(life, first, self.known[life], self.names[life]) for life, first in lives.items()]
         return Changes(self.digest, writers, list(sections.items()))
 
-    def merge(self, changes: Changes, seen: int) -> bool:
+    def merge(self, changes: Changes, seen: int, bases: Mapping[Slot, int] | None = None) -> bool:
         """Add changes from a peer. ``seen`` is the time up to which the peer had this node's writes when it sent the
-        changes. If earlier changes of the peer are missing, add nothing and return False."""
+        changes. If earlier changes of the peer are missing, add nothing and return False. ``bases`` lower ``seen``
+        for single keys."""
         if any(self.known.get(writer.life, 0) < writer.after for writer in changes.writers):
             return False
         known = self.known.get
@@ -239,7 +240,7 @@ class Replica:
             if section not in self.sections and not self.deleted:
                 new = self._add_section(section, new)
             for key, item in new.items():
-                self._take((section, key), item, seen)
+                self._take((section, key), item, min(seen, bases.get((section, key), seen)) if bases else seen)
         for life, _, upto, name in changes.writers:
             self.names[life] = name
             self.known[life] = max(upto, self.known.get(life, 0))
@@ -264,7 +265,7 @@ class Replica:
 
     def _take(self, slot: Slot, item: Item, seen: int) -> None:
         current = self.get(slot) or self.deleted.get(slot)
-        if current is None or _beats(slot, item, current):
+        if current is None or beats(slot, item, current):
             is_lost = current is not None and current.life == self.life and current.time > seen
             self._put(slot, item, current.value if current is not None and is_lost else None)
 
@@ -306,7 +307,7 @@ def _default_life(life: int, former: int, now: int) -> int:
     return (~(now // 1_000_000) & 0xFFFFFFFF) << 32 | int.from_bytes(chance)
 
 
-def _beats(slot: Slot, new: Item, old: Item) -> bool:
+def beats(slot: Slot, new: Item, old: Item) -> bool:
     """Whether the item ``new`` replaces the item ``old`` with the same key."""
     if slot[0].startswith(COUNTER) and new.value is not None and old.value is not None:
         counted, before = new.value[: _COUNT.size], old.value[: _COUNT.size]

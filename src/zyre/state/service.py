@@ -10,8 +10,6 @@ from typing import TYPE_CHECKING, Final
 from zyre.core.host import require_started
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
-from zyre.services.circles import circles_of
-from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.state.content import Content
@@ -42,8 +40,8 @@ class States:
         """Held while a state is opened or closed, so that no thread leaves a group while another one opens its
         state."""
         machine = StateMachine(node.uuid, node.name, life, clock)
-        self._limit = machine.limit = GroupLimit(node, "node.state")
-        machine.circles = circles_of(node)
+        machine.attach(node, "node.state")
+        self._require_opening = machine.require_opening
         self._runner = Runner(host, machine, self._tell)
         node._last_messages.add(self._runner.send_rest)
         node._last_messages.add(self._warn_of_changed_copies)
@@ -64,14 +62,14 @@ class States:
         NodeStopped."""
         with self._guard:
             if group not in self._contents:
-                self._limit.require_now(group)
+                self._require_opening(group)
             self._host.join(group, _USER)
             with self._runner.use() as machine:
                 content = self._contents.get(group)
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())
                     content = Content(
-                        self._host, self._runner, sync, self._clock, self._remove, self._limit, self._handover
+                        self._host, self._runner, sync, self._clock, self._remove, machine.require_room, self._handover
                     )
                     self._contents[group] = content
         if store is not None:

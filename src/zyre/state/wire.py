@@ -29,7 +29,9 @@ __all__ = [
     "Section",
     "Writer",
     "decode",
+    "decode_bases",
     "decode_changes",
+    "encode_bases",
     "encode_body",
     "encode_head",
 ]
@@ -41,6 +43,7 @@ _CHECK_BODY: Final = struct.Struct(">QB")
 _PAIR: Final = struct.Struct(">QQ")
 _WRITER: Final = struct.Struct(">QQQ")
 _ITEM: Final = struct.Struct(">IQIH")
+_BASE: Final = struct.Struct(">IQ")
 _NUMBER: Final = struct.Struct(">Q")
 _COUNT: Final = struct.Struct(">I")
 #: Marks a deleted item, in place of the length of its value.
@@ -71,6 +74,8 @@ class Flag(IntFlag):
     RECEIPT = 16
     """In CHANGES: the receiver should answer with HAVE, and name only the sender in it. In HAVE: the message is this
     answer. Unlike REPORT, this starts no comparison of the copies. Earlier versions ignore the flag."""
+    PASSED = 32
+    """In CHANGES: the sender passes on the writes of others, in a tree."""
 
 
 class Item(NamedTuple):
@@ -178,6 +183,11 @@ def encode_body(body: Body) -> bytes:
     return _CHECK_BODY.pack(body.digest, flags) + (zlib.compress(content, 1) if is_long else content)
 
 
+def encode_bases(bases: Iterable[tuple[int, int]]) -> bytes:
+    """Return the third frame of CHANGES in a tree; see ``Forwarding``."""
+    return b"".join(_BASE.pack(*pair) for pair in bases)
+
+
 def _pack_known(known: Mapping[int, int]) -> bytes:
     return _COUNT.pack(len(known)) + b"".join(_PAIR.pack(*pair) for pair in known.items())
 
@@ -221,6 +231,13 @@ def decode(frames: Sequence[bytes | memoryview]) -> tuple[Head, Body]:
 def decode_changes(body: bytes) -> Changes:
     """Decode the second frame of CHANGES, which is also the format of a stored state. Raises DecodeError."""
     return _read_changes(Cursor(body))
+
+
+def decode_bases(frame: bytes | memoryview, changes: Changes) -> dict[tuple[str, str], int]:
+    """Return the bases of items by their sections and keys. Those without an item are ignored."""
+    slots = [(name, key) for name, items in changes.sections for key in items]
+    pairs = _BASE.iter_unpack(frame[: len(frame) - len(frame) % _BASE.size])
+    return {slots[place]: base for place, base in pairs if place < len(slots)}
 
 
 def _read_check(fields: Cursor) -> Check:

@@ -2,6 +2,7 @@
 
 A node sends each new plan to all others. If two nodes give commands at the same time, the later one is used. When nodes
 meet, or messages between them were lost, they compare their plans. ``PassingOn`` decides on all further comparisons.
+In a large cluster, a node sends each plan that is new to it to its branches.
 """
 
 from __future__ import annotations
@@ -12,10 +13,11 @@ from typing import Final, NamedTuple
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.services.group_limit import CLUSTER, GroupLimit
-from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.group_limit import CLUSTER
+from zyre.services.machine import Frames
 from zyre.services.meeting.answers import Answers
-from zyre.services.passing_on import PassingOn
+from zyre.services.tree.machine import BRANCH, SharedMachine
+from zyre.services.tree.routes import Copy
 from zyre.timeline.plan import Cue, Plan, Rank
 from zyre.timeline.wire import ANSWER, CODEC, Digest, NamedPlan
 from zyre.wire.services import TIMELINE
@@ -42,25 +44,25 @@ class _Early(NamedTuple):
     given: float
 
 
-class TimelineMachine(ServiceMachine):
+class Plans(Copy):
     """The timelines of one node. ``time`` returns the common time of the cluster, which may jump until ``is_settled``
     returns True. Later it jumps if this cluster has joined another one, which has another ``timescale``. All plans then
     move with the time, so that playback goes on."""
-
-    service = TIMELINE
 
     def __init__(
         self,
         me: PeerId,
         time: Callable[[], float],
-        is_settled: Callable[[], bool] = lambda: True,
-        timescale: Callable[[], str] = str,
-        limit: GroupLimit | None = None,
+        is_settled: Callable[[], bool],
+        timescale: Callable[[], str],
+        send: Callable[..., object],
     ) -> None:
-        super().__init__()
-        self._limit = limit
-        self._waiting: dict[PeerId, None] = {}
-        """Peers that have entered while the cluster was too large. They are greeted when it is small enough again."""
+        super().__init__(me, "a timeline")
+        self._send_frames = send
+        self._compared: set[PeerId] = set()
+        """The users that have sent a digest."""
+        self._awaited: dict[PeerId, dict[str, Rank]] = {}
+        """The later plans in the digests of branches, which they have not sent yet."""
         self.plans: dict[str, Plan] = {}
         self._early: tuple[_Early, ...] = ()
         self._me = me
@@ -72,7 +74,6 @@ class TimelineMachine(ServiceMachine):
         """The last known timescale, and the difference between its time and the local clock."""
         self._peers: dict[PeerId, None] = {}  # simulations need a fixed order, which a set does not have
         self._check_at = NEVER
-        self._passing_on = PassingOn(me)
         self._users: dict[PeerId, None] = {}
         """The peers that have answered. Others do not use timelines."""
         self._has_received = self._was_taken = False
@@ -102,13 +103,13 @@ class TimelineMachine(ServiceMachine):
     def _add(self, name: str, cue: Cue, writer: PeerId, time: float, now: float) -> None:
         plan = self.plans[name] = self.plans.get(name, self._empty).with_cue(cue, writer, time)
         self._forget_oldest()
-        self._passing_on.on_sent(now)
+        self.passing_on.on_sent(now)
         self._was_taken = False
         for peer in self._peers:
             self._send(peer, NamedPlan(name, plan))
 
     def _send(self, peer: PeerId, message: Digest | NamedPlan, *rest: bytes) -> None:
-        self.send(peer, CODEC.encode(message), self._passing_on.frame_for(peer), *rest)
+        self._send_frames(peer, CODEC.encode(message), self.passing_on.frame_for(peer), *rest)
 
     def _forget_oldest(self) -> None:
         if len(self.plans) > MOST_TIMELINES:
@@ -116,12 +117,12 @@ class TimelineMachine(ServiceMachine):
 
     def has_undelivered(self, now: float) -> bool:
         """Whether commands wait for the common time, and there are peers to send them to."""
-        return bool(self._early and self._peers)
+        return bool(self._early and (self._peers or not self.routes.is_informed))
 
     @property
     def answers(self) -> Answers:
         """How far the exchange has come. Plans mean nothing until the common time is known."""
-        return Answers(
+        answers = Answers(
             silent=[peer for peer in self._peers if peer not in self._users],
             has_content=self._has_received,
             is_fetching=self._has_received and not self._is_settled(),
@@ -129,6 +130,14 @@ class TimelineMachine(ServiceMachine):
             takers=[] if self._early else list(self._users),
             was_taken=self._was_taken and not self._early,
         )
+        return self.routes.complete(answers)
+
+    @property
+    def is_settled(self) -> bool:
+        return not any(self._awaited.values())
+
+    def has_partner(self, peer: PeerId) -> bool:
+        return peer in self._compared
 
     def send_early(self, now: float) -> None:
         """Send the commands that were given before the common time was known, if it is known now."""
@@ -167,35 +176,24 @@ class TimelineMachine(ServiceMachine):
 
     # -- peers ---------------------------------------------------------------------------------------------------------
 
-    def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
+    def enter(self, peer: PeerId, now: float) -> None:
         self._follow_time(now)
-        if self._limit is not None and self._limit.is_large_cluster():
-            if not self._waiting:
-                self._limit.warn(CLUSTER, self._limit.count(CLUSTER))
-            self._waiting[peer] = None
-            return
         self._peers[peer] = None
-        self._passing_on.add(peer, now)
+        self.passing_on.add(peer, now)
         self._compare(peer, True)
 
-    def peer_broke_off(self, peer: PeerId) -> None:
+    def doubt(self, peer: PeerId) -> None:
         self._users.pop(peer, None)
 
-    def peer_exited(self, peer: PeerId, now: float) -> None:
+    def leave(self, peer: PeerId, now: float) -> None:
         self._was_taken |= peer in self._users
         self._users.pop(peer, None)
         self._peers.pop(peer, None)
-        self._passing_on.remove(peer, now)
-        self._waiting.pop(peer, None)
-        if self._waiting and self._limit is not None and not self._limit.is_large_cluster():
-            waiting, self._waiting = self._waiting, {}
-            for other in waiting:
-                self.peer_entered(other, "", (), now)
+        self.passing_on.remove(peer, now)
+        self._compared.discard(peer)
+        self._awaited.pop(peer, None)
 
-    def peer_is_late(self, peer: PeerId, now: float) -> None:
-        self._passing_on.on_late(peer, now)
-
-    def messages_lost(self, peer: PeerId, now: float) -> None:
+    def greet(self, peer: PeerId, now: float) -> None:
         self._follow_time(now)
         self._compare(peer, True)
 
@@ -212,43 +210,91 @@ class TimelineMachine(ServiceMachine):
             return  # the sender has a later version
         if peer in self._peers:
             self._users[peer] = None
-        was_known = self._passing_on.takes_part(peer)
-        self._passing_on.hear(peer, frames[1:], now)
+        was_known = self.passing_on.takes_part(peer)
+        self.passing_on.hear(peer, frames[1:], now)
         if isinstance(message, NamedPlan):
             self._on_plan(peer, message.name, message.plan, now, is_answer=ANSWER in frames[2:3])
             return
+        if peer in self._peers:
+            self._compared.add(peer)
         self._on_digest(peer, message.ranks, message.wants_answer)
-        if not was_known and self._passing_on.takes_part(peer) and message.wants_answer and not self.plans:
+        if not was_known and self.passing_on.takes_part(peer) and message.wants_answer and not self.plans:
             self._compare(peer, False)  # it may have missed the greeting, and would never ask this node for help
 
     def _on_plan(self, peer: PeerId, name: str, plan: Plan, now: float, *, is_answer: bool) -> None:
+        self._awaited.get(peer, {}).pop(name, None)
         own = self.plans.get(name)
         is_newer = own is None or plan.rank > own.rank or not self._is_possible(own)
         if is_newer and self._is_possible(plan):
             self.plans[name], self._has_received = plan, True
             self._forget_oldest()
             if name in self.plans:
-                (self._passing_on.on_fetched if is_answer else self._passing_on.on_received)(peer, now)
+                (self.passing_on.on_fetched if is_answer else self.passing_on.on_received)(peer, now)
+                for branch in self.routes.branches:
+                    if branch != peer:
+                        self._send(branch, NamedPlan(name, plan))
+                for ranks in self._awaited.values():
+                    if name in ranks and ranks[name] <= plan.rank:
+                        del ranks[name]
 
     def _on_digest(self, peer: PeerId, ranks: dict[str, Rank], wants_answer: bool) -> None:
         self._drop_future_plans()
         for name, plan in self.plans.items():
             if name not in ranks or plan.rank > ranks[name]:
                 self._send(peer, NamedPlan(name, plan), ANSWER)
-        is_behind = any(name not in self.plans or rank > self.plans[name].rank for name, rank in ranks.items())
-        if is_behind and wants_answer:
+        later = {name: rank for name, rank in ranks.items() if name not in self.plans or rank > self.plans[name].rank}
+        if wants_answer and peer in self.routes.branches:
+            self._awaited[peer] = later
+        if later and wants_answer:
             self._compare(peer, False)
 
     # -- time ----------------------------------------------------------------------------------------------------------
 
     @property
     def next_timeout(self) -> float:
-        return min(self._check_at, self._passing_on.due_at)
+        return min(self._check_at, self.passing_on.due_at)
 
     def handle_timeout(self, now: float) -> None:
         self._follow_time(now)
-        for peer in self._passing_on.take_due(now):
+        for peer in self.passing_on.take_due(now):
             self._compare(peer, True)
         if now >= self._check_at:
             self._check_at = now + _CHECK
             self.send_early(now)
+
+
+class TimelineMachine(SharedMachine[Plans]):
+    """Connects the ``Plans`` of a node with all its peers, because timelines belong to no group."""
+
+    service = TIMELINE
+
+    def __init__(
+        self,
+        me: PeerId,
+        time: Callable[[], float],
+        is_settled: Callable[[], bool] = lambda: True,
+        timescale: Callable[[], str] = str,
+    ) -> None:
+        super().__init__()
+        self.copy = Plans(me, time, is_settled, timescale, self.send)
+        self.add(CLUSTER, self.copy, 0.0)
+
+    def admits(self, name: str, peer: PeerId) -> bool:
+        return True
+
+    def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
+        super().peer_entered(peer, name, (CLUSTER,), now)
+
+    def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
+        if group == CLUSTER:
+            super().peer_joined(peer, group, now)
+
+    def peer_left(self, peer: PeerId, group: str, now: float) -> None:
+        if group == CLUSTER:
+            super().peer_left(peer, group, now)
+
+    def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
+        if frames[0] == BRANCH:
+            self.receive_branch(peer, frames, now)
+        elif self.accepts(CLUSTER, peer, now):
+            self.copy.receive(peer, frames, now)

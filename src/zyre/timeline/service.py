@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, Self
 from zyre.clock import Clock
 from zyre.core.host import why_not
 from zyre.errors import InvalidConfig, RecvTimeout, UsageError
-from zyre.services.group_limit import CLUSTER, GroupLimit
+from zyre.services.group_limit import CLUSTER
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.first_copy import FirstCopy
 from zyre.services.meeting.handover import Writes, handover_of
@@ -37,14 +37,14 @@ class Timelines:
     """All timelines of one node."""
 
     def __init__(self, node: BaseNode) -> None:
-        self._limit = GroupLimit(node, "node.timeline")
-        self._limit.require_now(CLUSTER)
         self.clock: Clock = node._open_clock()
         host = self._host = node._host
         self._local = host.unadjusted_time
         self._machine = TimelineMachine(
-            node.uuid, self.clock.now, lambda: self.clock.settled, lambda: self.clock.timescale, self._limit
+            node.uuid, self.clock.now, lambda: self.clock.settled, lambda: self.clock.timescale
         )
+        self._machine.attach(node, "node.timeline")
+        self._machine.require_opening(CLUSTER)
         self._runner = Runner(host, self._machine)
         node._last_messages.add(self._send_rest)
         self.first_copy = FirstCopy(host, "a timeline", "node.timeline(name)", self._answers)
@@ -56,18 +56,23 @@ class Timelines:
 
     def _answers(self) -> Answers:
         with self._runner.use() as machine:
-            return machine.answers
+            return machine.copy.answers
+
+    def _last_answers(self) -> Answers:
+        with self._runner.use() as machine:
+            machine.copy.routes.hand_over(self._local())
+            return machine.copy.answers
 
     def _writes(self) -> list[Writes]:
-        return [Writes("a timeline", self._answers, self._is_player)] if self._commanded else []
+        return [Writes("a timeline", self._last_answers, self._is_player)] if self._commanded else []
 
     def _send_rest(self, timeout: float) -> None:
         """If commands wait for the common time, wait up to ``timeout`` seconds for it, and then send them."""
-        if self._machine.has_undelivered(self._local()):
+        if self._machine.copy.has_undelivered(self._local()):
             with suppress(RecvTimeout):
                 self.clock.wait(timeout)
             with self._runner.use() as machine:
-                machine.send_early(self._local())
+                machine.copy.send_early(self._local())
 
     def plan(self, name: str) -> Plan:
         """The current plan of a timeline, for a program that reads it."""
@@ -78,22 +83,22 @@ class Timelines:
         """The current plan of a timeline. If it ``is_needed``, the first call waits for the plans of the peers."""
         if is_needed and not (self.first_copy.is_known or name in self._commanded):
             self.first_copy.before_read()
-        return self._machine.plan(name, self._local())
+        return self._machine.copy.plan(name, self._local())
 
     def add(self, name: str, cue: Cue) -> None:
         """Add a command to a timeline, for all nodes."""
         if self._runner.over:
             raise why_not(self._host.life, "timeline")
-        self._limit.require_now(CLUSTER)
         for value in cue:
             if not (isinstance(value, (int, float)) and math.isfinite(value)):
                 raise InvalidConfig(f"{value!r} is not a number of seconds or a speed")
         with self._runner.use() as machine:
-            if len(machine.plan(name, self._local()).cues_before(cue.at, self.clock.now())) >= MOST_CUES:
+            machine.require_room(CLUSTER)
+            if len(machine.copy.plan(name, self._local()).cues_before(cue.at, self.clock.now())) >= MOST_CUES:
                 raise UsageError(
                     f"the timeline {name!r} has {MOST_CUES} commands before this one: wait until some are over"
                 )
-            machine.add(name, cue, self._local())
+            machine.copy.add(name, cue, self._local())
             if not (self._commanded and self.first_copy.is_known):
                 self._commanded.add(name)
 
@@ -103,7 +108,7 @@ class Timeline:
 
     Positions are seconds of the film, times are those of ``node.clock``. With ``at``, a command takes effect at that
     time, and replaces all commands for later times. Raises UsageError if 16 commands for earlier times are still
-    needed, or if the cluster has more than ``Limits.mesh`` other nodes.
+    needed.
     """
 
     def __init__(self, timelines: Timelines, name: str) -> None:
