@@ -69,7 +69,7 @@ class EventLog(SharedData):
         handover: Handover | None = None,
     ) -> None:
         self.group = replica.group
-        self._subject = f"the event log of {self.group!r}"
+        self._subject = replica.subject
         self._first_copy = FirstCopy(bell.host, self._subject, f"node.eventlog({self.group!r})", self._answers)
         self._handover = handover or Handover(bell.host)
         self._limit = limit
@@ -105,11 +105,17 @@ class EventLog(SharedData):
             self.require_running()
             return self._replica.answers
 
+    def _last_answers(self) -> Answers:
+        with self._runner.use():
+            self.require_running()
+            self._replica.routes.hand_over(self._bell.host.unadjusted_time())
+            return self._replica.answers
+
     @property
     def _writes(self) -> list[Writes]:
         """The program's records, if it has appended any. A record with agreed order is safe only with a majority."""
         is_kept = isinstance(self._disk, Disk) and not self._disk.failure
-        return [Writes(self._subject, self._answers, is_kept)] if self._number else []
+        return [Writes(self._subject, self._last_answers, is_kept)] if self._number else []
 
     # -- appending -------------------------------------------------------------------------------------------------
 
@@ -207,6 +213,8 @@ class EventLog(SharedData):
         of thousands of earlier runs would take seconds to arrive."""
         if isinstance(self._replica, Replica):
             self._replica.passing_on.takes_changes = False
+            with self._runner.use():
+                self._replica.routes.review(self._bell.host.unadjusted_time())
 
     def probe(self, number: int) -> None:
         """Ask the other members to confirm now that they have a record of this node."""

@@ -13,14 +13,14 @@ from zyre.eventlog.history import History
 from zyre.eventlog.replica import Replica
 from zyre.eventlog.wire import Batch, StreamKey, decode_age, encode_closed, open_message
 from zyre.identity import PeerId
-from zyre.services.group_machine import GroupMachine
 from zyre.services.machine import Frames
+from zyre.services.tree.machine import BRANCH, SharedMachine
 from zyre.wire.services import EVENTLOG
 
 __all__ = ["LogMachine"]
 
 
-class LogMachine(GroupMachine[Replica | AgreedReplica]):
+class LogMachine(SharedMachine[Replica | AgreedReplica]):
     """All event logs of one node. ``own`` has the node's identity, and a number that identifies the current run of the
     node. ``clock`` returns the cluster's time."""
 
@@ -73,16 +73,25 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
         if self.circles.passes_filter(name, peer):
             self.send(peer, *frames)
 
+    def admits(self, name: str, peer: PeerId) -> bool:
+        return self.circles.passes_filter(name, peer) or isinstance(self.groups.get(name), AgreedReplica)
+
+    def _has_circle(self, name: str) -> bool:
+        return False
+
     def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:
-        if isinstance(replica := self.groups.get(name), Replica) and group in self.peers.get(peer, ()):
+        if not isinstance(replica := self.groups.get(name), Replica):
+            return
+        if self._trees:
+            super().circle_changed(name, peer, group, now)
+        elif group in self.peers.get(peer, ()):
             replica.leave(peer, now)
             replica.enter(peer, now)
 
-    def close(self, group: str) -> None:
+    def close(self, group: str, now: float = 0.0) -> None:
         """End the replication of the log of a group, and tell the other members."""
-        del self.groups[group]
         self.flushes.pop(group, None)
-        for peer in self.members(group):
+        for peer in self.remove(group, now):
             self.send(peer, encode_closed(group))
 
     @property
@@ -99,26 +108,20 @@ class LogMachine(GroupMachine[Replica | AgreedReplica]):
                 flush(now)
         super().handle_timeout(now)
 
-    def peer_is_late(self, peer: PeerId, now: float) -> None:
-        for replica in self.groups.values():
-            if isinstance(replica, Replica):
-                replica.passing_on.on_late(peer, now)
-
-    def peer_broke_off(self, peer: PeerId) -> None:
-        for replica in self.groups.values():
-            if isinstance(replica, Replica):
-                replica.doubt(peer)
-
     def receive(self, peer: PeerId, frames: Frames, now: float) -> None:
         """Pass a message to the log of its group."""
         message = bytes(frames[0])
+        if message == BRANCH:
+            self.receive_branch(peer, frames, now)
+            return
         try:
             kind, group, start = open_message(message)
             replica = self.groups.get(group)
+            if replica is None or not self.accepts(group, peer, now):
+                return
             if isinstance(replica, Replica):
-                if self.circles.passes_filter(group, peer):
-                    replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
-            elif replica is not None:
+                replica.receive(peer, kind, message, start, now, decode_age(frames), frames[2:])
+            else:
                 replica.receive(peer, kind, message, start, now, decode_age(frames))
         except DecodeError as error:
             self.refuse(peer, error)

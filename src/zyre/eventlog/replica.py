@@ -6,6 +6,8 @@ meet, they exchange lists of their streams (HEADS). For each stream with missing
 new records to this member. ACK confirms received records, so that more can be sent. ``PassingOn`` decides when a
 member sends a hash of its streams to another one (DIGEST). If this differs from their own, they exchange lists again.
 So records also reach members that have no connection to the writer.
+
+In a large group, a member sends each record that is new to it to its branches, as if they had asked for it.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from zyre.identity import PeerId
 from zyre.services.machine import ANSWER_TIME, Frames
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.transit import RECHECK, Overdue, Transit, Verdict, slowest_time
-from zyre.services.passing_on import PassingOn
+from zyre.services.tree.routes import Copy, Routes, Survey
 from zyre.wire.fields import Cursor
 
 __all__ = ["MESSAGE", "Replica", "cut"]
@@ -91,6 +93,8 @@ class _Member:
         self.compared: tuple[int | None, int] | None = None
         """The hashes of the streams on the member and on this node at their last comparison. The first one is None if
         the member has not told it. None if there was no comparison."""
+        self.has_listed = False
+        """Whether its list of streams has arrived, and no new one is awaited."""
 
 
 class _Search:
@@ -106,7 +110,7 @@ class _Search:
         """Number of requests in a row without an answer."""
 
 
-class Replica:
+class Replica(Copy):
     """This node's copy of one log. ``send`` sends the frames of a message to a member, ``clock`` returns the
     cluster's time in seconds."""
 
@@ -128,6 +132,7 @@ class Replica:
         on_added: Callable[[Batch], object] | None = None,
         transit: Transit | None = None,
     ) -> None:
+        super().__init__(own[0], f"the event log of {group!r}")
         self._transit = transit or Transit()
         self.group = group
         self.own = own
@@ -139,7 +144,10 @@ class Replica:
         self.old: dict[StreamKey, int] = {}
         """For each stream, the number of its last record when this node started. Readers that want only new records
         skip all records up to this number."""
-        self.passing_on = PassingOn(own[0])
+        self._survey: tuple[Survey, int] | None = None
+        """In a tree, the running count of copies, and the last record of this node that it covers."""
+        self._surveyed = 0, 0
+        """The last record that such a count has covered, and the number of users at its start."""
         self.are_copies_wanted: Callable[[], bool] = lambda: True
         """Tells whether the program may still look at ``copies``."""
         self.copies: list[int] = []
@@ -199,7 +207,8 @@ class Replica:
         if self._probe_at <= now:
             self._probe_at = NEVER
             if self.are_copies_wanted():
-                self.probe(self.history.streams[self.own].last)
+                self._ask_partners(self.history.streams[self.own].last)
+                self._count_copies(now)
         for peer in self.passing_on.take_due(now):
             self._send_digest(self._members[peer])
         if self._compare_at <= now:
@@ -214,7 +223,57 @@ class Replica:
     def is_complete(self) -> bool:
         """Whether this node has all records that the connected members have. False during the first seconds, in which
         it meets them."""
-        return not self._lacking and self._settle_at == NEVER
+        return not self._lacking and self._settle_at == NEVER and self.routes.is_informed
+
+    @property
+    def is_settled(self) -> bool:
+        return not self._lacking
+
+    # -- large groups ----------------------------------------------------------------------------------------------
+
+    def has_partner(self, peer: PeerId) -> bool:
+        return peer in self._members and self._members[peer].has_listed
+
+    def is_sending(self, peer: PeerId) -> bool:
+        member = self._members.get(peer)
+        if member is None or self.routes.is_leaf(peer):
+            return False
+        return bool(member.ready) or (self._last(self.own) > 0 and not self._is_served(member))
+
+    def follow(self, routes: Routes, now: float) -> None:
+        super().follow(routes, now)
+        if self._survey is not None:
+            survey, number = self._survey
+            self._raise_copies([number] * survey.count)
+            if survey.is_done or not routes.is_tree:
+                self._survey = None
+        if routes.is_tree and self._last(self.own):
+            self._probe_at = min(self._probe_at, now + _ACK_DELAY)
+
+    def _count_copies(self, now: float) -> None:
+        """Begin to count the copies beyond the partners, if there are new records or new users."""
+        if self.routes.is_tree and self._survey is None:
+            wanted = self._last(self.own), len(self.routes.users)
+            if wanted > self._surveyed and (survey := self.routes.survey(now)) is not None:
+                self._survey, self._surveyed = (survey, wanted[0]), wanted
+
+    def _offer(self, source: _Member, key: StreamKey, first: int, now: float) -> None:
+        """Plan to send new records, from number ``first`` on, to the branches that are not known to have them."""
+        search = self._searches.get(key)
+        for peer in self.routes.branches:
+            member = self._members.get(peer)
+            if member is None or member is source or self.routes.is_leaf(peer):
+                continue
+            span = None if search is None else search.sources.get(peer)
+            if span is None or span.last < self._last(key):
+                member.next.setdefault(key, first)
+                member.ready[key] = None
+                self.routes.plan_passing(now)
+
+    def pass_on(self, now: float) -> None:
+        for member in self._members.values():
+            if member.ready:
+                self._pump(member, now)
 
     # -- members ---------------------------------------------------------------------------------------------------
 
@@ -282,7 +341,7 @@ class Replica:
     @property
     def members(self) -> tuple[PeerId, ...]:
         """The other members that have this log."""
-        return tuple(self._members)
+        return tuple(self.routes.users | self._members if self.routes.is_tree else self._members)
 
     def has_undelivered(self, now: float) -> bool:
         """Whether some records of this node were not sent to all members yet. For a moment, this is also true while a
@@ -299,7 +358,7 @@ class Replica:
     def answers(self) -> Answers:
         """How far the exchange has come."""
         takers = [peer for peer, member in self._members.items() if self._is_served(member)]
-        return Answers(
+        answers = Answers(
             silent=sorted(self._present - self._members.keys()),
             has_content=bool(self._members) and any(key != self.own for key in self.old),
             is_fetching=bool(self._lacking),
@@ -307,6 +366,7 @@ class Replica:
             takers=takers,
             was_taken=self._taken >= self.history.streams[self.own].last,
         )
+        return self.routes.complete(answers)
 
     def _is_served(self, member: _Member) -> bool:
         return member.next.get(self.own, 0) > self.history.streams[self.own].last
@@ -363,6 +423,11 @@ class Replica:
 
     def probe(self, number: int) -> None:
         """Ask all members to confirm a record of this node at once."""
+        self._ask_partners(number)
+        if self.routes.is_tree:  # often the partners suffice, so the others are asked a moment later
+            self._probe_at = min(self._probe_at, self.passing_on.wrote_at + _ACK_DELAY)
+
+    def _ask_partners(self, number: int) -> None:
         for member in self._members.values():
             if member.has < number:
                 self._send(member.peer, wire.encode_probe(self.group))
@@ -371,6 +436,8 @@ class Replica:
 
     def _pump(self, member: _Member, now: float) -> None:
         """Send the records that a member has asked for, until too many bytes are unconfirmed."""
+        several: list[Batch] = []
+        start, is_branch = member.unconfirmed, member.peer in self.routes.branches
         while member.ready and member.unconfirmed < _WINDOW:
             key = next(iter(member.ready))
             del member.ready[key]
@@ -378,26 +445,44 @@ class Replica:
             stream = self.history.streams.get(key)
             batch = stream.find(number) if stream is not None and number <= stream.last else None
             if batch is None or batch.kept > number:
+                if stream is not None and number <= stream.last:  # GONE must not overtake records
+                    self._send_several(member, several, now)
                 self._stop(member, key, number, stream, batch)
                 continue
             assert stream is not None
             if number > batch.first:
                 batch = wire.tail_of(batch, number)
-            elif len(following := self._following(stream, batch)) > 1:
+            elif batch.end < stream.last and len(following := self._following(stream, batch)) > 1:
                 batch = wire.joined(following)
-            self._send_batch(member, batch, now)
             member.ready[key] = None
+            if not is_branch:
+                self._send_batch(member, batch, now)
+                continue
+            several.append(batch)
+            self._note_sent(member, batch, now)
+            if member.unconfirmed >= start + MESSAGE:
+                start = member.unconfirmed
+                self._send_several(member, several, now)
+        self._send_several(member, several, now)
+
+    def _send_several(self, member: _Member, batches: list[Batch], now: float) -> None:
+        if batches:
+            self._send(member.peer, wire.encode_several(self.group, batches, now))
+            batches.clear()
 
     def _following(self, stream: Stream, batch: Batch) -> list[Batch]:
         """Return ``batch`` and the next batches that can be sent with it."""
         return stream.following(batch, MESSAGE, MOST_RECORDS, self._age * _SAME_AGE)
 
     def _send_batch(self, member: _Member, batch: Batch, now: float) -> None:
+        self._send_with_reach(member.peer, batch.frame, now - batch.born)
+        self._note_sent(member, batch, now)
+
+    def _note_sent(self, member: _Member, batch: Batch, now: float) -> None:
         if member.unconfirmed < _FEW_BYTES:
             member.confirmed_at = now
         if self._probe_at == NEVER and batch.key == self.own:
             self._probe_at = now + _ACK_DELAY
-        self._send_with_reach(member.peer, batch.frame, now - batch.born)
         member.unconfirmed += len(batch.frame)
         member.next[batch.key] = batch.end + 1
 
@@ -407,6 +492,8 @@ class Replica:
         if number <= last:
             last = last if batch is None else batch.kept - 1
             self._send(member.peer, wire.encode_gone(self.group, Span(key, number, last)))
+            if member.peer in self.routes.branches:  # it may not have asked, and then does not know of the later ones
+                self._send_digest(member)
         elif key == self.own:
             return  # the program of this node has not appended the record yet
         del member.next[key]
@@ -437,6 +524,9 @@ class Replica:
         elif member is None:
             if kind != wire.CLOSED:  # the first messages between both nodes were lost
                 self._send_heads(peer, asks=True)
+        elif kind == wire.SEVERAL:
+            for batch, age in wire.decode_several(self.group, cursor):
+                self._on_records(member, batch, now - age, now)
         elif kind == wire.ACK:
             self._on_ack(member, *wire.decode_ack(cursor), now)
         elif kind == wire.FETCH:
@@ -462,13 +552,15 @@ class Replica:
 
     def _on_heads(self, peer: PeerId, heads: wire.Heads, now: float) -> None:
         if self._old_until == NEVER:
-            self._old_until = now + _SETTLE
+            # In a tree, the first list may come late, and then has records that are newer than this node.
+            self._old_until = (self._began if self.routes.is_tree else now) + _SETTLE
         member = self._members.get(peer)
         if member is None or member.life != heads.life:
             member = self._members[peer] = _Member(peer)
             member.life = heads.life
             self.passing_on.add(peer, now)
             member.confirmed_at = now
+        member.has_listed = heads.ends
         if heads.asks:
             self._send_heads(peer, asks=False)
         if not self.passing_on.takes_changes:
@@ -519,6 +611,7 @@ class Replica:
         own = self.history.digest()
         if digest != own and member.compared != (digest, own):
             self._send_heads(member.peer, asks=True)
+            member.has_listed = False
         member.compared = digest, own
 
     def _on_ack(self, member: _Member, size: int, number: int, now: float) -> None:
@@ -531,8 +624,10 @@ class Replica:
         """Note that a member has the records of this node up to ``number``."""
         if self.history.streams[self.own].last >= number > member.has:
             member.has = number
-            confirmed = sorted((member.has for member in self._members.values()), reverse=True)
-            self.copies = list(map(max, zip_longest(confirmed, self.copies, fillvalue=0)))
+            self._raise_copies(sorted((member.has for member in self._members.values()), reverse=True))
+
+    def _raise_copies(self, confirmed: list[int]) -> None:
+        self.copies = list(map(max, zip_longest(confirmed, self.copies, fillvalue=0)))
 
     def _owe(self, member: _Member, size: int, now: float) -> None:
         """Note that ``size`` bytes from a member must be confirmed. Many bytes are confirmed at once, few bytes after a
@@ -574,12 +669,16 @@ class Replica:
             batch.born = born
             self._fill(member, batch)
         if batch.first <= last + 1 <= batch.end:
+            if not self.routes.is_informed and born < self._began:  # the first partner may have lacked it, too
+                self.old[key] = max(batch.end, self.old.get(key, 0))
             self._add(batch if batch.first > last else wire.tail_of(batch, last + 1), born, now)
+            if self.routes.is_tree:
+                self._offer(member, key, last + 1, now)
             self._owe(member, len(batch.frame), now)
             if key in self._lacking:
                 member.answered_at, member.overdue = now, None
                 self._settle(key, now)
-            elif key not in self._searches:
+            elif key not in self._searches and key[0] in self._members:
                 self._settle(key, now)
             if key == (member.peer, member.life):
                 self.passing_on.on_received(member.peer, now)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import logging
-import os
 import random
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from zyre.core.host import require_started
+from zyre.engine.node_host import NodeHost
 from zyre.engine.storage.identity import new_incarnation
 from zyre.errors import InvalidConfig, NodeStopped
 from zyre.eventlog.agreed.disk import AgreedDisk
@@ -25,8 +25,6 @@ from zyre.eventlog.reader_positions import file_name
 from zyre.identity import PeerId
 from zyre.node.node import Node
 from zyre.services.bell import Bell
-from zyre.services.circles import circles_of
-from zyre.services.group_limit import GroupLimit
 from zyre.services.meeting.handover import handover_of
 from zyre.services.runner import Runner
 from zyre.support.signals import ShieldedLock
@@ -49,6 +47,9 @@ class EventLogs:
         require_started(node._host, "eventlog")
         self._node = node
         self._host = host = node._host
+        self._is_real = isinstance(host, NodeHost)
+        # Simulations must be reproducible.
+        self._chance = random.SystemRandom() if self._is_real else random.Random(f"{node.uuid} {host.now()}")
         self._logs: dict[str, EventLog] = {}
         self._guard = ShieldedLock()
         self._clock = node._open_clock().now
@@ -57,8 +58,8 @@ class EventLogs:
         folder = host.beside_store(".eventlogs")
         self._folder = None if folder is None else Path(folder)
         machine = LogMachine(self._own, node.name, self._clock)
-        self._limit = machine.limit = GroupLimit(node, "node.eventlog")
-        self._circles = machine.circles = circles_of(node)
+        machine.attach(node, "node.eventlog")
+        self._limit, self._circles, self._require_opening = machine.limit, machine.circles, machine.require_opening
         self._runner = Runner(host, machine, self._after)
         node._last_messages.add(self._runner.send_rest)
         self._handover = handover_of(node)
@@ -77,7 +78,7 @@ class EventLogs:
         with self._guard:
             log = self._logs.get(check_group(group))
             if log is None:
-                self._limit.require_now(group)
+                self._require_opening(group)
                 log = self._open_agreed(group, limits, votes) if order else self._open(group, limits)
             elif isinstance(log, AgreedLog) != bool(order):
                 raise InvalidConfig(f"this node has opened the event log of {group!r} with another order= before")
@@ -97,7 +98,8 @@ class EventLogs:
             )
         if not isinstance(votes, int) or not 0 <= votes <= MOST_VOTERS or (votes and order is None):
             raise InvalidConfig(f"size= is the number of voters of a log with order='agreed', from 1 to {MOST_VOTERS}")
-        if votes and self._folder is None:
+        # The store of a simulated node has no folder. Such a voter counts as one with a lost disk after a restart.
+        if votes and self._folder is None and (self._is_real or "durable" not in self._host.machine.extensions):
             raise InvalidConfig(
                 "a node with a vote has to remember it: create the node with store=, as in Node('ada', store="
                 "'ada.db'), or leave out size= to read and append without a vote"
@@ -142,8 +144,8 @@ class EventLogs:
                 has_disk=disk is not None,
                 send=machine.send,
                 clock=self._clock,
-                chance=random.random,
-                new_member=lambda: os.urandom(16),
+                chance=self._chance.random,
+                new_member=lambda: self._chance.randbytes(16),
                 keep=keep,
                 now=now,
                 transit=machine.transit,
@@ -182,7 +184,7 @@ class EventLogs:
                 if self._logs.get(log.group) is not log:  # another thread has closed it at the same time
                     return
                 log.wake_readers(is_over=True)
-                machine.close(log.group)
+                machine.close(log.group, self._host.unadjusted_time())
                 del self._logs[log.group]
                 # Logs that are opened later get other streams, so that no number is used twice.
                 self._own = machine.own = self._node.uuid, new_incarnation(self._own[1])

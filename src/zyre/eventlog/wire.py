@@ -10,6 +10,7 @@
     ACK            number of received bytes, 4 | number of the last record of the receiver that has arrived, 8
     PROBE          no fields: asks for an ACK
     CLOSED         no fields: the program of the sender has closed the log
+    SEVERAL        only on a branch of a tree                    each: age in milliseconds, 8 | size, 4 | RECORDS
 
     records        frames of each, 1 | flags, 1 | count, 2 | sizes, 4 each | times, 8 each | all frames
 
@@ -47,6 +48,7 @@ __all__ = [
     "MOST_STREAMS",
     "PROBE",
     "RECORDS",
+    "SEVERAL",
     "Batch",
     "Content",
     "Heads",
@@ -59,6 +61,7 @@ __all__ = [
     "decode_gone",
     "decode_heads",
     "decode_records",
+    "decode_several",
     "encode_ack",
     "encode_age",
     "encode_begin",
@@ -69,6 +72,7 @@ __all__ = [
     "encode_heads",
     "encode_probe",
     "encode_records",
+    "encode_several",
     "joined",
     "open_message",
     "part_of",
@@ -84,6 +88,7 @@ GONE: Final = 5
 ACK: Final = 6
 PROBE: Final = 7
 CLOSED: Final = 8
+SEVERAL: Final = 9
 
 #: Largest number of records in one message. Longer messages would delay their first records, and save little.
 MOST_RECORDS: Final = 1024
@@ -107,6 +112,7 @@ _PLACE: Final = struct.Struct(">16sQQ")
 _HEAD: Final = struct.Struct(">BBH")
 #: Head, size and time of one record with equal frames, which is the most frequent message.
 _SINGLE: Final = struct.Struct(">BBHIQ")
+_AGED: Final = struct.Struct(">QI")
 _KEY: Final = struct.Struct(">16sQ")
 
 #: The frames of one record.
@@ -332,6 +338,24 @@ def encode_age(age: float) -> bytes:
 def decode_age(frames: Sequence[bytes | memoryview]) -> float:
     """Return the age of the records in a message in seconds. Earlier versions send none, and new records have none."""
     return float(min(int.from_bytes(frames[1][:8], "big"), _MOST_AGE)) if len(frames) > 1 else 0.0
+
+
+def encode_several(group: str, batches: Iterable[Batch], now: float) -> bytes:
+    """Encode the records of several streams as one message."""
+    parts = [encode_begin(SEVERAL, group)]
+    for batch in batches:
+        parts += _AGED.pack(int(1000 * min(max(0.0, now - batch.born), _MOST_AGE)), len(batch.frame)), batch.frame
+    return b"".join(parts)
+
+
+def decode_several(group: str, cursor: Cursor) -> Iterator[tuple[Batch, float]]:
+    """Decode the fields of SEVERAL: each batch, with its age in seconds. Raises DecodeError."""
+    begin = encode_begin(RECORDS, group)
+    while cursor.left:
+        age, size = _AGED.unpack(cursor.raw(_AGED.size, "age of records"))
+        if not (frame := cursor.raw(size, "records")).startswith(begin):
+            raise DecodeError("records belong to another log")
+        yield decode_records(frame), min(age / 1000, _MOST_AGE)
 
 
 # -- the other messages ------------------------------------------------------------------------------------------------

@@ -521,7 +521,10 @@ class Consensus:
 
     def _on_install(self, sender: Member, message: Install, now: float) -> None:
         self._follow(sender, now)
-        base = message.base
+        self._install(message.base)
+        self._promise(sender, Stored(self.term, message.base.place, False))
+
+    def _install(self, base: Base) -> None:
         if base.place > self.commit:
             is_known = base.place <= self.last and self._term_at(base.place) == base.term
             later = tuple(self.entries(base.place + 1, self.last)) if is_known else ()
@@ -532,7 +535,33 @@ class Consensus:
             self.write(base)
             if later:
                 self._store(base.place + 1, later)
-        self._promise(sender, Stored(self.term, base.place, False))
+
+    def committed_after(self, place: int) -> Append | Install:
+        """Return the next message for the ``learn`` of a member that has the committed entries up to ``place``."""
+        if place < self.base.place:
+            return Install(self.term, self.base)
+        place = min(place, self.commit)
+        return Append(self.term, place, self._term_at(place), self.commit, self._message_from(place + 1, self.commit))
+
+    def learn(self, message: Append | Install, now: float) -> None:
+        """Take committed entries from any member. Every later leader has them, so it would send the same ones. Raises
+        DecodeError."""
+        self._check(self.leader, message)
+        if message.term > self.term:
+            self._begin_term(message.term, b"")
+            self._follow(b"", now)
+        if self.role is Role.LEADER:
+            return
+        if isinstance(message, Install):
+            self._install(message.base)
+        elif message.place <= self.commit < (end := message.place + len(message.entries)):
+            for place, entry in enumerate(message.entries[self.commit - message.place :], self.commit + 1):
+                if place > self.last or self._term_at(place) != entry.term:
+                    self._store(place, message.entries[place - message.place - 1 :])
+                    break
+            self.commit = end
+        if self._deadline == NEVER:  # one of the entries may have given this member a vote
+            self._plan_election(now)
 
     def _on_stored(self, sender: Member, message: Stored, now: float) -> None:
         if self.role is not Role.LEADER or message.term != self.term:

@@ -7,6 +7,9 @@ numbered, so each member ignores those that an earlier entry has already contain
 Members introduce themselves with an OFFER. It contains how often the member's node was started, which the others
 remember. If a disk was restored from a backup or copied, this number is too low. Such a member continues as a new one
 without a vote, because it does not know how it has voted since the backup.
+
+In a large group, only the voters and the root of the tree are sure to have a link to the leader. Other members send
+their records toward the root, and get committed entries from their branches; see ``Followers``.
 """
 
 from __future__ import annotations
@@ -20,7 +23,8 @@ from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed import wire
 from zyre.eventlog.agreed.ages import Ages
-from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Member, Role, Write
+from zyre.eventlog.agreed.consensus import Append, Consensus, Entries, Entry, Install, Member, Role, Write
+from zyre.eventlog.agreed.followers import Followers
 from zyre.eventlog.agreed.founding import Founding, Voter
 from zyre.eventlog.agreed.journal import Commit, Memory, Seen, Start, Trim, encode_write
 from zyre.eventlog.agreed.wire import Offer
@@ -40,6 +44,8 @@ from zyre.eventlog.wire import (
 from zyre.identity import PeerId
 from zyre.services.meeting.answers import Answers
 from zyre.services.meeting.transit import Transit, Verdict, Waits
+from zyre.services.tree.routes import Copy, Routes
+from zyre.services.tree.uses import Use
 from zyre.wire.fields import Cursor
 
 __all__ = ["AgreedReplica"]
@@ -52,6 +58,8 @@ _WINDOW: Final = 64
 #: If no record of this node was committed for this number of seconds, its records are sent again: the leader ignores
 #: them until it has accepted the OFFER of this member. A slow link prolongs the wait.
 _RETRY: Final = 1.0
+#: Without a link to the leader, that time grows up to this multiple, because a thousand members may repeat together.
+_MOST_BACKOFF: Final = 8
 #: Old entries are removed in groups of this number, because each removal moves all later entries in memory.
 _TRIM: Final = 256
 #: Stored as the number of starts of a member that has lost a part of its disk. No OFFER can have a higher number, so
@@ -70,7 +78,7 @@ class _Place(NamedTuple):
     born: float
 
 
-class AgreedReplica:
+class AgreedReplica(Copy):
     """One member's copy of the log. ``memory`` has the content of its disk. ``new_member`` returns 16 random bytes,
     with which a new member identifies itself. ``size`` is the number of voters, or 0 if this member does not want to
     vote.
@@ -99,6 +107,7 @@ class AgreedReplica:
         now: float,
         transit: Transit | None = None,
     ) -> None:
+        super().__init__(own[0], f"the event log of {group!r}")
         self._waits = Waits(transit or Transit())  # for each member's next message, and for the stream ``own``
         self.group = group
         self.own = own
@@ -141,7 +150,10 @@ class AgreedReplica:
         self._lost: Member = b""  # the missing voter, if this member wants to take over its vote
         self._pending: deque[Batch] = deque()  # own records that are not committed yet
         self._sent = 0
-        self._sent_to: tuple[Member, int] = b"", 0
+        self._sent_to: tuple[PeerId | None, int] = None, 0
+        self._repeats = self._turn = 0
+        self._followers = Followers(self.consensus, self._send_passed, self._send_want)
+        self._use = Use()
         self._number = 0
         self._retry_at = NEVER
         self._has_progress = False  # whether own records were committed since the last check
@@ -158,7 +170,7 @@ class AgreedReplica:
     @property
     def next_timeout(self) -> float:
         """The time at which ``handle_timeout`` must be called."""
-        return min(self.consensus.next_timeout, self._retry_at)
+        return min(self.consensus.next_timeout, self._retry_at, self._followers.retry_at)
 
     def handle_timeout(self, now: float) -> None:
         """Called when the time of ``next_timeout`` has come."""
@@ -169,8 +181,12 @@ class AgreedReplica:
             self._retry_at = now + _RETRY if self._pending or self._lost else NEVER
             if self._has_progress:
                 self._waits.end(self.own)
+                self._repeats = 0
             elif not self._are_records_on_their_way(now):
                 self._repeat()
+                if self._pending and self.routes.is_tree and not self.consensus.leader:
+                    self._repeats = min(_MOST_BACKOFF, self._repeats + 1)
+                    self._retry_at = now + _RETRY * self._repeats
             self._has_progress = False
         self._finish(now)
 
@@ -180,11 +196,11 @@ class AgreedReplica:
     def _are_records_on_their_way(self, now: float) -> bool:
         """Whether the leader has the oldest uncommitted records of this node, or may still get them."""
         consensus = self.consensus
-        if not self._pending or consensus.leader not in self._peers:
+        if not self._pending or (peer := self._sent_to[0]) not in self._present:
             return False
         if Entry(consensus.term, self._pending[0].frame) in consensus.entries(self._applied + 1, consensus.last):
             return True
-        return self._waits.judge(self.own, self._peers[consensus.leader], now) is not Verdict.UNANSWERED
+        return self._waits.judge(self.own, peer, now) is not Verdict.UNANSWERED
 
     # -- peers -------------------------------------------------------------------------------------------------------
 
@@ -196,11 +212,12 @@ class AgreedReplica:
 
     def greet(self, peer: PeerId, now: float) -> None:
         """Send an OFFER and uncommitted records to a member again, because messages were lost."""
+        self._followers.repeat(peer)
         self._due[peer] = True
         for member, other in self._peers.items():
             if other == peer:
                 self.consensus.greet(member)
-                if member == self.consensus.leader:
+                if peer == self._sent_to[0]:
                     self._repeat()
         self._finish(now)
 
@@ -219,13 +236,14 @@ class AgreedReplica:
         self._founding.leave(member)
         if self._peers.get(member) == peer:
             del self._peers[member]
+            self._followers.forget(peer)
             self._waits.end(member)
             self.consensus.leave(member, now)
 
     @property
     def members(self) -> tuple[PeerId, ...]:
         """The other members that have this log."""
-        return tuple(self._peers.values())
+        return tuple(self.routes.users if self.routes.is_tree else self._peers.values())
 
     @property
     def missing(self) -> tuple[str, ...]:
@@ -237,7 +255,10 @@ class AgreedReplica:
         if not self.is_founded:
             return self._founding.missing()
         voters = self.consensus.voters
-        return [member for member in voters if member != self.consensus.own and member not in self._peers]
+        far = set() if self.has_vote else {use.vote for use in self.routes.users.values()}
+        return [
+            one for one in voters if one != self.consensus.own and one not in self._peers and _label(one) not in far
+        ]
 
     def _name_of(self, member: Member) -> str:
         chosen = {voter.member: voter.name for voter in self._founding.choice.voters}
@@ -265,6 +286,74 @@ class AgreedReplica:
     def chosen(self) -> int:
         """The number of voters that were chosen when the log began, or 0 before."""
         return len(self._founding.choice.voters) if self.is_founded else 0
+
+    # -- large groups ------------------------------------------------------------------------------------------------
+
+    @property
+    def use(self) -> Use:
+        is_candidate = self._lost if self.is_founded else self._founding.size
+        return Use(vote=_label(self.consensus.own) if self.has_vote or is_candidate else "")
+
+    @property
+    def is_settled(self) -> bool:
+        return self._followers.retry_at == NEVER
+
+    def has_partner(self, peer: PeerId) -> bool:
+        return peer in self._peers.values() if self.is_founded else peer in self._offers
+
+    def doubt(self, peer: PeerId) -> None:
+        """Nothing to do: only a majority takes a record."""
+
+    def follow(self, routes: Routes, now: float) -> None:
+        super().follow(routes, now)
+        self._finish(now)
+
+    def _branches(self) -> list[PeerId]:
+        return [peer for peer in self._peers.values() if peer in self.routes.branches and peer not in self._due]
+
+    def pass_on(self, now: float) -> None:
+        self._followers.pass_on(self._branches(), self.is_complete)
+
+    def _send_passed(self, peer: PeerId, flags: int, message: Append | Install) -> None:
+        log, flags = wire.log_of(self._founding.choice), flags | wire.COMPLETE * self.is_complete
+        self._send(peer, wire.encode_passed(self.group, log, flags, message, self._base_streams))
+
+    def _send_want(self, peer: PeerId) -> None:
+        self._waits.end(wire.WANT)
+        self._send(peer, wire.encode_want(self.group, wire.log_of(self._founding.choice), self.consensus.commit))
+
+    def _on_passed(self, peer: PeerId, cursor: Cursor, now: float) -> None:
+        flags, message, streams = wire.decode_passed(cursor)
+        before = self.consensus.base.place
+        self._followers.receive(peer, flags, message, now)
+        if self.consensus.base.place != before:
+            self._skip(streams)
+        elif isinstance(message, Append) and flags & wire.COMPLETE:
+            self._note_commit(message.commit)
+
+    def _toward_leader(self, source: PeerId | None) -> PeerId | None:
+        """The next member on the way of records from ``source``, or from this node."""
+        if self.consensus.role is Role.LEADER:
+            return self.own[0]
+        if self.consensus.leader in self._peers:
+            return self._peers[self.consensus.leader]
+        peers = [peer for peer in self.routes.upward(source) if peer in self._peers.values()]
+        self._turn += source is not None  # some voters may not reach the leader either
+        return peers[(self._turn + self._repeats) % len(peers)] if peers else None
+
+    def _on_proposal(self, source: PeerId, batch: Batch, now: float) -> None:
+        if self.consensus.role is Role.LEADER:
+            self._add_entry(batch, now)
+        elif self.routes.is_tree and (peer := self._toward_leader(source)) is not None:
+            self._send(peer, wire.encode_proposal(self.group, wire.log_of(self._founding.choice), batch.frame))
+
+    def _serve_tree(self, now: float) -> None:
+        if (use := self.use) != self._use:
+            self._use = use
+            self.routes.review(now)
+        self._followers.fetch(lambda peer: self._waits.judge(wire.WANT, peer, now) is Verdict.SLOW, now)
+        if self._followers.has_news(self._branches(), self.is_complete):
+            self.routes.plan_passing(now)
 
     # -- offers ------------------------------------------------------------------------------------------------------
 
@@ -361,7 +450,7 @@ class AgreedReplica:
     def _propose(self, now: float) -> None:
         """Send records of this node to the leader. A new leader gets all uncommitted records, because the former leader
         may not have added them."""
-        target = self.consensus.leader, self.consensus.term
+        target = self._toward_leader(None), self.consensus.term
         if target != self._sent_to:
             self._sent_to = target
             self._repeat()
@@ -373,9 +462,9 @@ class AgreedReplica:
             self._sent = batch.end
             if self.consensus.role is Role.LEADER:
                 self._add_entry(batch, now)
-            elif target[0] in self._peers:
+            else:
                 log = wire.log_of(self._founding.choice)
-                self._send(self._peers[target[0]], wire.encode_proposal(self.group, log, batch.frame))
+                self._send(target[0], wire.encode_proposal(self.group, log, batch.frame))
 
     def _repeat(self) -> None:
         """Prepare to send all uncommitted records of this node again, in as few messages as possible."""
@@ -422,7 +511,9 @@ class AgreedReplica:
     def has_undelivered(self, now: float) -> bool:
         """Whether records of this node are not committed yet, but may soon be: another member is present, or this node
         is the only voter."""
-        return bool(self._pending) and (bool(self._present) or self.consensus.voters == (self.consensus.own,))
+        return bool(self._pending) and (
+            bool(self._present) or not self.routes.is_informed or self.consensus.voters == (self.consensus.own,)
+        )
 
     @property
     def answers(self) -> Answers:
@@ -430,7 +521,7 @@ class AgreedReplica:
         return Answers(
             silent=[] if self.is_complete else sorted(self._present),
             has_content=self.is_complete,
-            is_fetching=self._known_commit > self._applied,
+            is_fetching=self._known_commit > self._applied or not (self.is_complete or self.routes.is_informed),
             is_serving=self.has_undelivered(0.0),
             was_taken=not self._pending,
         )
@@ -562,7 +653,11 @@ class AgreedReplica:
             if kind == wire.REPLACE:
                 self._on_replace(cursor.raw(16, "member"), cursor.raw(16, "member"), now)
             elif kind == wire.PROPOSE:
-                self._add_entry(decode_records(cursor.raw(cursor.left, "records")), now)
+                self._on_proposal(peer, decode_records(cursor.raw(cursor.left, "records")), now)
+            elif kind == wire.PASSED:
+                self._on_passed(peer, cursor, now)
+            elif kind == wire.WANT:
+                self._followers.answer(peer, cursor.number8("entry"))
             else:
                 self._on_message(offer.voter.member, kind, cursor, now)
         self._finish(now)
@@ -579,9 +674,12 @@ class AgreedReplica:
         if consensus.base.place != before:  # after an INSTALL
             self._skip(streams)
         elif isinstance(message, Append) and consensus.leader == member:
-            if self._known_commit < 0:
-                self._old_until = message.commit
-            self._known_commit = max(self._known_commit, message.commit)
+            self._note_commit(message.commit)
+
+    def _note_commit(self, commit: int) -> None:
+        if self._known_commit < 0:
+            self._old_until = commit
+        self._known_commit = max(self._known_commit, commit)
 
     def _finish(self, now: float) -> None:
         """Called after each change: choose voters if possible, add committed records to the history, and send
@@ -613,6 +711,8 @@ class AgreedReplica:
                 if member in self._peers:
                     self._send(self._peers[member], wire.encode_message(self.group, log, message, self._base_streams))
             outbox.clear()
+        if self.routes.is_tree:
+            self._serve_tree(now)
 
     # -- the disk ----------------------------------------------------------------------------------------------------
 
@@ -653,6 +753,11 @@ class AgreedReplica:
             Commit(consensus.commit, self._ages.lived),
         ]
         return [encode_write(write, self._base_streams) for write in writes]
+
+
+def _label(member: Member) -> str:
+    """Return the short name of a voter for ``Use.vote``."""
+    return member[:4].hex()
 
 
 def _one_by_one(first: int, entries: tuple[Entry, ...]) -> list[Entries]:

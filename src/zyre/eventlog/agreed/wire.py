@@ -10,6 +10,8 @@ version, kind and group. Then come the fields of the kind. Numbers are big-endia
     STORED     log, 8 | term, 8 | last entry, 8 | refused, 1
     INSTALL    log, 8 | term, 8 | base | streams
     REPLACE    log, 8 | member that will not come back, 16 | member that wants its vote, 16
+    PASSED     log, 8 | flags, 1 | APPEND or INSTALL with committed entries, without group and log; only in a tree
+    WANT       log, 8 | last committed entry of the sender, 8; only in a tree
 
     choice     round, 8 | founded, 1 | voters, 1 | for each: member, 16 | name, string
     entry      term, 8 | voters, 1 | members, 16 each | size, 4 | content
@@ -30,7 +32,7 @@ from typing import Any, Final, NamedTuple
 from zyre.errors import DecodeError
 from zyre.eventlog.agreed.consensus import Append, Ask, Base, Entry, Install, Member, Message, Number, Stored, Vote
 from zyre.eventlog.agreed.founding import Choice, Voter
-from zyre.eventlog.wire import StreamKey, encode_begin
+from zyre.eventlog.wire import StreamKey, encode_begin, open_message
 from zyre.wire.codec import Layout, Number1, Number8
 from zyre.wire.fields import Cursor
 
@@ -62,6 +64,10 @@ _APPEND: Final = 20
 _STORED: Final = 21
 _INSTALL: Final = 22
 REPLACE: Final = 23
+PASSED: Final = 24
+WANT: Final = 25
+#: Flags of PASSED: the sender's log is complete; the message answers a WANT.
+COMPLETE, WANTED = 1, 2
 
 #: Largest number of voters. Each record must reach a majority of them, so more voters would make the log slow.
 MOST_VOTERS: Final = 25
@@ -182,6 +188,26 @@ def decode_message(kind: int, cursor: Cursor) -> tuple[Message, dict[StreamKey, 
         term, removed = _number(cursor, "term"), cursor.value(REMOVED_FIELDS.form.take)
         return Install(term, removed.base), removed.streams
     return (cursor.value(_SHORT[kind].form.take), {}) if kind in _SHORT else None
+
+
+def encode_passed(group: str, log: bytes, flags: int, message: Message, streams: Mapping[StreamKey, int]) -> bytes:
+    """Encode committed entries for a branch."""
+    return encode_begin(PASSED, group) + log + bytes([flags]) + encode_message("", b"", message, streams)
+
+
+def decode_passed(cursor: Cursor) -> tuple[int, Append | Install, dict[StreamKey, int]]:
+    """Decode the fields of PASSED. Raises DecodeError."""
+    flags, inner = cursor.number1("flags"), cursor.raw(cursor.left, "entries")
+    kind, _, start = open_message(inner)
+    found = decode_message(kind, Cursor(inner, start))
+    if found is None or not isinstance(found[0], (Append, Install)):
+        raise DecodeError("it passes on something else than entries")
+    return flags, found[0], found[1]
+
+
+def encode_want(group: str, log: bytes, place: int) -> bytes:
+    """Encode a request for the committed entries after ``place``."""
+    return encode_begin(WANT, group) + log + place.to_bytes(8, "big")
 
 
 def _take_entries(cursor: Cursor) -> Iterable[Entry]:
