@@ -5,8 +5,8 @@ clusters meet, one of their references asks the other one for the time, and deci
 of the other cluster then follow it, too. When a reference is gone, the remaining node with the lowest UUID takes its
 place, and continues the timescale with its own clock.
 
-In a large cluster, a node greets only one peer: nodes with a clock join ``GROUP``, and each greets the member with the
-lowest UUID, the *anchor*. All references meet through its answers.
+In a large cluster, a node greets only one peer: of those with a clock, the one with the lowest UUID, the *anchor*. All
+references meet through its answers. If many nodes have a clock, only the lowest one does so; see ``TreeClock``.
 """
 
 from __future__ import annotations
@@ -34,19 +34,19 @@ from zyre.clock.wire import (
 from zyre.core.timers import NEVER
 from zyre.errors import DecodeError
 from zyre.identity import PeerId
-from zyre.services.machine import Frames, ServiceMachine
+from zyre.services.machine import Frames, ServiceMachine, changed_groups
 from zyre.wire.services import CLOCK
 
 __all__ = ["GROUP", "SYSTEM", "ClockMachine", "Reading"]
 
 #: Number of the first requests to a new reference (the node with the clock to follow), and the pause between them in
 #: seconds. Of several answers, the fastest one gives the most exact time.
-_BURST: Final = 8
+BURST: Final = 8
 _BURST_PAUSE: Final = 0.03
-#: After the first ``_BURST`` requests, this number of requests is sent at intervals of one second.
+#: After the first ``BURST`` requests, this number of requests is sent at intervals of one second.
 _MORE: Final = 8
-#: Interval in seconds between requests, after the first ``_BURST + _MORE`` requests.
-_SELDOM: Final = 8.0
+#: Interval in seconds between requests, after the first ``BURST + _MORE`` requests.
+SELDOM: Final = 8.0
 #: Timeouts in seconds after which a reference (the node with the clock to follow) counts as gone. The first is for a
 #: reference that has never answered, the second for all others.
 _NO_ANSWER: Final = (3.0, 10.0)
@@ -73,7 +73,7 @@ _MOST_HOPS: Final = 4
 #: Largest number of requests that wait for an answer at the same time. Above it, the oldest is forgotten.
 _MOST_ASKED: Final = 1000
 #: Shortest time in seconds between two requests to a peer that is not this node's source of time.
-_MEETING_PAUSE: Final = 1.0
+MEETING_PAUSE: Final = 1.0
 #: Identifies the timescale of nodes that use their operating system's synchronised clock. It began in 1970, so it is
 #: older than all others and always continues.
 SYSTEM: Final = b"\0system\0"
@@ -122,7 +122,7 @@ class ClockMachine(ServiceMachine):
         self._anchor: PeerId | None = None
         self._seeks_anchor = False
         self.me = me
-        self.members: dict[PeerId, set[str]] = {}
+        self.members: dict[PeerId, frozenset[str]] = {}
         """Peers that support services, and their groups."""
         self.names: dict[PeerId, str] = {}
         self.standings: dict[PeerId, Standing] = {}
@@ -168,7 +168,7 @@ class ClockMachine(ServiceMachine):
         """Number of peers that this node has tried as ``source`` since it last got the time from one."""
         self._asks = self._answers = self._unanswered = 0
         self._heard_at = now
-        self._next_ask = now + _SELDOM
+        self._next_ask = now + SELDOM
         self._asked: dict[float, PeerId] = {}
         self._met: dict[PeerId, float] = {}
         self._followers: dict[PeerId, float] = {}
@@ -181,10 +181,13 @@ class ClockMachine(ServiceMachine):
         self._is_open = True
 
     def peer_entered(self, peer: PeerId, name: str, groups: Collection[str], now: float) -> None:
-        self.members[peer] = set(groups)
+        self.members[peer] = frozenset(groups)
         self.names[peer] = name
         if GROUP in groups:
             self._add_clock(peer)
+        self._welcome(peer, now)
+
+    def _welcome(self, peer: PeerId, now: float) -> None:
         if self._is_large():
             self._seeks_anchor |= not self.was_large
             self.was_large = True
@@ -200,14 +203,16 @@ class ClockMachine(ServiceMachine):
 
     def before_sending(self, now: float) -> None:
         """Greet a new anchor, once for all peers that have entered together."""
-        if not (self._seeks_anchor and self.was_large):
-            return
+        if self._seeks_anchor and self.was_large:
+            self._greet_anchor(now)
+
+    def _greet_anchor(self, now: float) -> None:
         self._seeks_anchor = False
         self._anchor = min(self.running, default=None)
         if self._anchor is not None:
             self._tell(self._anchor, GREETING, now)
             if self.source is None:
-                self._next_ask = min(self._next_ask, now + _MEETING_PAUSE)
+                self._next_ask = min(self._next_ask, now + MEETING_PAUSE)
 
     def peer_exited(self, peer: PeerId, now: float) -> None:
         self.members.pop(peer, None)
@@ -225,12 +230,12 @@ class ClockMachine(ServiceMachine):
             known.pop(peer, None)
 
     def peer_joined(self, peer: PeerId, group: str, now: float) -> None:
-        self.members[peer].add(group)
+        self.members[peer] = changed_groups(self.members[peer], group, True)
         if group == GROUP:
             self._add_clock(peer)
 
     def peer_left(self, peer: PeerId, group: str, now: float) -> None:
-        self.members[peer].discard(group)
+        self.members[peer] = changed_groups(self.members[peer], group, False)
 
     def messages_lost(self, peer: PeerId, now: float) -> None:
         self._tell(peer, GREETING, now)
@@ -334,7 +339,7 @@ class ClockMachine(ServiceMachine):
         if rival == self.me or (self.has_system_time and standing.timescale == SYSTEM):
             return
         target = rival if rival in self.members else peer
-        if now - self._met.get(target, -NEVER) < _MEETING_PAUSE:
+        if now - self._met.get(target, -NEVER) < MEETING_PAUSE:
             return
         self._met[target] = now
         if self.me < target or target != rival:
@@ -342,19 +347,22 @@ class ClockMachine(ServiceMachine):
         else:
             self._tell(target, 0, now)
 
-    def _wins(self, answer: Answer, now: float) -> bool:
-        """Whether this node must follow the other reference. The timescale of this node then ends."""
+    def _wins(self, answer: Answer, now: float, *, is_parent: bool = False) -> bool:
+        """Whether this node must follow the other reference. The timescale of this node then ends. The time of a
+        parent in a tree wins unless it is clearly worse."""
         if self.has_system_time:
             return False
         own, other = self.standing(now), answer.standing
         their_time = (other.time + answer.received + now - answer.asked) / 2
         if other.timescale != own.timescale:
             lead = (their_time - other.born) - (own.time - own.born)
-            return lead > 0 if abs(lead) >= _CLEARLY else other.reference < self.me
+            return lead > 0 if abs(lead) >= _CLEARLY else is_parent or other.reference < self.me
         # If the network was divided, one timescale can have two references. If their times differ by more than the
         # drift of clocks can explain, the clock of the first reference had stopped, and the reference that replaced it
         # is right.
         explained = 2 * DRIFT * min(own.reign, other.reign) + own.error + other.error + JUMP
+        if is_parent:
+            return other.term >= own.term or abs(their_time - own.time) <= explained + now - answer.asked
         if other.term != own.term:
             return (other.term > own.term) == (abs(their_time - own.time) > explained)
         return other.reference < self.me
@@ -372,7 +380,7 @@ class ClockMachine(ServiceMachine):
         self._detours += 1
         # If not all nodes are connected, they may refer this node to each other in circles.
         if self._detours > _MOST_DETOURS:
-            self._next_ask = now + _MEETING_PAUSE
+            self._next_ask = now + MEETING_PAUSE
 
     def _take_time(self, peer: PeerId, answer: Answer, now: float) -> None:
         standing = answer.standing
@@ -386,6 +394,10 @@ class ClockMachine(ServiceMachine):
             self._forget(peer)
             self._replace_source(now)
             return
+        self._measure_source(peer, answer, now)
+
+    def _measure_source(self, peer: PeerId, answer: Answer, now: float) -> None:
+        standing = answer.standing
         followed = standing.timescale, standing.reference, standing.term
         if followed != self._followed:  # the earlier measurements belong to another reference
             if self._followed is not None:
@@ -396,7 +408,7 @@ class ClockMachine(ServiceMachine):
         self._heard_at = now
         low, high = standing.time - now, answer.received - answer.asked + DRIFT * (now - answer.asked)
         self._tracker.add(low - standing.error, high + standing.error, now)
-        if self._adopted or self._answers >= _BURST or now - self._followed_at > _SETTLING / 2:
+        if self._adopted or self._answers >= BURST or now - self._followed_at > _SETTLING / 2:
             self._adopt(standing, now)
 
     def _adopt(self, standing: Standing, now: float) -> None:
@@ -407,11 +419,14 @@ class ClockMachine(ServiceMachine):
         if not self._adopted:
             self._adopted = True
             self._detours = 0
-            followers, self._followers = self._followers, {}
-            for follower in followers:
-                self._tell(follower, 0, now)
+            self._tell_followers(now)
         assert self._tracker.bounds is not None
         self._show(self._tracker.bounds, now)
+
+    def _tell_followers(self, now: float) -> None:
+        followers, self._followers = self._followers, {}
+        for follower in followers:
+            self._tell(follower, 0, now)
 
     def _show(self, bounds: Bounds, now: float) -> None:
         """Correct the time that programs read. Depending on the size of its error, it approaches the measured time,
@@ -437,12 +452,15 @@ class ClockMachine(ServiceMachine):
         self.reading = Reading(segments, bounds)
         if not self._merging:
             self._shown = self.timescale
-        if not self.settled and self.source is not None and time - self.born > _SETTLING:
+        if not self.settled and self.source is not None and time - self.born > _SETTLING and self._may_settle(now):
             self._settle()
 
     def _move_messages(self, seconds: float) -> None:
         self.schedule.move(seconds, self.timescale)
         self.moved += seconds
+
+    def _may_settle(self, now: float) -> bool:
+        return True
 
     def _settle(self) -> None:
         self.settled = True
@@ -452,7 +470,7 @@ class ClockMachine(ServiceMachine):
         """Ask another peer for the time, because the former one does not answer: the reference if it is connected,
         otherwise the node that takes its place."""
         if not self._adopted and self.reference == self.me:  # this node was a reference, and is one again
-            self.source, self._adopted, self._next_ask = None, True, now + _SELDOM
+            self.source, self._adopted, self._next_ask = None, True, now + SELDOM
             return
         successor = self.reference if self.reference in self.running else min(self.running | {self.me})
         if successor == self.me:
@@ -470,7 +488,7 @@ class ClockMachine(ServiceMachine):
             self.timescale, self.born = self.me.octets[:8], now + middle
         self._reign_began = now
         self._handover_ends = now + _HANDOVER
-        self._next_ask = now + _MEETING_PAUSE
+        self._next_ask = now + MEETING_PAUSE
         self._show(Bounds(now, middle - error, middle + error, 0.0, 0.0), now)
 
     def follow_system(self, low: float, high: float, now: float) -> None:
@@ -496,7 +514,7 @@ class ClockMachine(ServiceMachine):
         """Return the last round trip time to each peer in seconds, or None if it is unknown. Also send a request to the
         peers that use the cluster clock, so that the next call has newer values."""
         for peer in peers:
-            if peer in self.running and now - self._met.get(peer, -NEVER) > _SELDOM:
+            if peer in self.running and now - self._met.get(peer, -NEVER) > SELDOM:
                 self._met[peer] = now
                 self._ask(peer, now)
         return [self.round_trips.get(peer) for peer in peers]
@@ -566,7 +584,7 @@ class ClockMachine(ServiceMachine):
             self.barriers.handle_time(time)
         if now >= self._settles_at and not self.settled:
             self._settles_at = now + _BURST_PAUSE
-            if self._adopted:
+            if self._adopted and self._may_settle(now):
                 self._settle()
         if now >= self._handover_ends:
             self._handover_ends = NEVER
@@ -574,7 +592,7 @@ class ClockMachine(ServiceMachine):
                 middle = self.reading.bounds.middle
                 self._show(Bounds(now, middle, middle, 0.0, 0.0), now)
         if now >= self._next_ask:
-            self._next_ask = now + _SELDOM
+            self._next_ask = now + SELDOM
             if self.source is None:
                 self._look_around(now)
             else:
@@ -582,18 +600,22 @@ class ClockMachine(ServiceMachine):
 
     def _look_around(self, now: float) -> None:
         """Ask the next peer for the time. This node is a reference, and finds other references in this way."""
-        self._followers = {peer: at for peer, at in self._followers.items() if now - at < 3 * _SELDOM}
+        self._followers = {peer: at for peer, at in self._followers.items() if now - at < 3 * SELDOM}
         anchor = self._anchor
         if anchor is not None and anchor in self.standings and not self._shares_time(self.standings[anchor]):
             self._ask(anchor, now)
-            self._next_ask = now + _MEETING_PAUSE
-        elif peers := self.running if self._is_large() else self.members.keys():
+            self._next_ask = now + MEETING_PAUSE
+        elif peers := self._strangers():
             later = [peer for peer in peers if peer > self._last_asked]
             peer = self._last_asked = min(later or peers)
             if peer in self.running:
                 self._ask(peer, now)
             else:  # the greeting of this node may have been lost
                 self._tell(peer, GREETING, now)
+
+    def _strangers(self) -> Collection[PeerId]:
+        """The peers that may have another reference."""
+        return self.running if self._is_large() else self.members.keys()
 
     def _shares_time(self, standing: Standing) -> bool:
         return standing.reference == self.me or (self.has_system_time and standing.timescale == SYSTEM)
@@ -604,9 +626,9 @@ class ClockMachine(ServiceMachine):
             self._replace_source(now)
             return
         self._ask(source, now)
-        if self._asks < _BURST:
+        if self._asks < BURST:
             self._next_ask = now + _BURST_PAUSE
-        elif self._asks < _BURST + _MORE or self._unanswered > 1:
+        elif self._asks < BURST + _MORE or self._unanswered > 1:
             self._next_ask = now + 1.0
         self._asks += 1
         self._unanswered += 1

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from zyre.clock.barriers import Wait
 from zyre.clock.events import Jumped, event_of
-from zyre.clock.machine import GROUP, ClockMachine
+from zyre.clock.machine import GROUP
 from zyre.clock.schedule import Timed
+from zyre.clock.tree_clock import TreeClock
 from zyre.core.host import Host, require_started, why_not
 from zyre.core.messaging.outcome import Outcome
 from zyre.core.timers import NEVER
@@ -28,6 +29,7 @@ from zyre.services.absence import add_refusal
 from zyre.services.feed import Feed
 from zyre.services.group_limit import GroupLimit
 from zyre.services.runner import Runner
+from zyre.services.tree.uses import uses_of
 from zyre.support.deadline import deadline_of, seconds_until
 from zyre.valid_names import check_group, check_text
 
@@ -90,8 +92,8 @@ class Clock:
         me = node.uuid
         self._limit = GroupLimit(node, "group.barrier")
         self._has_joined = False
-        self._machine = ClockMachine(
-            me, me.octets[:8], born, self._local(), self._local, self._guests_in, self._limit.is_large_cluster
+        self._machine = TreeClock(
+            me, me.octets[:8], born, self._local(), self._local, self._guests_in, self._is_large, uses_of(node)
         )
         self._event_queue: EventQueue | None = None
         """The event queue of the node, in which messages can wait for their moments; None in simulations."""
@@ -114,6 +116,10 @@ class Clock:
         node._last_messages.add(self._send_rest)
         with self._runner.use() as machine:
             machine.open()
+
+    def _is_large(self) -> bool:
+        """Look at the listed peers first, because the roster of a large cluster is copied after each change."""
+        return len(self._host.machine.directory.listed) > self._limit.most or self._limit.is_large_cluster()
 
     def _guests_in(self, group: str) -> list[PeerId]:
         return [peer.uuid for peer in self._host.roster.in_group(group) if peer.via is not None]
@@ -218,7 +224,7 @@ class Clock:
     @property
     def settled(self) -> bool:
         """Whether the node had time to meet others and to follow their clock. False for up to two seconds after the
-        first use of ``node.clock``."""
+        first use of ``node.clock``, and a few more if hundreds of nodes begin together."""
         return self._machine.settled
 
     @property
