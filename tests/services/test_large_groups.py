@@ -1,17 +1,18 @@
-"""Services in a cluster that is larger than ``Limits.mesh``: small groups work, and large ones are refused."""
+"""Services in a cluster that is larger than ``Limits.mesh``: small groups work, and some services refuse large ones."""
 
 import pytest
 
 import zyre
-from zyre.config import Limits, NodeConfig
+from zyre.config import SUPPORTED_EXTENSIONS, Limits, NodeConfig
 from zyre.services import Service, start
 
 MESH = 20
 CONFIG = NodeConfig(limits=Limits(mesh=MESH))
+WITHOUT_TREE = SUPPORTED_EXTENSIONS - {"tree"}
 
 
-def cluster(lan, count=50, groups=()):
-    nodes = [lan.node(f"n{number}", config=CONFIG, groups=groups) for number in range(count)]
+def cluster(lan, count=50, groups=(), extensions=None):
+    nodes = [lan.node(f"n{number}", config=CONFIG, groups=groups, extensions=extensions) for number in range(count)]
     lan.run_until(lambda: all(len(node.peers) == count - 1 for node in nodes))
     lan.run_for(15)
     return nodes
@@ -85,9 +86,6 @@ def test_large_group_is_refused(lan, tmp_path):
     node = lan.node("late", config=CONFIG)
     lan.run_until(lambda: len(node.peers.in_group("ALL")) == len(nodes))
     calls = {
-        "node.state": lambda: node.state("ALL"),
-        "node.eventlog": lambda: node.eventlog("ALL"),
-        "node.timeline": lambda: node.timeline("film"),
         "node.files.share": lambda: node.files.share(tmp_path, "all"),
         "zyre.services.start": lambda: start(node, Service(), "ALL"),
     }
@@ -99,15 +97,17 @@ def test_large_group_is_refused(lan, tmp_path):
         node.group("ALL").barrier("go", 31)
 
 
-def test_document_is_refused_in_a_large_cluster(lan):
+def test_shared_data_are_refused_without_the_extension_for_trees(lan):
     pytest.importorskip("pycrdt")
-    with pytest.raises(zyre.UsageError, match="the cluster has 24 other nodes"):
-        cluster(lan, 25)[0].document("notes")
+    node = cluster(lan, 25, ["ALL"], WITHOUT_TREE)[0]
+    for call in (node.state, node.eventlog, node.document, node.timeline):
+        with pytest.raises(zyre.UsageError, match="has 24 other nodes"):
+            call("ALL")
 
 
 @pytest.mark.full
 def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
-    nodes = cluster(lan)
+    nodes = cluster(lan, extensions=WITHOUT_TREE)
     before = links(nodes)
     opened = [(node.state("ALL"), node.eventlog("ALL"), node.jobs("ALL")) for node in nodes]
     state, log, jobs = opened[-1]
@@ -135,7 +135,7 @@ def test_group_that_outgrows_the_limit_refuses_writes_and_resumes(lan, caplog):
 
 @pytest.mark.slow
 def test_timeline_reaches_waiting_peers_when_the_cluster_shrinks(lan):
-    nodes = cluster(lan, 2)
+    nodes = cluster(lan, 2, extensions=WITHOUT_TREE)
     film = nodes[0].timeline("film")
     film.pause(7.0)
     late = lan.node("late", config=CONFIG, start=False)

@@ -17,6 +17,15 @@ CORRECTED = {
         "8a5a45de",
         "tests/services/test_large_groups.py::test_group_that_outgrows_the_limit_refuses_writes_and_resumes",
     ): _LARGE_GROUP,
+    **{
+        ("8a5a45de", f"tests/services/test_large_groups.py::test_{name}"): "large groups had no shared data"
+        for name in (
+            "large_group_is_refused",
+            "document_is_refused_in_a_large_cluster",
+            "group_that_outgrows_the_limit_refuses_writes_and_resumes",
+            "timeline_reaches_waiting_peers_when_the_cluster_shrinks",
+        )
+    },
     ("eb1b977c", "tests/examples/test_wishes.py::test_votes_from_both_sides_of_a_cut_count_once"): (
         "a folder was open to the whole network without a word. The example works, but this test allows no warning"
     ),

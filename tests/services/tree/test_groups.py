@@ -1,0 +1,268 @@
+"""Shared data in groups beyond ``Limits.mesh``. The seed is fixed, because it decides the shape of the tree."""
+
+from collections import Counter
+
+import pytest
+
+import zyre
+from tests.services.tree.history import KINDS, Agreed, Group, Log, State
+from zyre.config import SUPPORTED_EXTENSIONS
+from zyre.services.circles import circles_of
+from zyre.services.runner import Runner
+from zyre.testing import simulated
+from zyre.wire.services import CLOCK
+
+pytestmark = pytest.mark.slow
+each_kind = pytest.mark.parametrize("kind", KINDS)
+EARLIER = SUPPORTED_EXTENSIONS - {"tree"}
+
+
+@pytest.fixture
+def lan():
+    with simulated(1) as network:
+        yield network
+
+
+@pytest.fixture
+def traffic(monkeypatch):
+    """The receiver and the size of each message of shared data."""
+    messages, receive = [], Runner._pass_message
+
+    def count(runner, peer, frames, now):
+        if runner._machine.service != CLOCK:
+            messages.append((runner._node.name, sum(map(len, frames))))
+        receive(runner, peer, frames, now)
+
+    monkeypatch.setattr(Runner, "_pass_message", count)
+    monkeypatch.setattr("zyre.services.tree.tree._REFRESH", 1e7)
+    return messages
+
+
+def begin(lan, kind, count=9, mesh=2, uses=True):
+    group = Group(lan, kind, mesh)
+    for _ in range(count):
+        group.start(uses)
+    lan.run_for(6)
+    group.nodes.sort(key=lambda node: node.uuid)  # the root comes first, and the last one is a leaf
+    return group
+
+
+def run(group, *programs):
+    """Run pairs of a function and its node together, and return their results."""
+    tasks = [group.lan.spawn(*program) for program in programs]
+    group.lan.run_until(lambda: all(task.finished for task in tasks), 20)
+    return [task.result for task in tasks]
+
+
+def all_write(group, within=3):
+    for node in group.copies:
+        group.write(node)
+    group.wait(group.agrees, within)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind is not Agreed])
+def test_a_change_costs_one_message_for_each_member(lan, traffic, kind):
+    group = begin(lan, kind)
+    traffic.clear()
+    group.write(group.nodes[-1])
+    lan.run_for(2)
+    assert group.agrees()
+    assert sorted(name for name, _ in traffic) == sorted(node.name for node in group.nodes[:-1])
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", KINDS[:4])
+@pytest.mark.parametrize("digit", "08", ids=["root", "inner"])
+def test_a_newcomer_fetches_the_content_once_before_its_first_read(lan, traffic, monkeypatch, kind, digit):
+    group, word = begin(lan, kind), lan.world.entropy.randbytes(30_000).hex()
+    copy = group.copies[group.nodes[-1]]
+    traffic.clear()
+    group.write(group.nodes[-1])
+    copy.shared.map("large").update(word=word) if kind is State else copy.write(word)
+    lan.run_for(1)
+    content = max(size for _, size in traffic)
+    traffic.clear()
+    monkeypatch.setattr(lan.world, "new_identity", lambda: zyre.PeerId.parse(digit + "0" * 30 + "1"))
+    assert run(group, (group.open, group.start(uses=False))) == [copy.read()]
+    lan.run_for(3)
+    assert content < sum(size for _, size in traffic) < 1.5 * content
+
+
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind is not Agreed])
+def test_members_that_open_together_read_the_content_of_a_far_one(lan, kind):
+    group = begin(lan, kind, uses=False)
+    *others, holder = group.nodes
+    run(group, (group.open, holder))
+    group.write(holder)
+    lan.run_for(3)
+    assert run(group, *((group.open, node) for node in others)) == [group.written[holder]] * len(others)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind is not Agreed])
+def test_writers_that_end_together_leave_all_writes_to_the_last_member(lan, caplog, kind):
+    def write_and_stop(node):
+        group.write(node)
+        node.stop()
+
+    group = begin(lan, kind)
+    *others, last = group.nodes
+    run(group, *((write_and_stop, node) for node in others))
+    assert len(group.copies[last].read()) == len(others)
+    assert not caplog.messages
+
+
+def test_a_first_read_without_the_only_holder_warns(lan, caplog):
+    group = begin(lan, State, uses=False)
+    run(group, (group.open, group.nodes[0]))
+    lan.stall(group.nodes[0], 60)
+    run(group, (group.open, group.nodes[-1]))
+    assert "1 of its members have not sent the state of 'ALL'" in caplog.text
+
+
+def test_a_lone_user_warns_of_its_lost_writes(lan, caplog):
+    node = begin(lan, State, uses=False).nodes[0]
+    node.state("ALL")["key"] = 1
+    node.stop()
+    assert "no other member has taken" in caplog.text
+
+
+def test_sync_waits_for_all_members_and_counts_them(lan, traffic):
+    def write_and_sync(node):
+        group.write(node)
+        return group.copies[node].shared.sync(10), len(group.copies[node].read())
+
+    group = begin(lan, State)
+    traffic.clear()
+    lan.stall(group.nodes[-1], 0.5)
+    assert run(group, *((write_and_sync, node) for node in group.nodes)) == [(8, 9)] * 9
+    assert len(traffic) < 9 * 30
+
+
+def test_a_writer_learns_of_its_lost_value_but_not_of_one_that_was_seen(lan):
+    group = begin(lan, State)
+    one, other = (group.copies[group.nodes[place]].shared for place in (1, -1))
+    changes, lost = one.changes(), []
+    for pause in (0.0, 0.5):
+        one["key"] = "mine"
+        lan.run_for(pause + 0.0002)
+        other["key"] = "theirs"
+        lan.run_for(0.5)
+        lost.append(changes.get_nowait().lost)
+    assert lost == ["mine", None]
+
+
+@pytest.mark.full
+def test_forgotten_deletions_reach_the_far_side_of_a_cut(lan, monkeypatch):
+    monkeypatch.setattr("zyre.state.replica._LEAST_DELETED", 0)
+    group = begin(lan, State)
+    states = [group.copies[node].shared for node in group.nodes]
+    states[0].update(a=1, b=2)
+    lan.run_for(1)
+    lan.partition(group.nodes[:3])
+    group.wait(lambda: len(group.nodes[0].peers) == 2 and len(group.nodes[-1].peers) == 5, 40)
+    states[0].clear()
+    lan.run_for(1)
+    lan.heal()
+    group.wait(lambda: not any(states), 15)
+
+
+def test_receipts_count_all_copies_and_a_mere_writer_cuts_no_member_off(lan):
+    group = begin(lan, Log)
+    writer = group.copies.pop(group.nodes[0])
+    writer.shared.only_append()
+    lan.run_for(2)
+    log = group.copies[group.nodes[-1]].shared
+    receipt = log.append("first")
+    assert receipt.wait(8, timeout=5)
+    assert (receipt.copies, len(log.members), writer.read()) == (8, 8, [])
+    assert writer.shared.append("second").wait(9, timeout=5)
+
+
+def test_a_circle_keeps_its_content_and_cuts_no_member_off(lan):
+    group = begin(lan, State, uses=False)
+    inside, outside = group.nodes[::2], group.nodes[1::2]
+    for node in inside:
+        circles_of(node).limit("ALL", frozenset(other.uuid for other in inside))
+    run(group, *((group.open, node) for node in group.nodes))
+    for node in group.nodes:
+        group.write(node)
+    for side in (inside, outside):
+        assert group.copies[side[0]].shared.sync(5) == len(side) - 1
+        assert all(group.copies[node].read() == sorted(group.written[one][0] for one in side) for node in side)
+
+
+@pytest.mark.parametrize("kind", [State, Log])
+def test_changes_go_round_a_member_that_has_closed_or_is_held_up(lan, kind):
+    group = begin(lan, kind)
+    group.copies.pop(group.nodes[0]).shared.close()
+    all_write(group)
+    del group.copies[group.nodes[1]]
+    lan.stall(group.nodes[1], 60)
+    all_write(group, 8)
+
+
+@pytest.mark.full
+@each_kind
+def test_a_group_grows_and_shrinks_through_the_limit_of_an_earlier_version(lan, caplog, kind):
+    group = begin(lan, kind, 4, mesh=6)
+    old = group.start(extensions=EARLIER)
+    lan.run_for(4)
+    all_write(group)
+    copy = group.copies.pop(old)
+    for _ in range(5):
+        group.start()
+        for node in group.copies:
+            group.write(node)
+        lan.run_for(0.2)
+    lan.run_for(6)
+    all_write(group)
+    assert sum(f"is not shared with {old.name}:" in message for message in caplog.messages) == 9
+    for node in group.nodes[5:]:
+        group.kill(node)
+        group.write(group.nodes[0])
+        lan.run_for(0.2)
+    lan.run_for(4)
+    group.copies[old] = copy
+    all_write(group)
+
+
+@pytest.mark.full
+def test_followers_of_an_agreed_log_know_the_voters_and_outlast_one(lan):
+    group = begin(lan, Agreed, 12)
+    all_write(group)
+    assert {copy.shared.missing for copy in group.copies.values()} == {()}
+    (leader,) = (node for node, copy in group.copies.items() if copy.shared._replica.consensus.role.name == "LEADER")
+    group.kill(leader)
+    all_write(group, 8)
+    assert {copy.shared.missing for copy in group.copies.values()} == {(leader.name,)}
+
+
+@pytest.mark.full
+def test_the_oldest_time_reaches_all_clocks_and_outlasts_its_reference(lan):
+    def references():
+        return {(node.clock.reference, node.clock.timescale) for node in group.nodes}
+
+    group = begin(lan, State, 24, uses=False)
+    first = group.nodes[-1]
+    timescale = first.clock.timescale
+    lan.run_for(3)
+    group.wait(lambda: references() == {(first.uuid, timescale)}, 4)
+    group.kill(first)
+    group.wait(lambda: references() == {(group.nodes[0].uuid, timescale)}, 6)
+    lan.run_for(2)
+    assert all(abs(node.clock.now() - group.nodes[0].clock.now()) <= node.clock.error < 0.02 for node in group.nodes)
+    assert max(Counter(node.clock._machine.source for node in group.nodes).values()) <= 8
+
+
+def test_programs_see_nothing_of_the_tree(lan):
+    for node in begin(lan, State).nodes:
+        assert not node.headers
+        assert all(not peer.headers and peer.groups == {"ALL"} for peer in node.peers)
+
+
+def test_too_many_objects_are_refused(lan, monkeypatch):
+    node = begin(lan, State, 5).nodes[0]
+    monkeypatch.setattr("zyre.services.tree.uses._MOST", 2)
+    with pytest.raises(zyre.UsageError, match="with large groups at a time"):
+        node.eventlog("ALL")
