@@ -1,0 +1,1 @@
+"""Shared data in a group of a thousand nodes, simulated or real."""
