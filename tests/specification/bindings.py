@@ -20,6 +20,8 @@ from zyre.security.certificate import Certificate
 from zyre.security.keys import encode_key
 from zyre.security.revocation import Revocations
 from zyre.services import reach
+from zyre.services.tree import wire as tree
+from zyre.services.tree.machine import BRANCH
 from zyre.state import wire as state
 from zyre.wire import (
     batch,
@@ -355,6 +357,12 @@ BINDINGS = {
     "STATE-LISTING": shared_state(lambda f: state.Listing(known(f), tuple(f.digests), f.flags)),
     "STATE-CLOSED": shared_state(lambda f: state.Closed()),
     "REACH": frame(make_reach, spread(reach.encode_reach), reach.decode_reach),
+    # wire-tree.md
+    "BRANCH": Binding(
+        lambda f: (f.service, f.name, tree.Branch(f.flags, f.wave, f.members)),
+        spread(lambda service, *fields: [services.MARK + bytes([service]), BRANCH, tree.encode_branch(*fields)]),
+        lambda frames: (frames[0][-1], *tree.decode_branch(frames[2:])),
+    ),
     # wire-security.md
     "KEY-BEACON": frame(of(beacon.Beacon), beacon.encode_beacon, beacon.decode_beacon),
     "SEALED-BEACON": frame(make_sealed, lambda sealed: sealed.proven + sealed.proof, sealed_beacon.decode_sealed),
@@ -478,6 +486,7 @@ CONSTANTS = {
     "GUESTS-NOTED": guests,
     "STATE-CHECK": state.Flag,
     "REACH": reach,
+    "BRANCH": tree,
     "ENTRY": roster.State,
     "STATUS": roster,
     "GOSSIP-COMMAND": zgossip,
