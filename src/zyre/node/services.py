@@ -135,8 +135,7 @@ class Services:
         With ``store``, this node also keeps the state in a file, and continues with it after a restart. The state stays
         open until the node stops, or until ``show.close()``, which a ``with`` block calls.
 
-        Raises InvalidName, NodeNotStarted, StoreError. While the group has more than ``Limits.mesh`` other nodes,
-        opening and writing raise UsageError.
+        Raises InvalidName, NodeNotStarted, StoreError.
         """
         from zyre.state.service import States
         from zyre.state.shared import State
@@ -163,8 +162,7 @@ class Services:
             while player.running:
                 player.speed = film.speed_for(player.position, delay=0.045)     # delay: latency of this screen
 
-        Raises InvalidName. While the cluster has more than ``Limits.mesh`` other nodes, the first call and all commands
-        raise UsageError.
+        Raises InvalidName.
         """
         from zyre.timeline.service import Timeline, Timelines
 
@@ -222,8 +220,7 @@ class Services:
         This node stores up to ``keep`` records with ``keep_bytes`` in total, for ``keep_seconds``: by default 100,000
         records with 64 MiB for a day or, with a store, the limits of the last run. The oldest records are removed
         first. The first call for a group sets these limits. The log stays open until the node stops, or until
-        ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped. While the group has more than
-        ``Limits.mesh`` other nodes, opening and appending raise UsageError.
+        ``log.close()``. Raises InvalidName, InvalidConfig, StoreError, NodeStopped.
         """
         from zyre.eventlog.limits_file import Limits
         from zyre.eventlog.service import EventLogs
@@ -240,8 +237,7 @@ class Services:
         appears once, although each node gives it. With ``store``, this node also keeps the document in a file, and
         continues with it after a restart; if the disk is full, ``notes.store_error`` has the reason. The document stays
         open until the node stops, or until ``notes.close()``. Needs the extra ``documents``. Raises InvalidName,
-        InvalidConfig, NodeNotStarted, StoreError, and UsageError if the cluster has more than ``Limits.mesh`` other
-        nodes. If it grows so large later, a warning is logged, and new peers get edits only when it is smaller again.
+        InvalidConfig, NodeNotStarted, StoreError.
         """
         from zyre.documents.service import Documents
 
