@@ -8,12 +8,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import islice
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
 from weakref import WeakSet
 
 from zyre.core.host import Host, why_not
 from zyre.errors import DecodeError, InvalidConfig, NodeStopped, ObjectClosed, StoreError
-from zyre.services.content_file import ContentFile
 from zyre.services.feed import Feed
 from zyre.services.machine import ANSWER_TIME
 from zyre.services.meeting.answers import Answers
@@ -32,6 +31,9 @@ from zyre.state.values import StateError
 from zyre.state.wire import Flag, encode_body
 from zyre.state.wrong_clocks import SECOND
 from zyre.support.signals import ShieldedLock
+
+if TYPE_CHECKING:
+    from zyre.services.content_file import ContentFile
 
 __all__ = ["Content", "Watch"]
 
@@ -315,6 +317,8 @@ class Content:
     def keep(self, path: str | os.PathLike[str]) -> None:
         """Store the state in the file ``path`` from now on. If the file exists, its content is added to the state.
         Raises StoreError, InvalidConfig."""
+        from zyre.services.content_file import ContentFile  # most states have no store
+
         with self._opening:
             file = ContentFile(path, KIND, VERSION, self.group, partial(self._whole, self._sync.replica))
             if self._file is not None:

@@ -255,6 +255,23 @@ def test_the_oldest_time_reaches_all_clocks_and_outlasts_its_reference(lan):
     assert max(Counter(node.clock._machine.source for node in group.nodes).values()) <= 8
 
 
+@pytest.mark.full
+def test_a_small_cluster_that_starts_in_a_rush_returns_to_a_mesh(lan, caplog):
+    def in_tree():
+        return sum(copy.shared._content._sync.routes.is_tree for copy in group.copies.values())
+
+    group = begin(lan, State, 19, mesh=30)
+    assert in_tree() == 19
+    for node in group.nodes * 2:
+        group.write(node)
+        lan.run_for(0.6)
+    assert not in_tree()
+    assert group.copies[group.nodes[0]].shared.sync(1) == 18
+    assert group.agrees()
+    assert {(len(node.clock.peers), node.clock._machine.hops <= 1) for node in group.nodes} == {(18, True)}
+    assert not caplog.messages
+
+
 def test_programs_see_nothing_of_the_tree(lan):
     for node in begin(lan, State).nodes:
         assert not node.headers
