@@ -236,6 +236,27 @@ def test_followers_of_an_agreed_log_know_the_voters_and_outlast_one(lan):
     group.kill(leader)
     all_write(group, 8)
     assert {copy.shared.missing for copy in group.copies.values()} == {(leader.name,)}
+    heir = [copy.shared for copy in group.copies.values() if not copy.shared._replica.has_vote][-1]
+    with heir._runner.use():  # the public call needs a real disk
+        assert heir._replica.replace(leader.name, heir._bell.host.unadjusted_time())
+    group.wait(lambda: heir._replica.has_vote and not any(copy.shared.missing for copy in group.copies.values()), 8)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("order", [None, "agreed"])
+def test_a_newcomer_gets_the_kept_records_of_a_long_log(lan, order):
+    def open_log(node):
+        return node.eventlog("ALL", order=order, size=3 * bool(order and node.name < "n03"), keep=40)
+
+    group = begin(lan, Agreed, 6, uses=False)
+    logs = [open_log(node) for node in group.nodes]
+    lan.run_for(4)
+    for _ in range(310):
+        logs[-1].append(bytes(20_000))
+        lan.run_for(0.02)
+    late = open_log(group.start(uses=False))
+    assert late.wait_complete(10)
+    assert [record.number for record in late.read().at_hand() if record] == list(range(271, 311))
 
 
 @pytest.mark.full

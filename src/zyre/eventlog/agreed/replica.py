@@ -109,8 +109,7 @@ class AgreedReplica(Copy):
     ) -> None:
         super().__init__(own[0], f"the event log of {group!r}")
         self._waits = Waits(transit or Transit())  # for each member's next message, and for the stream ``own``
-        self.group = group
-        self.own = own
+        self.group, self.own = group, own
         self.history = History(own, keep.records, keep.size)
         self.history.stream(own)
         self.latest = 0  # the highest time of a record, in microseconds since 1970
@@ -119,9 +118,8 @@ class AgreedReplica(Copy):
         only new records skip all records up to this number."""
         self.copies: list[int] = []
         self.retired = 0  # how often this member has lost its vote, because its disk was an old copy
-        self._name = name
+        self._name, self._clock = name, clock
         self._has_disk, self._send = has_disk, send
-        self._clock = clock
         self._ages = Ages(memory, keep.age, now)
         self._new_member = new_member
         self._seen = memory.seen
@@ -149,12 +147,10 @@ class AgreedReplica(Copy):
         self._names: dict[Member, str] = {}
         self._lost: Member = b""  # the missing voter, if this member wants to take over its vote
         self._pending: deque[Batch] = deque()  # own records that are not committed yet
-        self._sent = 0
+        self._sent = self._number = 0
         self._sent_to: tuple[PeerId | None, int] = None, 0
         self._repeats = self._turn = 0
         self._followers = Followers(self.consensus, self._send_passed, self._send_want)
-        self._use = Use()
-        self._number = 0
         self._retry_at = NEVER
         self._has_progress = False  # whether own records were committed since the last check
         self._tail: dict[StreamKey, int] = {}
@@ -348,8 +344,7 @@ class AgreedReplica(Copy):
             self._send(peer, wire.encode_proposal(self.group, wire.log_of(self._founding.choice), batch.frame))
 
     def _serve_tree(self, now: float) -> None:
-        if (use := self.use) != self._use:
-            self._use = use
+        if self.use.vote != self.routes.vote:
             self.routes.review(now)
         self._followers.fetch(lambda peer: self._waits.judge(wire.WANT, peer, now) is Verdict.SLOW, now)
         if self._followers.has_news(self._branches(), self.is_complete):

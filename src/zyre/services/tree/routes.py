@@ -34,6 +34,8 @@ class Routes:
     is_tree = False
     is_informed = True
     """Whether the partners are chosen, and in a tree have brought the content of the present users."""
+    vote = ""
+    """The ``Use.vote`` that the other members know of this node."""
     branches: Collection[PeerId] = ()
     """The partners to which the changes of others are passed."""
 

@@ -298,7 +298,7 @@ class Tree(Routes):
 
     def _announce(self, use: Use | None) -> None:
         if use != self._use:
-            self._use = use
+            self._use, self.vote = use, "" if use is None else use.vote
             self._uses.announce(self._key, use)
 
     def _begin_tree(self, now: float) -> None:
