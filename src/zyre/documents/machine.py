@@ -192,7 +192,8 @@ class Exchange(DigestExchange[DocPartner]):
                 del self._passed_on[writer]
 
     def _send(self, peer: PeerId, kind: int, content: bytes) -> None:
-        self._pass_to(peer)
+        if self.routes.is_tree:
+            self._pass_to(peer)
         number = self._edits + (self.partners[peer].passed if peer in self.partners else 0)
         audience = _AUDIENCE.pack(self.passing_on.audience)
         head = _HEAD.pack(_VERSION, kind, number) + pack_string(self._name) + audience

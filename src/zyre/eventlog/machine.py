@@ -71,7 +71,7 @@ class LogMachine(SharedMachine[Replica | AgreedReplica]):
     def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
         """Send a message of a log, unless the node's filter shuts the peer out. Logs have no circles."""
         if self.circles.passes_filter(name, peer):
-            self.send(peer, *frames)
+            self.outbox.append((peer, frames))
 
     def admits(self, name: str, peer: PeerId) -> bool:
         return self.circles.passes_filter(name, peer) or isinstance(self.groups.get(name), AgreedReplica)

@@ -27,6 +27,11 @@ class Circles:
         self._peers: dict[str, frozenset[PeerId]] = {}
         self._left_open: set[str] = set()
 
+    @property
+    def are_open(self) -> bool:
+        """Whether all names admit all peers, as on most nodes."""
+        return not self._peers and self.filter is None
+
     def admits(self, name: str, peer: PeerId) -> bool:
         """Whether this node may exchange the content of this name with a peer. Any thread may call this."""
         return (name not in self._peers or peer in self._peers[name]) and self.passes_filter(name, peer)

@@ -115,7 +115,7 @@ class GroupMachine(ServiceMachine, Generic[P]):
 
     def send_within(self, name: str, peer: PeerId, *frames: bytes | memoryview) -> None:
         """Send a message of the protocol ``name``, unless the peer is outside its circle."""
-        if self.circles.admits(name, peer):
+        if self.circles.are_open or self.circles.admits(name, peer):
             self.outbox.append((peer, frames))
 
     def circle_changed(self, name: str, peer: PeerId, group: str, now: float) -> None:

@@ -132,7 +132,8 @@ class SharedMachine(GroupMachine[C]):
 
     def accepts(self, name: str, peer: PeerId, now: float) -> bool:
         """Whether the copy of an open object must get a message of a peer."""
-        return self.admits(name, peer) and (not self._trees or self._trees[name].accepts(peer, now))
+        is_admitted = self.circles.are_open or self.admits(name, peer)
+        return is_admitted and (not self._trees or self._trees[name].accepts(peer, now))
 
     def receive_branch(self, peer: PeerId, frames: Frames, now: float) -> None:
         from zyre.services.tree.wire import Branch, decode_branch, encode_branch
