@@ -49,7 +49,7 @@ class TreeClock(ClockMachine):
         self._uses, self._began = uses, now
         self._users: Users | None = None
         """None while the node connects to all peers."""
-        self._is_tree = self._has_compared = False
+        self._is_tree = self._has_compared = self._has_listened = False
         self._parent: PeerId | None = None
         self._compare_at = self._recheck_at = NEVER
         self._questions = 0
@@ -102,6 +102,10 @@ class TreeClock(ClockMachine):
             return
         self.running.update(users.all)
         self.was_large |= bool(users.unable) and self._is_large()  # earlier versions find clocks by ``GROUP``
+        has_listened, self._has_listened = self._has_listened, True
+        if not has_listened and self._uses.may_crowd(len(users.all)):  # all new clocks would choose the same few
+            users.calm.on_change(now)
+            return
         self._is_tree = len(users.all) > self._uses.few
         self._recheck_at = min(users.order.retry_at, NEVER if self._is_large() else now + MEETING_PAUSE)
         parent = users.order.parent() if self._is_tree else None

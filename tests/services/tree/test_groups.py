@@ -112,6 +112,17 @@ def test_writers_that_end_together_leave_all_writes_to_the_last_member(lan, capl
     assert not caplog.messages
 
 
+@pytest.mark.full
+@pytest.mark.parametrize("name", ["ALL", "NEW"], ids=["members", "strangers"])
+def test_nodes_that_open_together_do_not_all_connect_to_the_first_user(lan, name):
+    first, *others = reversed(begin(lan, State, 30, uses=False).nodes)
+    first.state(name)["key"] = 1
+    lan.run_for(8)
+    states = [node.state(name) for node in others]
+    assert [state["key"] for state in states] == [1] * 29
+    assert sum(peer.link != "on demand" for peer in first.peers) <= 12
+
+
 def test_a_first_read_without_the_only_holder_warns(lan, caplog):
     group = begin(lan, State, uses=False)
     run(group, (group.open, group.nodes[0]))

@@ -74,6 +74,8 @@ class Tree(Routes):
         self._gone: dict[PeerId, None] = {}
         self._due_at = self._pass_at = self._refresh_at = self._recheck_at = NEVER
         self._passed_at = -NEVER
+        self._is_listening = False
+        """Whether the first choice waits for news of nodes that open the object at the same moment."""
         self._is_watching = False
         """Whether the next step waits for a message to the copy."""
         self._reset(now)
@@ -93,6 +95,9 @@ class Tree(Routes):
                 self._links.all[peer] = Link(peer)
             else:
                 self._unmet[peer] = None
+        self._is_listening = not self._links.all
+        self._users.calm.reset()
+        self._users.calm.on_change(now)
         self._choose(now)
         self._advance(now)
 
@@ -278,7 +283,9 @@ class Tree(Routes):
 
     def _choose(self, now: float) -> None:
         users = self._users
-        users.calm.reset()
+        self._is_listening &= now < users.calm.due_at and self._uses.may_crowd(len(users.all))
+        if not self._is_listening:
+            users.calm.reset()
         self._due_at, self._recheck_at = now, NEVER
         needs_tree = users.is_too_large(self._use is not None and self._use.needs_tree)
         if self.is_tree != (needs_tree or users.needing > 0):
@@ -286,14 +293,15 @@ class Tree(Routes):
         if self.is_tree:
             use = self._copy.use._replace(needs_tree=needs_tree, has_circle=self._has_circle)
             self._announce(use)
-            self._uplink.choose(use, now)
+            if not self._is_listening:
+                self._uplink.choose(use, now)
             users.name_unable(self._copy.subject, now)
             is_passing = len(users.members) <= self._uses.mesh or not all(users.unable.values())
             self._recheck_at = min(users.order.retry_at, now + _RECHECK if is_passing else NEVER)
         else:
-            for peer in list(self._unmet):
+            for peer in () if self._is_listening else list(self._unmet):
                 self._meet(peer, now)
-            self.is_informed = True
+            self.is_informed = not self._unmet
         self._copy.follow(self, now)
 
     def _announce(self, use: Use | None) -> None:

@@ -86,6 +86,10 @@ class Uses:
         """Whether the node avoids connections, because the cluster is large, recently was, or grows fast."""
         return self.is_known and self._node.overlay.density.is_sparse
 
+    def may_crowd(self, users: int) -> bool:
+        """Whether so many nodes may open an object at this moment that its few known users could not serve them."""
+        return len(self._node.directory.listed) > 2 * max(self.few, users)
+
     def of(self, peer: PeerId) -> Mapping[str, Use] | None:
         """Return the open objects of a peer by their keys, or None while it has no valid entry."""
         entry = self._node.overlay.table.entries.get(peer)
