@@ -115,7 +115,7 @@ def test_a_stored_default_still_loses(port, tmp_path):
 def test_a_node_that_cannot_meet_peers_does_not_wait(monkeypatch):
     with zyre.Node(port=0, interface="lo") as node:
         state = node.state("G")
-        monkeypatch.setattr("zyre.services.meeting.first_copy.CHECK", "a wait would fail")
+        monkeypatch.setattr("zyre.services.meeting.search.CHECK", "a wait would fail")
         assert "a" not in state
 
 
