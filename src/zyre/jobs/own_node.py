@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from zyre.engine.node_host import NodeHost
-from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit
+from zyre.engine.transport.descriptor_budget import LINK, budget, open_limit, raise_open_limit
 from zyre.errors import NodeStopped
 from zyre.identity import PeerId
 from zyre.jobs.contacts import Surroundings
@@ -55,7 +54,7 @@ class OwnNode(Surroundings):
         if not isinstance(self._host, NodeHost) or _has_descriptors(members):
             return ""
         wanted = _PER_MEMBER * self._limits.peers
-        if _raise_limit(wanted) and open_limit() >= _PER_MEMBER * (members + _SPARE):
+        if raise_open_limit(wanted) and open_limit() >= _PER_MEMBER * (members + _SPARE):
             return ""
         return f"raise the limit for open files, as with 'ulimit -n {max(wanted, 2 * open_limit())}'"
 
@@ -63,18 +62,3 @@ class OwnNode(Surroundings):
 def _has_descriptors(members: int) -> bool:
     budget.take(0)  # updates ``are_scarce``, which also counts other groups and the program
     return open_limit() >= _PER_MEMBER * (members + _SPARE) and not budget.are_scarce
-
-
-def _raise_limit(wanted: int) -> bool:
-    """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
-    if sys.platform != "win32":
-        import resource
-
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
-        for limit in (highest, highest // 2):  # macOS refuses more than 10,240, whatever the hard limit is
-            if 0 <= soft < limit:
-                with suppress(ValueError, OSError):
-                    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
-                    return True
-    return False

@@ -24,7 +24,17 @@ try:
 except ImportError:  # on Windows, sockets are not file descriptors, and have no such limit
     resource = None  # type: ignore[assignment]
 
-__all__ = ["EXHAUSTED", "INPROC_LINK", "LINK", "NODE", "DescriptorBudget", "budget", "explained", "open_limit"]
+__all__ = [
+    "EXHAUSTED",
+    "INPROC_LINK",
+    "LINK",
+    "NODE",
+    "DescriptorBudget",
+    "budget",
+    "explained",
+    "open_limit",
+    "raise_open_limit",
+]
 
 #: Numbers of the errors which say that the process or the system has no file descriptor or memory left.
 EXHAUSTED: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
@@ -144,11 +154,21 @@ class DescriptorBudget:
 
 def _raise_default_limit() -> None:
     """Give a process on macOS as many descriptors as on Linux, unless the user has chosen a limit."""
-    if sys.platform == "darwin":
+    if sys.platform == "darwin" and resource.getrlimit(resource.RLIMIT_NOFILE)[0] == _LIMIT_OF_MACOS:
+        raise_open_limit(_LIMIT_OF_LINUX)
+
+
+def raise_open_limit(wanted: int) -> bool:
+    """Raise the soft limit for descriptors, as far as the hard one allows. Returns whether it has risen."""
+    if resource is not None:
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        if soft == _LIMIT_OF_MACOS:
-            with suppress(ValueError, OSError):  # the hard limit is lower
-                resource.setrlimit(resource.RLIMIT_NOFILE, (_LIMIT_OF_LINUX, hard))
+        highest = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+        for limit in (highest, highest // 2):  # macOS may refuse more than 10,240, whatever the hard limit is
+            if 0 <= soft < limit:
+                with suppress(ValueError, OSError):
+                    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+                    return True
+    return False
 
 
 def open_limit() -> int:

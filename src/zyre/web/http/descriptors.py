@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import logging
 import sys
-from contextlib import suppress
 from typing import Final
+
+from zyre.engine.transport.descriptor_budget import raise_open_limit
 
 __all__ = ["make_room", "most_connections"]
 
@@ -39,19 +40,9 @@ def make_room(guests: int) -> int:
     """Raise the process's limit for many guests, and return the number of guests that fit. Warns if that is fewer."""
     wanted = min(guests * _FOR_GUEST, _HIGHEST)
     if guests > _FEW and most_connections() < wanted * _SHARE:
-        _raise_limit(wanted)
+        raise_open_limit(wanted)
     places = int(most_connections() * _LASTING)
     if guests > max(places, _FEW):
         remedy = f"raise its hard limit for open files ('ulimit -Hn', or LimitNOFILE in systemd) to {wanted}"
         _log.warning("this process can serve only %d of %d guests at a time; %s", places, guests, remedy)
     return places
-
-
-def _raise_limit(wanted: int) -> None:
-    if sys.platform != "win32":
-        import resource
-
-        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        soft = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
-        with suppress(ValueError, OSError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
