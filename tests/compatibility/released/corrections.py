@@ -12,13 +12,8 @@ _SILENT_DROP = "a full event queue dropped messages without a Gap"
 _LARGE_GROUP = "it expects the error for a group above Limits.mesh, in which these calls work now"
 
 CORRECTED = {
-    ("8a5a45de", "tests/services/test_large_groups.py::test_large_group_is_refused"): _LARGE_GROUP,
-    (
-        "8a5a45de",
-        "tests/services/test_large_groups.py::test_group_that_outgrows_the_limit_refuses_writes_and_resumes",
-    ): _LARGE_GROUP,
     **{
-        ("8a5a45de", f"tests/services/test_large_groups.py::test_{name}"): "large groups had no shared data"
+        ("8a5a45de", f"tests/services/test_large_groups.py::test_{name}"): _LARGE_GROUP
         for name in (
             "large_group_is_refused",
             "document_is_refused_in_a_large_cluster",

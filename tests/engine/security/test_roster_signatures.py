@@ -18,6 +18,7 @@ from zyre.engine.security.roster_signatures import RosterSignatures
 from zyre.security.revocation import NONE_REVOKED
 from zyre.wire import roster, zre
 
+SPARSE = zyre.NodeConfig(limits=zyre.Limits(mesh=2))
 RELEASED_MEMBER = """
 import sys, zyre
 with zyre.Node("old", membership=sys.argv[1], port=int(sys.argv[2]), interface="lo", groups=["all"]) as node:
@@ -34,8 +35,7 @@ def port():
 
 @pytest.fixture
 def members(lab, port):
-    config = zyre.NodeConfig(limits=zyre.Limits(mesh=2))
-    with maker(interface="lo", port=port, groups=["all"], config=config) as start:
+    with maker(interface="lo", port=port, groups=["all"], config=SPARSE) as start:
         nodes = [start(f"n{number}", membership=lab.member(f"n{number}")) for number in range(16)]
         until(lambda: all(len(one.peers) == 15 and len(strangers(one, nodes)) > 6 for one in nodes), "", 3 * PATIENCE)
         yield nodes
@@ -71,6 +71,25 @@ def test_a_released_member_works_beside_them(lab, members, port):
         for one in members:
             one.shout("all", "hello")
             assert b"message" not in expect(one, zyre.Whisper, name="old").content[0]
+
+
+@pytest.mark.full
+def test_shared_data_leaders_and_jobs_work_and_stay_within_their_group(lab, members, port):
+    limited = lab.member("guest", groups="lobby")
+    with zyre.Node("guest", membership=limited, interface="lo", port=port, config=SPARSE) as guest:
+        until(lambda: all(len(one.peers) == 16 for one in (guest, *members)), "all know it", 3 * PATIENCE)
+        forbidden = guest.state("all").counter("done")
+        counters = [one.state("all").counter("done") for one in members]
+        for one, counter in zip(members, counters, strict=True):
+            counter.add(1)
+            one.contest("all")
+        until(lambda: {counter.value for counter in counters} == {16}, "one count", 3 * PATIENCE)
+        lowest = min(one.uuid for one in members)
+        for one in members:
+            expect(one, zyre.Leader, peer=lowest)
+        ticket = members[0].jobs("all").put("frame")
+        members[1].jobs("all").get(PATIENCE).done("rendered")
+        assert (ticket.result(PATIENCE).text, forbidden.value) == ("rendered", 0)
 
 
 def test_a_real_node_screens_its_messages(lab):
