@@ -25,8 +25,8 @@ __all__ = ["TreeClock"]
 _KEY: Final = key_of(CLOCK, "")
 #: Seconds after its start from which a clock settles even if it has not found its place in the tree.
 _LONGEST_SETTLING: Final = 6.0
-#: Number of requests without an answer after which a parent is passed over.
-_MOST_UNANSWERED: Final = 4
+#: Number of requests without an answer after which a parent is passed over. It may only be overloaded.
+_MOST_UNANSWERED: Final = 10
 #: Largest number of steps to the reference that a node reports. It grows while two nodes follow each other.
 _MOST_HOPS: Final = 64
 

@@ -304,6 +304,20 @@ def test_a_small_cluster_that_starts_in_a_rush_returns_to_a_mesh(lan, caplog):
     assert not caplog.messages
 
 
+def test_a_parent_that_was_only_slow_is_not_passed_over_again(lan):
+    group = begin(lan, State)
+    uplink = group.copies[group.nodes[-1]].shared._content._sync.routes._uplink
+    parent, stayed = uplink.target, []
+    for _ in range(2):
+        for node in group.nodes[:-1]:
+            lan.stall(node, 4.5)
+        group.write(group.nodes[-1])
+        lan.run_for(4.4)
+        stayed.append(uplink.target == parent)
+        lan.run_for(3)
+    assert stayed == [False, True]
+
+
 def test_programs_see_nothing_of_the_tree(lan):
     for node in begin(lan, State).nodes:
         assert not node.headers

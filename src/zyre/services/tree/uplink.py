@@ -20,6 +20,8 @@ __all__ = ["Uplink"]
 #: Timeout in seconds for the chosen member. It grows with each one that is passed over, because the cause may be
 #: overload, which further connections would add to.
 _PATIENCE: Final = 1.6
+#: This timeout for ``_OVERLOAD`` seconds after a member that was passed over has answered. It was only slow.
+_LONG_PATIENCE, _OVERLOAD = 10.0, 60.0
 #: Seconds until the next choice after a refusal, for each member that is passed over.
 _PAUSE: Final = 0.05
 #: Largest number of former choices that stay while none works.
@@ -39,6 +41,7 @@ class Uplink:
         self.voters: list[PeerId] = []
         self.fails_at = NEVER
         self._parent: Link | None = None
+        self._patient_until = -NEVER
 
     @property
     def parent(self) -> Link | None:
@@ -88,6 +91,7 @@ class Uplink:
 
     def check(self, now: float) -> bool:
         """Returns whether the target works. One that has not worked for too long is passed over."""
+        self._forgive(now)
         link = None if self.target is None else self._links.all.get(self.target)
         if link is None or link.peer in self._users.order.avoided:  # the next choice is planned
             self.fails_at = NEVER
@@ -96,11 +100,19 @@ class Uplink:
             self._users.order.trust(link.peer)
             return True
         elif self.fails_at == NEVER:
-            self.fails_at = now + _PATIENCE * (1 + len(self._users.order.avoided))
+            least = _LONG_PATIENCE if now < self._patient_until else 0.0
+            self.fails_at = now + max(least, _PATIENCE * (1 + len(self._users.order.avoided)))
         elif now >= self.fails_at:
             self.fails_at = NEVER
             self.on_lost(link.peer, now)
         return False
+
+    def _forgive(self, now: float) -> None:
+        for peer in list(self._users.order.avoided):
+            if (link := self._links.branches.get(peer)) is not None and self._links.works(link, now):
+                self._patient_until = now + _OVERLOAD
+                self._users.order.trust(peer)
+                self._users.calm.hurry(now)
 
     def on_lost(self, peer: PeerId, now: float) -> None:
         """Choose again soon if a wanted member is gone, has refused, or does not answer."""
