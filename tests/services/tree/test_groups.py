@@ -329,3 +329,15 @@ def test_too_many_objects_are_refused(lan, monkeypatch):
     monkeypatch.setattr("zyre.services.tree.uses._MOST", 2)
     with pytest.raises(zyre.UsageError, match="with large groups at a time"):
         node.eventlog("ALL")
+
+
+@pytest.mark.full
+def test_a_group_within_the_limit_stays_fully_connected_in_a_large_cluster(lan):
+    """A tree has weaker guarantees than such a group had in earlier versions."""
+    team = begin(lan, State, 34, mesh=30, uses=False).nodes[:20]
+    states = [node.state("TEAM") for node in team]
+    for state in states:
+        state.counter("members").add(1)
+    lan.run_for(5)
+    assert {state.counter("members").value for state in states} == {20}
+    assert {len(state._content._sync.partners) for state in states} == {19}

@@ -30,6 +30,11 @@ class Density:
         self._sparse_until = -NEVER
         self.is_sparse = self._was_large = False
 
+    @property
+    def is_provisional(self) -> bool:
+        """Whether the node is sparse in a small cluster: many nodes are starting, or descriptors are scarce."""
+        return self.is_sparse and not self._was_large
+
     def is_short(self, peers: int) -> bool:
         """Whether only a lack of descriptors keeps the node from connecting to this many peers."""
         return self._limit < self._mesh and peers > _RETURN_SHARE * self._limit

@@ -268,18 +268,18 @@ class Tree(Routes):
             self._refresh_at = now + _REFRESH if self.is_tree else NEVER
             if (parent := self._uplink.parent) is not None:
                 self._copy.greet(parent.peer, now)
-        if now >= min(self._users.calm.due_at, self._recheck_at) or (now >= self._due_at and self._is_urgent()):
+        if now >= min(self._users.calm.due_at, self._recheck_at) or (now >= self._due_at and self._is_urgent(now)):
             self._choose(now)
         if now >= self._due_at:
             self._advance(now)
 
     # -- mesh or tree ------------------------------------------------------------------------------------------------
 
-    def _is_urgent(self) -> bool:
+    def _is_urgent(self, now: float) -> bool:
         """Whether a mesh must act before its members are calm: it has become too large, or is cheap to extend."""
         users, uses = self._users, self._uses
         is_cheap = len(users.members) <= uses.few or not uses.is_sparse
-        return not self.is_tree and (is_cheap or users.needing > 0 or users.is_too_large(False))
+        return not self.is_tree and (is_cheap or users.needing > 0 or users.is_too_large(False, now))
 
     def _choose(self, now: float) -> None:
         users = self._users
@@ -287,7 +287,7 @@ class Tree(Routes):
         if not self._is_listening:
             users.calm.reset()
         self._due_at, self._recheck_at = now, NEVER
-        needs_tree = users.is_too_large(self._use is not None and self._use.needs_tree)
+        needs_tree = users.is_too_large(self._use is not None and self._use.needs_tree, now)
         if self.is_tree != (needs_tree or users.needing > 0):
             (self._end_tree if self.is_tree else self._begin_tree)(now)
         if self.is_tree:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from zyre.core.timers import NEVER
 from zyre.identity import PeerId
@@ -14,6 +15,10 @@ __all__ = ["Users"]
 
 #: Largest number of members in one warning, and the shortest time in seconds between two warnings.
 _MOST_NAMED, _WARNING_PAUSE = 10, 60.0
+#: Seconds after its last new member for which a group counts as growing.
+_GROWING: Final = 10.0
+#: A group that does not grow leaves its tree at this share of ``Limits.mesh``.
+_RETURN_SHARE: Final = 0.75
 
 _log = logging.getLogger("zyre")
 
@@ -32,10 +37,10 @@ class Users:
         self.needing = 0
         """Number of users that need a tree."""
         self.order, self.calm = Order(uses.own), Calm()
-        self._warned_at = -NEVER
+        self._warned_at = self._added_at = -NEVER
 
     def add(self, peer: PeerId, now: float) -> None:
-        self.members[peer] = None
+        self.members[peer], self._added_at = None, now
         if self._uses.is_unable(peer):
             self.unable[peer] = False
         self.calm.on_change(now)
@@ -66,11 +71,19 @@ class Users:
             if use.is_leaf or use.has_circle or use.vote:
                 self.special[peer] = use
 
-    def is_too_large(self, was_too_large: bool) -> bool:
-        """Whether this node needs a tree. Members of earlier versions keep the group a mesh up to their limit."""
+    def is_too_large(self, was_too_large: bool, now: float) -> bool:
+        """Whether this node needs a tree. A settled group within ``Limits.mesh`` keeps the stronger guarantees of a
+        mesh, and so does one with members of earlier versions."""
         size, uses = len(self.members), self._uses
-        few = uses.few // 2 if was_too_large else uses.few  # so that one member does not switch back and forth
-        return uses.is_known and (size > uses.mesh or (size > few and not self.unable and uses.is_sparse))
+        if size > uses.mesh:
+            return uses.is_known
+        if self.unable or not uses.is_sparse:
+            return False
+        if not was_too_large:
+            return size > uses.few and uses.may_grow
+        # Lower limits, so that one member does not switch back and forth.
+        is_growing = uses.may_grow or now < self._added_at + _GROWING
+        return size > (uses.few // 2 if is_growing else _RETURN_SHARE * uses.mesh)
 
     def expected(self, admits: Callable[[PeerId], bool], has_circle: bool) -> int:
         """Number of users that certainly share their changes with this node."""

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 __all__ = ["Use", "Uses", "key_of", "uses_of"]
 
 _EXTENSIONS: Final = frozenset({"tree", "roster"})
-#: In a large cluster, up to this many other members talk to each other. With its eight neighbours, a node then stays
-#: below 32 connections.
+#: While a group may become large, up to this many other members talk to each other. With its eight neighbours, a node
+#: then stays below 32 connections.
 _FEW: Final = 16
 #: Largest number of objects in the header, which must fit into the 64 KiB that peers accept.
 _MOST: Final = 2000
@@ -85,6 +85,11 @@ class Uses:
     def is_sparse(self) -> bool:
         """Whether the node avoids connections, because the cluster is large, recently was, or grows fast."""
         return self.is_known and self._node.overlay.density.is_sparse
+
+    @property
+    def may_grow(self) -> bool:
+        """Whether the node avoids connections before the cluster is large. Any group may then be about to grow."""
+        return self._node.overlay.density.is_provisional
 
     def may_crowd(self, users: int) -> bool:
         """Whether so many nodes may open an object at this moment that its few known users could not serve them."""
