@@ -49,7 +49,7 @@ def javascript_names(root):
     names = set(json.loads((root / SHARED / "package.json").read_text("utf-8"))["exports"])
     for path in (root / SHARED).rglob("*.d.ts"):
         for export, text in declarations(path).items():
-            parts = re.split(r"(?m)^  (?:readonly )?(\w+)", text)
+            parts = re.split(r"(?m)^  (?!extends )(?:readonly )?(\w+)", text)
             for member, rest in zip(["", *parts[1::2]], parts[::2], strict=True):
                 inner = re.findall(r"[{;]\s+(?:readonly )?(\w+)\??:", rest) + re.findall(r'"\w+"', rest)
                 names |= {f"{path.name} {export} {member} {name}".strip() for name in ["", *inner]}
