@@ -266,8 +266,18 @@ def test_a_total_reports_only_losses_that_were_not_reported_before(rig, peer):
     assert heard(rig) == [1, "gap 2", 4, "gap 1", 6, "gap 4", "gap 1"]
 
 
-def test_losses_before_a_peer_has_entered_are_no_gap(rig, peer):
+def test_losses_before_a_peer_has_entered_are_a_gap(rig, peer):
     peer.say(TOTAL, Total(OWN, 1, 1, 5, 5))
+    assert heard(rig) == ["gap 10"]
+
+
+def test_messages_of_a_forgotten_meeting_are_no_gap(rig):
+    peer = rig.neighbour(extensions=EXTENSIONS - {"roster"})
+    peer.whisper(b"1")
+    peer.beacon(port=0)
+    rig.run_for(5.0)
+    assert "Exit" in names(rig.events())
+    rig.neighbour(extensions=EXTENSIONS - {"roster"}).say(TOTAL, Total(OWN, 1, 1, 1, 0))
     assert heard(rig) == []
 
 

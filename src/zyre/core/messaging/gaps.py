@@ -13,7 +13,7 @@ The counts outlast an Exit event for as long as ``Absences`` remembers the peer.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from zyre.core.messaging.absences import Absences, CutOff
 from zyre.core.messaging.send_queue import LossCounter
@@ -32,6 +32,9 @@ __all__ = ["Gaps"]
 
 #: Finds lost shouts of a process among the relayed copies; see ``overlay.copies``.
 RecoverShouts: TypeAlias = Callable[[PeerId, int, range], Iterable[tuple[int, list[Event]]]]
+#: Number of peers of which the node remembers that it has dropped their counts. Few of them return, and those do so
+#: soon. An older one may cause a Gap for messages that did arrive, which is better than a loss without one.
+_MOST_FORGOTTEN: Final = 256
 
 
 @dataclass(slots=True)
@@ -66,6 +69,8 @@ class Gaps(Part, LossCounter):
         self.counts_across_exits = True
         """False only in the replay of a journal whose version told no losses after an Exit event."""
         self._pairs: dict[PeerId, Pair] = {}
+        self._forgotten: dict[PeerId, int] = {}
+        """The incarnations of the last peers that have lost their ``Pair``."""
         self._serial = 0
         self._unconfirmed: dict[PeerId, int] = {}
         """Connected peers that must confirm a total, with a higher serial number than this one."""
@@ -88,7 +93,10 @@ class Gaps(Part, LossCounter):
         return self._pair(record.peer, record.incarnation)
 
     def _forget(self, peer: PeerId) -> None:
-        self._pairs.pop(peer, None)
+        if (pair := self._pairs.pop(peer, None)) is not None:
+            self._forgotten[peer] = pair.incarnation
+            if len(self._forgotten) > _MOST_FORGOTTEN:
+                del self._forgotten[next(iter(self._forgotten))]
         self._cut_off.pop(peer, None)
 
     # -- peers that come and go ----------------------------------------------------------------------------------
@@ -228,7 +236,8 @@ class Gaps(Part, LossCounter):
         self._delivery.send_past(record, TOTAL_OK, encode_extension(TotalOk(total.serial)))
         if not _counts(record) or not self._is_news(total, pair := self._pair_of(record)):
             return
-        if record.is_first_link and not _heard(record):  # this node may have had these messages, and forgotten them
+        was_forgotten = self._forgotten.get(record.peer) == record.incarnation or not self.counts_across_exits
+        if was_forgotten and record.is_first_link and not _heard(record):  # these messages may have arrived earlier
             pair.settled, pair.skipped_by_peer = total.sent, total.skipped
         record.is_first_link = False
         self._compare(record.peer, record.name, total)
