@@ -4,7 +4,8 @@
     bulb.on_message(lambda message: print(message.name, message.text))
     bulb.run()
 
-The manual is docs/devices.md, and docs/topics/page-protocol.md has the protocol. License: MPL-2.0.
+The manual is docs/reference/devices.md, and docs/reference/protocol/page-protocol.md has the protocol.
+License: MPL-2.0.
 
 Code lies in the heap, where each function and each message takes about 100 bytes. So the host makes most checks.
 """

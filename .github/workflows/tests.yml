@@ -1,4 +1,4 @@
-# Runs the tests on GitHub's machines. This file was checked with actionlint, and has never run: see docs/systems.md.
+# Runs the tests on GitHub's machines. This file was checked with actionlint, and has never run: see docs/reference/not-tried.md.
 name: tests
 
 on:

@@ -1,1 +1,1 @@
-"""Benchmarks on a model of Wi-Fi; see docs/topics/speed-on-wifi.md."""
+"""Benchmarks on a model of Wi-Fi; see docs/reference/speed/speed-on-wifi.md."""

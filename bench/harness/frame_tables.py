@@ -1,4 +1,4 @@
-"""The results for camera frames as Markdown, for docs/topics/speed-of-frames.md."""
+"""The results for camera frames as Markdown, for docs/reference/speed/speed-of-frames.md."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Camera frames between processes of one computer: rate, latency and CPU time.
 
-docs/topics/speed-of-frames.md has the method, and the settings of each library.
+docs/reference/speed/speed-of-frames.md has the method, and the settings of each library.
 """
 
 from __future__ import annotations

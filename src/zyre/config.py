@@ -71,7 +71,7 @@ PEER_PORTS: Final = 64
 #: ``bundle``       several small messages are sent as one
 #: ``calm``         most neighbours in a large cluster send rare signs of life while all is well
 #: ``chunk``        large messages are sent in pieces, with other messages between them
-#: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/topics/relays.md
+#: ``circuits``     neighbours forward for peers that cannot reach each other; see docs/reference/protocol/relays.md
 #: ``crowd``        a node may represent more than 1,000 guests
 #: ``direct``       two nodes use one connection without ZeroMQ; see core/membership/direct_links.py
 #: ``durable``      messages stay on disk until the peer's program has processed them; only nodes with a store offer it
@@ -94,8 +94,8 @@ PEER_PORTS: Final = 64
 #: ``services``     messages of built-in services never reach a program whose node does not run the service
 #: ``tally``        peers report how many messages arrived, for the sender's delivery statistics
 #: ``terms``        elected leaders announce the number of their election (term)
-#: ``tree``         in a large group, shared data pass along a tree of their users; see docs/topics/wire-tree.md
-#: ``ways``         a pair with several networks uses the best one that works; see docs/topics/ways.md
+#: ``tree``         in a large group, shared data pass along a tree; see docs/reference/protocol/wire-tree.md
+#: ``ways``         a pair with several networks uses the best one that works; see docs/reference/protocol/ways.md
 SUPPORTED_EXTENSIONS: Final = frozenset(
     {
         *("bulletin", "bundle", "chunk", "direct", "durable", "empty", "goodbye", "incarnation", "introduce", "leases"),
@@ -620,19 +620,19 @@ class NodeConfig:
     """
     clock_error: float | None = None
     """Largest error in seconds of this computer's clock, if you know it. By default the error that the system reports,
-    but at least 50 ms; see docs/clock.md.
+    but at least 50 ms; see docs/reference/clock.md.
     """
 
     votes_to_all: bool = False
     """Whether to send election votes to group members that use another implementation and have sent no vote themselves.
 
     Members with libzyre then learn the leader without being candidates, but libzyre 2.0.1 can crash. Members with other
-    implementations disconnect this node, or end. See docs/groups.md.
+    implementations disconnect this node, or end. See docs/reference/groups.md.
     """
 
     flight_recorder: bool = True
-    """Whether the node keeps its latest events in memory, for ``zyre collect``; see docs/recordings.md. The environment
-    variable ZYRE_FLIGHT_RECORDER=0 turns this off for all nodes of a program.
+    """Whether the node keeps its latest events in memory, for ``zyre collect``; see docs/reference/recordings.md. The
+    environment variable ZYRE_FLIGHT_RECORDER=0 turns this off for all nodes of a program.
     """
 
     relay: bool | None = None

@@ -1,4 +1,4 @@
-"""The layout of a frame with arrays; docs/arrays.md describes it for other languages."""
+"""The layout of a frame with arrays; docs/reference/arrays.md describes it for other languages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Bridges: connect groups in one local network with groups in another one, across the Internet; see docs/bridges.md."""
+"""Bridges: connect groups in one local network with groups in another one, across the Internet.
+
+See docs/reference/bridges.md.
+"""
 
 from zyre.bridge.trunk import PORT, SiteStatus, Trunk, trunk
 

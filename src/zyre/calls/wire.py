@@ -1,6 +1,6 @@
 """The messages for requests and replies. They are ordinary whispers and shouts.
 
-Specified in docs/topics/formats.md.
+Specified in docs/reference/protocol/formats.md.
 """
 
 from __future__ import annotations

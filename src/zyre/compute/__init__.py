@@ -3,7 +3,7 @@
     with zyre.compute.client() as client:        # a dask.distributed.Client
         print(client.submit(sum, [1, 2]).result())
 
-See docs/compute.md. Needs the extra ``compute``.
+See docs/reference/compute.md. Needs the extra ``compute``.
 """
 
 from zyre.compute.program import client

@@ -33,7 +33,7 @@ class Slot(NamedTuple):
 
 
 class Hello(NamedTuple):
-    """The fields of a hello; see docs/topics/page-protocol.md."""
+    """The fields of a hello; see docs/reference/protocol/page-protocol.md."""
 
     name: str
     id: str

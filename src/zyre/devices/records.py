@@ -1,6 +1,6 @@
 """The records between a device and its host: the length of a JSON object, this *head*, and the frames of a message.
 
-docs/topics/page-protocol.md has the layout.
+docs/reference/protocol/page-protocol.md has the layout.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ class Node(BaseNode, Bulk, Caller):
             False means none, too, and also opens a folder or store that was used in a secured cluster.
             With several secrets, the node sends with the first and accepts all; see ``set_secret``.
         certificate: certificate, or the path of its files, that proves the identity of this node. All connections are
-            then encrypted and authenticated (CURVE). See docs/security.md.
+            then encrypted and authenticated (CURVE). See docs/reference/security.md.
         access: peers that a node with a certificate accepts: a directory of public certificates, ``"*"`` for any peer
             that encrypts, or an Access.
         membership: directory that makes this machine a member of a secured cluster; ``zyre enroll`` creates it. The

@@ -1,4 +1,4 @@
-"""Recordings of messages and presence, and the flight recorders of all nodes; see docs/recordings.md."""
+"""Recordings of messages and presence, and the flight recorders of all nodes; see docs/reference/recordings.md."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ The signature is stored in the metadata of the node's certificate, so that the f
 Only a hash of the metadata is signed, so beacons can contain a credential without revealing the node's name. This
 module does not sign or verify; zyre.engine.security.signing does.
 
-Specified in docs/topics/wire-security.md.
+Specified in docs/reference/protocol/wire-security.md.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ versions of the list, the highest one is valid.
 The file is ZPL: ``revocations`` with ``version``, ``signature``, and a ``key`` for each revoked key. This module does
 not sign or verify; zyre.engine.security.signing does.
 
-Specified in docs/topics/wire-security.md.
+Specified in docs/reference/protocol/wire-security.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Services of your own: protocols that find members, notice lost messages and run on a virtual network in tests.
 
-See docs/services.md. The other modules of this package are the common code of the services of a node, such as the
-cluster clock and shared state.
+See docs/reference/services.md. The other modules of this package are the common code of the services of a node, such
+as the cluster clock and shared state.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The part of a message in which a member tells how far its messages reach; see ``PassingOn``.
 
-Earlier versions ignore it. Specified in docs/topics/wire-services.md.
+Earlier versions ignore it. Specified in docs/reference/protocol/wire-services.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Messages of shared state. Each message has two frames: a head, which differs for each receiver, and a body, which is
 encoded only once for all receivers.
 
-Specified in docs/topics/wire-services.md.
+Specified in docs/reference/protocol/wire-services.md.
 """
 
 from __future__ import annotations

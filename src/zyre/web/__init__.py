@@ -3,7 +3,7 @@
     with zyre.Node("teacher", groups=["CLASS"]) as node, zyre.web.serve(node, "my-page/", groups=["CLASS"]) as site:
         print(site.qr, site.url)
 
-See docs/web.md. Needs the extra ``web``.
+See docs/reference/web.md. Needs the extra ``web``.
 """
 
 import sys

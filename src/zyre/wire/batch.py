@@ -1,6 +1,6 @@
 """The message BATCH: several reliable messages in one frame. Large frames stay apart, so that they are never copied.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

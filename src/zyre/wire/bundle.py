@@ -3,7 +3,7 @@
 A bundle is checked when it arrives, but split only while its messages are read. So a malformed bundle needs no more
 memory than its own size.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The messages CHUNK, CHUNKED and WHOLE: large messages, for peers that support the extension ``chunk``.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Messages by which nodes find and open circuits (extension ``circuits``); see docs/topics/relays.md.
+"""Messages by which nodes find and open circuits (extension ``circuits``); see docs/reference/protocol/relays.md.
 
 All have the id CIRCUIT. After the header follows one message of ``CODEC``.
 """

@@ -11,7 +11,7 @@ A message is a ``typing.NamedTuple``, and a ``Codec`` knows all messages of a pr
     codec.decode(codec.encode(Put("a", b"1")))
 
 A message begins with its kind in one byte: the position of its class in the codec, from 1. Then follow its fields;
-docs/topics/wire-services.md has the bytes of each type.
+docs/reference/protocol/wire-services.md has the bytes of each type.
 
 A later version of a protocol can add fields at the end of a message, and classes at the end of a codec. Earlier
 versions ignore the additional fields. If the new fields have defaults, messages of earlier versions can be decoded,

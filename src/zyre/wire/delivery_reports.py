@@ -1,6 +1,6 @@
 """The messages TALLY and TALLIED: reports about how many messages have arrived, for peers with the extension ``tally``.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The message LINK, with which two nodes of this package agree on a direct connection (extension ``direct``).
 
-Specified in docs/topics/links.md.
+Specified in docs/reference/protocol/links.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 The secrets of version 2 never travel on the direct connection; ``zyre.security.direct_keys`` derives the keys and the
 proofs from them. Each node refuses the version of the other kind of cluster.
 
-Specified in docs/topics/links.md.
+Specified in docs/reference/protocol/links.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The bytes on a direct connection: the frames of 36/ZRE messages, one message after the other.
 
-Specified in docs/topics/links.md and shared-memory.md.
+Specified in docs/reference/protocol/links.md and shared-memory.md.
 """
 
 from __future__ import annotations

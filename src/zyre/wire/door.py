@@ -1,7 +1,7 @@
 """The first bytes of a connection to a door, the port for circuits. A trial may reach a stranger, so it has a hash in
 place of the token.
 
-Specified in docs/topics/relays.md.
+Specified in docs/reference/protocol/relays.md.
 """
 
 from __future__ import annotations

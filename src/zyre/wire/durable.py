@@ -4,7 +4,7 @@ The number of a stream comes from the sender's clock and store, and both can go 
 NEW until its first answer. If the receiver knows a later stream, it answers with TOO_LOW, and the sender takes a higher
 number.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 In a large cluster, a total can also travel with the relayed shouts; see ``zyre.wire.relay``.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

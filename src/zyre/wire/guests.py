@@ -1,6 +1,6 @@
 """Messages about guests, such as browser pages. They have no node: another node, the gateway, represents them.
 
-Specified in docs/topics/wire-services.md.
+Specified in docs/reference/protocol/wire-services.md.
 """
 
 from __future__ import annotations

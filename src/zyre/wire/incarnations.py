@@ -1,6 +1,6 @@
 """Distinguishes the processes of a node, and detects two that run at the same time (extension ``incarnation``).
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

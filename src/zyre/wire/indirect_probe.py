@@ -1,6 +1,6 @@
 """Messages to ask peers whether they have heard from a silent peer (extension ``probe``).
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Shouts that the nodes of a large cluster pass on to each other (extension ``roster``).
 
-Specified in docs/topics/wire-roster.md.
+Specified in docs/reference/protocol/wire-roster.md.
 """
 
 from __future__ import annotations

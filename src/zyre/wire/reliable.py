@@ -1,6 +1,6 @@
 """Messages that open and acknowledge streams of reliable messages (extension ``reliable``). BATCH has the contents.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

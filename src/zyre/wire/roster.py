@@ -2,7 +2,7 @@
 
 Entries have a separator, so a receiver splits a thousand with one call, and decodes only those that are new to it.
 
-Specified in docs/topics/wire-roster.md.
+Specified in docs/reference/protocol/wire-roster.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 At least one frame follows the mark, because messages of a single frame may be combined into batches.
 
-Specified in docs/topics/wire-services.md.
+Specified in docs/reference/protocol/wire-services.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 36/ZRE sends JOIN and LEAVE once, and headers only in HELLO. These messages announce changed headers, and check that a
 peer knows the current groups and headers.
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ messages. ELECT, LEADER and GOODBYE are libzyre's additions to 36/ZRE.
 Every message is encoded and decoded here. So for speed, the functions for the header, WHISPER and SHOUT create no
 objects.
 
-Specified in docs/topics/formats.md.
+Specified in docs/reference/protocol/formats.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
     with zyre.Node("gateway") as node, MqttBridge(node, "mqtt://broker", groups=["SENSORS"]):
         ...
 
-See docs/mqtt.md. Needs the extra ``mqtt``.
+See docs/reference/mqtt.md. Needs the extra ``mqtt``.
 """
 
 try:

@@ -104,7 +104,7 @@ class MqttBridge(BrokerBridge):
         topic: common beginning of all topics. By default ``zyre``, or ``zyre/CLUSTER`` for a cluster with a name.
         subscribe: further topics of the broker, each with the group that gets its messages. These messages have two
             frames: the topic and the payload.
-        home_assistant: whether to announce nodes to Home Assistant that ask for it; see docs/mqtt.md.
+        home_assistant: whether to announce nodes to Home Assistant that ask for it; see docs/reference/mqtt.md.
         ca: file with the certificates to trust, for a broker with a certificate that the system does not know.
 
     The broker must support MQTT 5. Raises InvalidConfig, InvalidName.

@@ -3,7 +3,7 @@
     with zyre.Node("gateway") as node, NatsBridge(node, "nats://hub", groups=["lab-*"]):
         ...
 
-See docs/nats.md. Needs the extra ``nats``.
+See docs/reference/nats.md. Needs the extra ``nats``.
 """
 
 try:

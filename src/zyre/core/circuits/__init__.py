@@ -1,1 +1,4 @@
-"""Circuits: ways between two nodes that cannot both connect to each other. docs/topics/relays.md has the protocol."""
+"""Circuits: ways between two nodes that cannot both connect to each other.
+
+docs/reference/protocol/relays.md has the protocol.
+"""

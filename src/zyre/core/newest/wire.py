@@ -3,7 +3,7 @@
 WANT can only follow the sender's HELLO. Before that, the reader puts its wishes (``format_wishes``) into the header
 X-ZYRE-NEWEST of its own HELLO, and behind the fields of a JOIN. So the sender knows them as early as the membership.
 
-Specified in docs/topics/wire-delivery.md.
+Specified in docs/reference/protocol/wire-delivery.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Moves the link to a peer to a better way, or away from a silent one; see docs/topics/ways.md.
+"""Moves the link to a peer to a better way, or away from a silent one; see docs/reference/protocol/ways.md.
 
 Beacons reveal the ways, trials show which of them work, and LINK-WAYS which of them the peer allows. The link is then
 replaced by ``KeyRotation.move``, as when a pair leaves its relay. Peers with a single way have no state here.

@@ -1,6 +1,6 @@
 """The fields of LINK-WAYS, by which two nodes agree on the ways between them (extension ``ways``).
 
-Specified in docs/topics/ways.md.
+Specified in docs/reference/protocol/ways.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Keys for the devices of a secured cluster: each has a name and groups, and can be revoked.
 
 A key is the text ``PIN.TICKET``. The pin lets the device recognise a host (``certificate``), and the ticket lets each
-host recognise the device (``ticket``). docs/topics/device-key-format.md has the bytes.
+host recognise the device (``ticket``). docs/reference/protocol/device-key-format.md has the bytes.
 """
 
 from zyre.devices.keys.keyring import Keyring, open_keyring

@@ -1,4 +1,4 @@
-"""The layout of a trash on the disk; see docs/topics/file-layouts.md.
+"""The layout of a trash on the disk; see docs/reference/protocol/file-layouts.md.
 
 A trash has *batches*: folders with the files that one program has put there within an hour. The files have hidden names
 with a number, so that programs which search the user's folder do not take them for its files. A list has their paths.

@@ -1,4 +1,4 @@
-"""The message between two partners in a tree. Specified in docs/topics/wire-tree.md."""
+"""The message between two partners in a tree. Specified in docs/reference/protocol/wire-tree.md."""
 
 from __future__ import annotations
 

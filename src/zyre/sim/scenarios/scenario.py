@@ -5,7 +5,7 @@
     run_for = 120
 
 ``read`` returns a Scenario, or raises an error with line, key, cause and remedy. ``write`` returns the text of a
-scenario file, for example to save a random scenario. docs/simulator.md describes every key.
+scenario file, for example to save a random scenario. docs/reference/simulator.md describes every key.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ OWN: Final = ".zyre-"
 #: Bytes in a name that are not UTF-8, as Python represents them. Windows also allows other halves of a pair.
 _NO_TEXT: Final = re.compile("[\ud800-\udfff]")
 _VIEWS: Final = (".ds_store", "thumbs.db", "ehthumbs.db", "desktop.ini")
-#: docs/folders.md lists them for users.
+#: docs/reference/folders.md lists them for users.
 _NAMES: Final = re.compile(
     r"""
     # trash folders: Linux, macOS, Windows

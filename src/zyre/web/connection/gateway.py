@@ -194,7 +194,7 @@ class Gateway:
         return "" if visitor is None else visitor.name
 
     def _others(self, prefix: str, grant: Grant, groups: frozenset[str]) -> Record:
-        """Return the fields that tell a page about other gateways; see docs/topics/page-protocol.md."""
+        """Return the fields that tell a page about other gateways; see docs/reference/protocol/page-protocol.md."""
         site, files = self.access.site, self.stores.files.get(prefix)
         try:
             places = site.gateways(self.access.right(grant), grant.group)

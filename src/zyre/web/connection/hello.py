@@ -59,7 +59,7 @@ class Hello(NamedTuple):
     is_proxied: bool = False
     """Whether the request for the WebSocket may have passed a proxy."""
     is_in_crowd: bool = False
-    """Whether the page wants to see no other guests; see docs/crowds.md."""
+    """Whether the page wants to see no other guests; see docs/reference/crowds.md."""
 
     @property
     def is_returning(self) -> bool:

@@ -5,7 +5,7 @@
 
 Unlike those of a ``Session``, these frames are neither counted nor kept. On each new connection, the page opens its
 stores again, and repeats the writes that were not answered. So it makes no difference whether it returns to the same
-node, to a restarted one, or to another one. docs/topics/page-protocol.md has the fields.
+node, to a restarted one, or to another one. docs/reference/protocol/page-protocol.md has the fields.
 """
 
 from __future__ import annotations

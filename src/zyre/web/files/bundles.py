@@ -7,7 +7,8 @@ Each module keeps its text and its comments. It becomes a function that returns 
 Under its own name, a module only passes these exports on. So it runs once, however a page reaches it. Bundles name each
 other with a version, which lets browsers keep them, and which no file of a user has.
 
-This is no parser of JavaScript: docs/topics/browser-code.md lists the forms of ``import`` and ``export`` that it knows.
+This is no parser of JavaScript: docs/contributors/browser-code.md lists the forms of ``import`` and ``export`` that it
+knows.
 """
 
 from __future__ import annotations
@@ -121,7 +122,9 @@ class Bundles:
     def _function(self, module: str) -> str:
         text = _DECLARATION.sub(r"\1", _IMPORT.sub(_as_constants, self._sources[module]))
         if unknown := _UNKNOWN_FORM.search(text):
-            raise ValueError(f"{module} cannot be bundled because of {unknown[0]!r}; see docs/topics/browser-code.md")
+            raise ValueError(
+                f"{module} cannot be bundled because of {unknown[0]!r}; see docs/contributors/browser-code.md"
+            )
         text = _LATER_IMPORT.sub(self._import_later, text)
         text = text.replace("import.meta.url", f'new URL("{module}", import.meta.url).href')
         return f"export const {_variable(module)} = (() => {{\n{text}\nreturn {{ {self._exports(module)} }};\n}})();\n"

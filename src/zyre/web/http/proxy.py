@@ -1,4 +1,4 @@
-"""Reads the requests of a reverse proxy as the browser has made them; see docs/proxies.md.
+"""Reads the requests of a reverse proxy as the browser has made them; see docs/reference/proxies.md.
 
 Any client can send headers such as ``X-Forwarded-For``. They count only from an address that the user has named, and no
 route sees them.

@@ -3,7 +3,7 @@
     GET zyre.ws?check=KIND&origin=ORIGIN      answers {"problem": sentences, or ""}
 
 A browser does not tell a page why its WebSocket has failed. So the page asks by HTTP at the same path, which a proxy
-treats in the same way; see ``zyre-diagnosis.js``, and docs/topics/page-protocol.md for the kinds.
+treats in the same way; see ``zyre-diagnosis.js``, and docs/reference/protocol/page-protocol.md for the kinds.
 """
 
 from __future__ import annotations

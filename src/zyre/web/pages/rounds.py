@@ -1,4 +1,4 @@
-"""Decides whether a vote or a talk continues after a restart, or begins a new round; see docs/situations.md.
+"""Decides whether a vote or a talk continues after a restart, or begins a new round; see docs/reference/situations.md.
 
 A round belongs to a link and a topic. Its folder has ``answers.state`` with the shared state, and ``last.round``.
 The state has the number of the round at ``round SERIES``, so that open pages bring no answers into the next one.

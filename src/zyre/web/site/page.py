@@ -1,4 +1,4 @@
-"""``Page``: a folder with a page, as its program sees it; see docs/own-pages.md."""
+"""``Page``: a folder with a page, as its program sees it; see docs/reference/own-pages.md."""
 
 from __future__ import annotations
 

@@ -58,7 +58,7 @@ def start_program(page: Page, **options: Any) -> None:
     else:
         return
     if not callable(getattr(module, "start", None)):
-        raise InvalidConfig(f"{path} has no function start(page); see docs/own-pages.md")
+        raise InvalidConfig(f"{path} has no function start(page); see docs/reference/own-pages.md")
     module.start(page, **options)
     if page.source.parent != PAGES:  # a stranger may call a user's program without files, if it has the same one
         page.item_of_call = lambda call, arguments: PAGE

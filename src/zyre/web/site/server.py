@@ -371,19 +371,19 @@ def serve(
     link stays the same after a restart: printed codes stay valid, and open pages continue.
 
     ``files`` is a folder: pages can download its files, and upload files to it. ``documents`` are names of documents
-    that editors in pages can open; see docs/documents.md.
+    that editors in pages can open; see docs/reference/documents.md.
 
     ``port`` is by default the first free one from 8080. ``address`` is where the server listens: by default on all
     addresses, or on loopback if the node uses loopback. ``hosts`` are further names of this computer; the link contains
     the first of them. With ``name="kitchen"``, the site also answers at a name such as ``kitchen-k7m2q.local``, which
-    ``site.name_url`` has; see docs/site-names.md.
+    ``site.name_url`` has; see docs/reference/site-names.md.
 
     ``tls`` is a certificate in PEM that browsers trust, followed by its chain, and ``tls_key`` its private key if that
     is in another file. With ``household``, the authority of a household makes the certificate: True for the one in
-    the home folder, or its folder; see docs/household.md. Without these arguments, the pages are not encrypted.
+    the home folder, or its folder; see docs/reference/household.md. Without these arguments, pages are not encrypted.
 
     Behind a reverse proxy, ``public_url`` is the address for the links, such as ``https://party.example/quiz/``.
-    Forwarded headers count only from the IP addresses or networks in ``proxies``; see docs/proxies.md.
+    Forwarded headers count only from the IP addresses or networks in ``proxies``; see docs/reference/proxies.md.
 
     Several nodes may serve the same site: the same groups, and a folder with the same name. A link from one node is
     valid at all of them, and when a node dies, its pages continue at another. The link opens the ``files`` of another

@@ -1,4 +1,4 @@
-"""Connects pages in a crowd with ``node.state``; see docs/crowds.md."""
+"""Connects pages in a crowd with ``node.state``; see docs/reference/crowds.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decodes the frames with which pages write to a shared state; see docs/topics/page-protocol.md."""
+"""Decodes the frames with which pages write to a shared state; see docs/reference/protocol/page-protocol.md."""
 
 from __future__ import annotations
 

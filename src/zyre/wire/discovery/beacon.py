@@ -1,6 +1,6 @@
 """The UDP beacon with which nodes find each other: 22 bytes (36/ZRE), or 54 with a CURVE public key (43/ZRE).
 
-Specified in docs/topics/formats.md.
+Specified in docs/reference/protocol/formats.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 It is the goodbye beacon (port 0) of a node that does not exist, so other implementations and earlier versions ignore
 it. It has the size of its answer.
 
-Specified in docs/topics/formats.md.
+Specified in docs/reference/protocol/formats.md.
 """
 
 from __future__ import annotations

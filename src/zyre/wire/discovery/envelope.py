@@ -2,7 +2,7 @@
 
 Other implementations ignore these datagrams, because they do not start with "ZRE".
 
-Specified in docs/topics/formats.md.
+Specified in docs/reference/protocol/formats.md.
 """
 
 from __future__ import annotations

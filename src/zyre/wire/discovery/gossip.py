@@ -1,6 +1,6 @@
 """The extended protocol between gossip services of this package, which synchronises their tables of key-value tuples.
 
-Specified in docs/topics/wire-gossip.md.
+Specified in docs/reference/protocol/wire-gossip.md.
 """
 
 from __future__ import annotations

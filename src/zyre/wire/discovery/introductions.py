@@ -1,7 +1,7 @@
 """Messages to ask a peer for the addresses of other peers (extension ``introduce``), and for the members of a group
 (extension ``roll``).
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

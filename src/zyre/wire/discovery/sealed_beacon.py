@@ -4,7 +4,7 @@ sender's addresses, and a proof that it belongs to the cluster.
 Other implementations ignore these datagrams, because they do not start with "ZRE". (zeromq-pyre crashes on a 43/ZRE
 beacon, which has 54 bytes.)
 
-Specified in docs/topics/wire-security.md.
+Specified in docs/reference/protocol/wire-security.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 CZMQ has no RFC for it; this is what CZMQ 4.2 sends and reads. CZMQ does not use the time to live: it sends 0, and
 forwards a tuple with the value that it received last.
 
-Specified in docs/topics/wire-gossip.md.
+Specified in docs/reference/protocol/wire-gossip.md.
 """
 
 from __future__ import annotations

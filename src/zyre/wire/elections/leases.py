@@ -1,6 +1,6 @@
 """Messages to vote on leases: locks and group leaderships with a time limit (extension ``leases``).
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Questions that the members of a large group pass on to each other, and their merged answers (extension ``polls``).
 
-They are the content of ``leases.POLLING`` and ``terms.POLLING``. Specified in docs/topics/wire-membership.md.
+They are the content of ``leases.POLLING`` and ``terms.POLLING``.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

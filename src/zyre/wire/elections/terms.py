@@ -1,6 +1,6 @@
 """Messages about the terms of group leaders: numbers that increase with each new leader (extension ``terms``).
 
-Specified in docs/topics/wire-membership.md.
+Specified in docs/reference/protocol/wire-membership.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Messages with which a node replaces connections after a change of keys, without losing messages (extension
 ``renewal``).
 
-Specified in docs/topics/wire-security.md.
+Specified in docs/reference/protocol/wire-security.md.
 """
 
 from __future__ import annotations

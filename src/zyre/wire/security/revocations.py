@@ -1,6 +1,6 @@
 """Messages that distribute the list of revoked keys among the nodes of a cluster (extension ``bulletin``).
 
-Specified in docs/topics/wire-security.md.
+Specified in docs/reference/protocol/wire-security.md.
 """
 
 from __future__ import annotations

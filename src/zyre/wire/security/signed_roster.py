@@ -1,6 +1,6 @@
 """The proofs that follow entries and relayed shouts in a cluster with an authority. This module verifies nothing.
 
-Specified in docs/topics/wire-roster.md.
+Specified in docs/reference/protocol/wire-roster.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-// Files of a site with a shared folder: see docs/web.md.
+// Files of a site with a shared folder: see docs/reference/web.md.
 import { random } from "./zyre-connection.js";
 import { ask } from "./zyre-requests.js";
 import { send } from "./zyre-upload.js";

@@ -1,4 +1,5 @@
-// The WebSocket to the gateway, which is opened again after each interruption: see docs/topics/page-protocol.md.
+// The WebSocket to the gateway, which is opened again after each interruption: see
+// docs/reference/protocol/page-protocol.md.
 import { Diagnosis, isAllowed } from "./zyre-diagnosis.js";
 import { RoomError } from "./zyre-store.js";
 

@@ -1,4 +1,4 @@
-// Finds out why a WebSocket or a request fails, and says so: see setup_check.py, and docs/proxies.md.
+// Finds out why a WebSocket or a request fails, and says so: see setup_check.py, and docs/reference/proxies.md.
 import { isFromGateway, SIGN_IN, seemsLogin, watchLogin } from "./zyre-login.js";
 
 const TIMEOUT = 8000; // ms for the answer to a check

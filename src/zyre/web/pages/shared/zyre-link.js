@@ -1,5 +1,5 @@
 // Finds the two parts of a page's link: the address of the site, and the key behind "#". A bundler moves this module
-// away from the site's address, and a router replaces the key. See docs/bundlers.md.
+// away from the site's address, and a router replaces the key. See docs/reference/bundlers.md.
 import { attempt } from "./zyre-connection.js";
 
 /** The beginning of the gateway's answer to an unknown key. */

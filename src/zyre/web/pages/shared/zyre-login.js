@@ -1,4 +1,4 @@
-// Notices that a proxy wants the person to sign in again, and when that is done: see docs/proxies.md.
+// Notices that a proxy wants the person to sign in again, and when that is done: see docs/reference/proxies.md.
 
 const TIMEOUT = 4000; // ms for the answer to a probe
 const PAUSE = 3000; // ms between two probes

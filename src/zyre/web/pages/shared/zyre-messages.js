@@ -1,4 +1,4 @@
-// Peers, messages and requests of a room: see docs/web.md.
+// Peers, messages and requests of a room: see docs/reference/web.md.
 import { attempt, decode, isBinary } from "./zyre-connection.js";
 import { setOwn } from "./zyre-values.js";
 

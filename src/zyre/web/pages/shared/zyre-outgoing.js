@@ -1,4 +1,4 @@
-// The counted frames of a page, until the gateway confirms them: see docs/topics/unsent-messages.md.
+// The counted frames of a page, until the gateway confirms them: see docs/reference/unsent-messages.md.
 
 import { encode, random, write } from "./zyre-connection.js";
 import { Farewell } from "./zyre-farewell.js";

@@ -1,4 +1,4 @@
-// Prepares photos and films before they leave a phone: see docs/web.md.
+// Prepares photos and films before they leave a phone: see docs/reference/web.md.
 import { clean, exif } from "./zyre-metadata.js";
 
 const hasPixels = (file) => /^image\/(?!gif|svg)/.test(file.type);

@@ -1,4 +1,4 @@
-// Makes up for the differences of Safari and other browsers on iPhones: see docs/browsers.md.
+// Makes up for the differences of Safari and other browsers on iPhones: see docs/reference/browsers.md.
 
 export const isWebKit = () => /AppleWebKit\//.test(navigator.userAgent) && !/Chrome\//.test(navigator.userAgent);
 

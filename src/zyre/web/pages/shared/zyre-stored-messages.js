@@ -1,4 +1,4 @@
-// The stored form of shouts and whispers that are not confirmed yet: see docs/topics/unsent-messages.md.
+// The stored form of shouts and whispers that are not confirmed yet: see docs/reference/unsent-messages.md.
 import { attempt, read } from "./zyre-connection.js";
 import { load, store } from "./zyre-storage.js";
 import { fromBase64, toBase64 } from "./zyre-store.js";

@@ -1,4 +1,4 @@
-// The stored form of unsent writes: see docs/topics/unsent-writes.md.
+// The stored form of unsent writes: see docs/contributors/unsent-writes.md.
 import { attempt } from "./zyre-connection.js";
 import { failed, load, localItems, store } from "./zyre-storage.js";
 

@@ -1,7 +1,7 @@
 // The queue of a page's writes to one store. One batch is on its way at a time, and is repeated until it is answered.
 //
 // The gateway knows a repeated write by its page and id. So any tab may send it, in any batch, as long as the writes of
-// one page stay in order. See docs/topics/unsent-writes.md.
+// one page stay in order. See docs/contributors/unsent-writes.md.
 import { random } from "./zyre-connection.js";
 import { RoomError } from "./zyre-store.js";
 import { inOrder, nameOf } from "./zyre-unsent.js";

@@ -1,4 +1,4 @@
-// Joins a zyre cluster from a page: see docs/first-page.md, and zyre.d.ts for all calls.
+// Joins a zyre cluster from a page: see docs/guides/web/first-page.md, and zyre.d.ts for all calls.
 import { makeClock } from "./zyre-clock.js";
 import { connect } from "./zyre-connection.js";
 import { socketAddress } from "./zyre-diagnosis.js";

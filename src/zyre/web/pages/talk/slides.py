@@ -1,4 +1,4 @@
-"""Reads slides from Markdown; docs/pages/talk.md has the format."""
+"""Reads slides from Markdown; docs/reference/pages/talk.md has the format."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Encrypted pages for a household: an authority that each phone installs once; see docs/household.md."""
+"""Encrypted pages for a household: an authority that each phone installs once; see docs/reference/household.md."""

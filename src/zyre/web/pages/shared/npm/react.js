@@ -1,5 +1,5 @@
 "use client";
-// Hooks for React: see docs/bundlers.md, and react.d.ts for their descriptions.
+// Hooks for React: see docs/reference/bundlers.md, and react.d.ts for their descriptions.
 import {
   createContext,
   createElement,

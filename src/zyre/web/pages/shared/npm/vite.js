@@ -1,4 +1,4 @@
-// The plugin for Vite: see docs/bundlers.md. web/files/app_pages.py reads the mark that it puts into a build.
+// The plugin for Vite: see docs/reference/bundlers.md. web/files/app_pages.py reads the mark that it puts into a build.
 import { saveOpenedKey } from "../zyre-link.js";
 
 /** The parts of Vite's resolved configuration that the plugin reads.
