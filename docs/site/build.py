@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 SOURCE, SITE = ROOT / "build" / "site-source", ROOT / "build" / "site"
 #: Folders and files to which pages link.
 PARTS = ("docs", "examples", "*.md", "LICENSE")
-_LINK = re.compile(r"(^\| )?\[[^]]*\]\(([^)#]+)\.md", re.MULTILINE)
+_LINK = re.compile(r"\[[^]]*\]\(([^)#]+)\.md")
 
 #: The modules whose documented names every later version keeps; see docs/compatibility.md.
 REFERENCE = (
@@ -47,16 +47,15 @@ def copy_pages() -> None:
 def contents(index: str) -> str:
     """The list of pages at the side, from the tables in docs/index.md. The first cell of a table is a caption."""
     parts = [_toctree("manual", ["docs/index"])]
-    with_row = {target for begins_row, target in _LINK.findall(index) if begins_row}
+    listed: set[str] = set()  # each door begins with the installation, but a page can have only one place
     for table in re.findall(r"(?:^\|.*\n)+", index, re.MULTILINE):
         caption = table.split("|")[1].strip()
-        links = _LINK.findall(table)
-        pages = list(
-            dict.fromkeys(f"docs/{target}" for begins_row, target in links if begins_row or target not in with_row)
-        )
+        targets = dict.fromkeys(_LINK.findall(table))
+        pages = [f"docs/{target}" for target in targets if target not in listed]
+        listed.update(targets)
         pages += ["examples/wishes/README"] * ("docs/../examples/README" in pages)
         parts.append(_toctree(caption, [page.replace("docs/../", "") for page in pages]))
-    return "\n".join((*parts, _toctree("reference", [f"reference/{name}" for name in REFERENCE])))
+    return "\n".join((*parts, _toctree("API reference", [f"reference/{name}" for name in REFERENCE])))
 
 
 def _toctree(caption: str, pages: list[str]) -> str:

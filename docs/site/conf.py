@@ -13,6 +13,7 @@ html_title = "zyre"
 
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon", "sphinx.ext.viewcode"]
 root_doc = "README"
+exclude_patterns = ["docs/own-pages.md"]  # only a signpost for a message of earlier versions
 html_theme = "furo"
 html_static_path = ["static"]
 templates_path = ["templates"]

@@ -16,10 +16,10 @@ from pathlib import Path
 #: pages with 0 only list or repeat others.
 RANKS = {
     "docs/index": 0,
-    "docs/topics/performance": 1,
-    "docs/topics/": 0.6,
-    "docs/sockets/index": 1,
-    "docs/sockets/": 0.5,
+    "docs/reference/speed/performance": 1,
+    **dict.fromkeys(("docs/reference/speed/", "docs/reference/protocol/", "docs/contributors/"), 0.6),
+    "docs/reference/sockets/index": 1,
+    "docs/reference/sockets/": 0.5,
     "docs/": 1,
     "examples/README": 1,
     "README": 0.5,
