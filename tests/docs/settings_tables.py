@@ -1,4 +1,4 @@
-"""Writes the tables of docs/settings.md from the docstrings of the fields: ``python -m tests.docs.settings_tables``."""
+"""Writes the tables of docs/reference/settings.md from docstrings: ``python -m tests.docs.settings_tables``."""
 
 import ast
 import inspect
@@ -7,8 +7,9 @@ from itertools import pairwise
 from pathlib import Path
 
 import zyre
+from tests.house.manual import is_paragraph
 
-PAGE = Path(__file__).parents[2] / "docs" / "settings.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/settings.md"
 
 
 def shown(name, value):
@@ -19,12 +20,20 @@ def shown(name, value):
     return f"{value:,g}" if type(value) in (int, float) else f"`{value!r}`"
 
 
+def beginning(text):
+    """The first sentences, as many as fit into a cell. The API reference has the whole text."""
+    sentences = re.split(r"(?<=\.) ", text)
+    while len(sentences) > 1 and is_paragraph(" ".join(sentences)):
+        sentences.pop()
+    return " ".join(sentences)
+
+
 def table(kind):
     rows, defaults = [f"| field of `{kind.__name__}` | default | meaning |", "|---|---|---|"], kind()
     for field, text in pairwise(ast.parse(inspect.getsource(kind)).body[0].body):
         if isinstance(field, ast.AnnAssign) and isinstance(text, ast.Expr):
-            meaning = " ".join(text.value.value.replace("``", "`").split())
-            meaning = re.sub(r"docs/([\w-]+)\.md", r"[\1](\1.md)", meaning)
+            meaning = beginning(" ".join(text.value.value.replace("``", "`").split()))
+            meaning = re.sub(r"docs/reference/([\w-]+)\.md", r"[\1](\1.md)", meaning)
             rows.append(
                 f"| `{field.target.id}` | {shown(field.target.id, getattr(defaults, field.target.id))} | {meaning} |"
             )

@@ -31,7 +31,7 @@ def command_of(text: str) -> click.Command:
 
 
 def test_the_manual_lists_all_settings_in_the_environment():
-    listed = set(re.findall("`ZYRE_([A-Z_]+)", (ROOT / "docs" / "commands.md").read_text("utf-8")))
+    listed = set(re.findall("`ZYRE_([A-Z_]+)", (ROOT / "docs/reference/commands.md").read_text("utf-8")))
     assert listed == set(SETTINGS)
 
 

@@ -18,22 +18,23 @@ from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").glob("*.md"), *(ROOT / "docs" / "topics").glob("*.md")])
-#: The manual of tasks. Measurements and names of tests belong in docs/topics.
-USER_PAGES = sorted(
-    {page for folder in ("docs", "docs/pages", "docs/sockets") for page in ROOT.glob(f"{folder}/*.md")}
-    - {ROOT / "docs" / "index.md"}
-)
+GUIDES = sorted(ROOT.glob("docs/guides/**/*.md"))
+#: tests/sockets runs the pages about sockets, and also compares their output.
+PAGES = [ROOT / "README.md", *sorted(page for page in ROOT.glob("docs/**/*.md") if page.parent.name != "sockets")]
+#: Measurements and names of tests belong on the other pages.
+USER_PAGES = [
+    *GUIDES,
+    *sorted(page for page in ROOT.glob("docs/reference/**/*.md") if page.parent.name not in ("speed", "protocol")),
+]
 ALL_PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 FILE_BLOCK = re.compile(r"<!-- file: (\S+) -->\n```python file\n(.*?)^```", re.MULTILINE | re.DOTALL)
 #: Pages that a beginner reads first, with the interpreter beside them.
 FIRST_PAGES = [
     "README.md",
-    *(
-        f"docs/{name}.md"
-        for name in ("tutorial", "groups", "streams", "state", "eventlog", "web", "gossip", "identity")
-    ),
+    *(f"docs/guides/python/{name}.md" for name in ("tutorial", "answers", "share-data", "several-computers")),
+    "docs/guides/web/serve-from-python.md",
+    *(f"docs/reference/{name}.md" for name in ("groups", "streams", "state", "eventlog", "gossip")),
 ]
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)(?:#([^)]+))?\)")
 #: A file or folder of the project, such as `tests/docs`. The folder of the benchmarks' results is made by them.
@@ -69,7 +70,7 @@ def test_every_block_of_a_page_runs(page: Path) -> None:
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["README.md", "docs/tutorial.md"])
+@pytest.mark.parametrize("name", ["README.md", "docs/guides/python/tutorial.md"])
 def test_first_steps_work_beside_other_nodes(name: str) -> None:
     """A new user's network may have nodes already: the first event is then not about the page's own nodes."""
     port = unused_port()
@@ -102,7 +103,7 @@ def test_the_page_of_settings_has_every_field():
 
 
 def test_the_page_of_exceptions_has_each_under_its_base():
-    rows = re.findall(r"^\| `(\w+)`.*?\|(.*)", (ROOT / "docs" / "errors.md").read_text("utf-8"), re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)`.*?\|(.*)", (ROOT / "docs/reference/errors.md").read_text("utf-8"), re.MULTILINE)
     listed = {base: {*re.findall(r"`(\w+)`", names)} for base, names in rows}
     assert len(listed) == 5
     for base, names in listed.items():
@@ -148,7 +149,9 @@ def test_commands_name_modules_that_exist() -> None:
 
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_user_pages_name_no_tests_and_no_benchmarks(page: Path) -> None:
-    assert TEST_OR_BENCHMARK.findall(page.read_text("utf-8")) == [], "move these to docs/topics"
+    assert TEST_OR_BENCHMARK.findall(page.read_text("utf-8")) == [], (
+        "move these to docs/reference/speed or docs/contributors"
+    )
 
 
 @pytest.mark.full

@@ -12,46 +12,46 @@ from tests.web.conftest import browser, home  # noqa: F401, fixtures
 
 SITE = ROOT / "build" / "site"
 QUESTIONS = {
-    "how do I encrypt": "security",
-    "qr code": "phones",
-    "troubleshooting": "troubleshooting",
-    "install": "install",
-    "no python": "install",
-    "start at boot": "boot",
-    "docker": "containers",
-    "raspberry pi": "raspberry-pi",
-    "my phone can't open the page": "phone-cannot-connect",
-    "nodes don't see each other": "troubleshooting",
-    "which ports must the firewall open?": "discovery",
-    "send a file": "files",
-    "sync a folder between two laptops": "shared-folders",
-    "leader election": "groups",
-    "asyncio": "event-loops",
-    "make a poll": "situations",
-    "home assistant": "mqtt",
-    "limit memory": "settings",
-    "getting started": "tutorial",
-    "how fast is it": "topics/performance",
+    "how do I encrypt": "reference/security",
+    "qr code": "reference/phones",
+    "troubleshooting": "reference/troubleshooting",
+    "install": "guides/install",
+    "no python": "reference/installation",
+    "start at boot": "guides/hosts/boot",
+    "docker": "reference/containers",
+    "raspberry pi": "reference/raspberry-pi",
+    "my phone can't open the page": "guides/hosts/phone-cannot-connect",
+    "nodes don't see each other": "reference/troubleshooting",
+    "which ports must the firewall open?": "reference/discovery",
+    "send a file": "reference/files",
+    "sync a folder between two laptops": "reference/shared-folders",
+    "leader election": "reference/groups",
+    "asyncio": "reference/event-loops",
+    "make a poll": "guides/hosts/first-vote",
+    "home assistant": "reference/mqtt",
+    "limit memory": "reference/settings",
+    "getting started": "guides/python/tutorial",
+    "how fast is it": "reference/speed/performance",
 }
 #: Terms of the field. The page of each is found first, and uses the term itself.
 TERMS = {
-    "GPS": "pages/photos",
-    "EXIF": "pages/photos",
-    "CRDT": "state",
-    "eventual consistency": "state",
-    "Yjs": "documents",
-    "Raft": "eventlog",
-    "consensus": "eventlog",
-    "NAT": "bridges",
-    "NATS": "nats",
-    "port forwarding": "bridges",
-    "VPN": "discovery",
-    "mDNS": "discovery",
-    "pub/sub": "groups",
-    "split brain": "groups",
-    "heartbeat": "presence",
-    "load balancing": "calls",
-    "task queue": "jobs",
+    "GPS": "reference/pages/photos",
+    "EXIF": "reference/pages/photos",
+    "CRDT": "reference/state",
+    "eventual consistency": "reference/state",
+    "Yjs": "reference/documents",
+    "Raft": "reference/eventlog",
+    "consensus": "reference/eventlog",
+    "NAT": "reference/bridges",
+    "NATS": "reference/nats",
+    "port forwarding": "reference/bridges",
+    "VPN": "reference/discovery",
+    "mDNS": "reference/discovery",
+    "pub/sub": "reference/groups",
+    "split brain": "reference/groups",
+    "heartbeat": "reference/presence",
+    "load balancing": "reference/calls",
+    "task queue": "reference/jobs",
 }
 
 
@@ -75,6 +75,6 @@ def test_questions_and_terms_find_their_pages(browser):  # noqa: F811
     page = browser.open("about:blank")
     expected = QUESTIONS | TERMS
     assert {question: results(page, question)[0] for question in expected} == expected
-    assert results(page, "whisper_many")[0] == "backpressure"
+    assert results(page, "whisper_many")[0] == "reference/backpressure"
     results(page, "<img src=x onerror=document.title=1>")
     assert page.run("document.title").startswith("Search")

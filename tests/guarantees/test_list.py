@@ -1,4 +1,4 @@
-"""Each absolute word in the manual's tables of guarantees has a test with real processes."""
+"""Each absolute word in the manual's sections of guarantees has a test with real processes."""
 
 import re
 from pathlib import Path
@@ -7,21 +7,21 @@ ROOT = Path(__file__).resolve().parents[2]
 _HERE = "guarantees/test_real_processes.py"
 #: For the beginning of each such line, the file below ``tests``, and the beginning of the test's name.
 TESTS = {
-    "| the time is corrected": (_HERE, "test_the_clock"),
+    "- **The time is corrected": (_HERE, "test_the_clock"),
     "| a node restarts, with or without a store": (_HERE, "test_edits"),
     "- A writer that restarts": (_HERE, "test_records"),
     "- An agreed record": (_HERE, "test_records"),
     "| two leaders": (_HERE, "test_leaders"),
     "| terms that one node sees": (_HERE, "test_leaders"),
-    "| a backup of the issuer's store": (_HERE, "test_no_job"),
+    "- **A backup of the issuer's store": (_HERE, "test_no_job"),
     "| never skipped": (_HERE, "test_reliable"),
     "| the last frame": (_HERE, "test_reliable"),
-    "| the server is away": ("bridge/nats/test_bridge.py", "test_messages_wait_for_a_server_that_restarts"),
+    "- **The server is away": ("bridge/nats/test_bridge.py", "test_messages_wait_for_a_server_that_restarts"),
 }
 #: These lines promise nothing.
-_OTHERS = ("| the program of the receiver never called",)
+_OTHERS = ("- **The program of the receiver never called",)
 _SECTION = re.compile(
-    r"^#+ [^\n]*(?:[Gg]uarantee|Promises|Rules|Failures).*?(?=^#|^\*\*Not guaranteed|\Z)", re.M | re.S
+    r"^#+ [^\n]*(?:[Gg]uarantee|Promises|Rules|Failures).*?(?=^##? |^\*\*Not guaranteed|\Z)", re.M | re.S
 )
 
 
@@ -29,7 +29,8 @@ def test_each_absolute_word_has_its_test():
     sections = [
         section for page in (ROOT / "docs").rglob("*.md") for section in _SECTION.findall(page.read_text("utf-8"))
     ]
-    lines = re.findall(r"^.*\b(?:never|always|exactly once)\b.*$", "\n".join(sections), re.M)
+    unwrapped = "\n".join(sections).replace("\n  ", " ")  # one line for each item of a list
+    lines = re.findall(r"^.*\b(?:never|always|exactly once)\b.*$", unwrapped, re.M)
     assert [line for line in lines if not line.startswith((*TESTS, *_OTHERS))] == []
     assert [start for start in TESTS if not any(line.startswith(start) for line in lines)] == []
     for path, name in TESTS.values():

@@ -1,6 +1,6 @@
 """Checks the browser code below the current folder: ``python -m tests.house.browser_code lint|types``.
 
-All checks leave out the files that biome.json lists with a "!"; see docs/topics/browser-code.md.
+All checks leave out the files that biome.json lists with a "!"; see docs/contributors/browser-code.md.
 """
 
 import json

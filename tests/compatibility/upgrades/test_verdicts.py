@@ -1,22 +1,40 @@
-"""Each change of behaviour in docs/compatibility.md has its verdict. A change without one is a break: undo it."""
+"""Each documented change of behaviour has its verdict. A change without one is a break: undo it."""
 
 import re
 
 from tests.support.releases import RELEASES, ROOT
 
-RELEASE = f"`({'|'.join(RELEASES)})`"
+PAGE = (ROOT / "docs/reference/compatibility.md").read_text("utf-8")
+#: The commit of each version, from the table of versions.
+COMMITS = dict(re.findall(r"(?m)^\| ([\d.]+) \| `(\w+)` \|", PAGE))
 TEXT = r"\S.*"
-#: The columns of each table, with the pattern for their cells.
-TABLES = (
-    {"until": RELEASE, "fault": f"(wrong result|exposure): {TEXT}", "today": TEXT},
-    {"today": TEXT, "wins": RELEASE, "why": TEXT, "for the other behaviour": TEXT},
-)
 
 
-def test_each_row_names_a_fault_or_the_release_that_wins():
-    section = (ROOT / "docs" / "compatibility.md").read_text("utf-8").partition("\n## Upgrade\n")[2]
-    for table, columns in zip(re.findall(r"(?m)(?:^\|.*\n?)+", section), TABLES, strict=True):
-        head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
-        assert head == list(columns)
-        for row in rows:
-            assert all(re.fullmatch(*pair) for pair in zip(columns.values(), row, strict=True)), row
+def tables(text):
+    return re.findall(r"(?m)(?:^\|.*\n?)+", text)
+
+
+def check(table, columns):
+    """``columns`` has the pattern for the cells below each head."""
+    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
+    assert head == list(columns)
+    for row in rows:
+        assert all(re.fullmatch(*pair) for pair in zip(columns.values(), row, strict=True)), row
+
+
+def test_each_release_has_a_version():
+    assert tuple(COMMITS.values()) == RELEASES
+
+
+def test_each_correction_names_its_fault():
+    changelog = (ROOT / "CHANGELOG.md").read_text("utf-8")
+    assert set(re.findall(r"(?m)^## ([\d.]+)", changelog)) >= set(COMMITS)
+    assert len(tables(changelog)) == changelog.count("\n### Corrections\n") > 0
+    for table in tables(changelog):
+        check(table, {"fault": f"(wrong result|exposure): {TEXT}", "now": TEXT})
+
+
+def test_each_contradiction_names_the_release_that_wins():
+    (table,) = tables(PAGE.partition("\n## Upgrade\n")[2])
+    version = "|".join(map(re.escape, COMMITS))
+    check(table, {"today": TEXT, "wins": version, "why": TEXT, "for the other behaviour": TEXT})
