@@ -31,7 +31,7 @@ class Damage(NamedTuple):
 @dataclass(frozen=True)
 class Format:
     row: str
-    """The first column in the table of docs/compatibility.md. Several formats may share a row."""
+    """The first column in the table of docs/reference/compatibility.md. Several formats may share a row."""
     write: Callable[[Path], object]
     """Lets the product fill an empty folder. Called once."""
     read: Callable[[Path], Mapping]

@@ -18,7 +18,7 @@ TYPED_BY_PEOPLE = {"scenario"}
 
 
 def test_each_format_of_the_manual_is_damaged_here():
-    page = (HERE.parents[1] / "docs" / "compatibility.md").read_text("utf-8")
+    page = (HERE.parents[1] / "docs/reference/compatibility.md").read_text("utf-8")
     section = page.partition("## Stored formats")[2].partition("\n## ")[0]
     _, *rows = (line.split("|")[1].strip() for line in section.splitlines() if line.startswith("| "))
     assert set(rows) == {stored.row for stored in FORMATS} | TYPED_BY_PEOPLE

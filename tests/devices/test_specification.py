@@ -14,7 +14,7 @@ from tests.support.patience import PATIENCE
 
 pytestmark = pytest.mark.lan
 
-SECTION = (ROOT / "docs/topics/page-protocol.md").read_text(encoding="utf-8").partition("\n## Devices\n")[2]
+SECTION = (ROOT / "docs/reference/protocol/page-protocol.md").read_text(encoding="utf-8").partition("\n## Devices\n")[2]
 SEARCH, TALK = (
     [line.split() for line in block.splitlines()] for block in re.findall("```text\n(.*?)```", SECTION, re.S)
 )

@@ -13,7 +13,7 @@ import zyre
 from .kinds import LIBZYRE
 from .scenarios import meeting
 
-PAGE = Path(__file__).parents[2] / "docs" / "arrays.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/arrays.md"
 
 pytestmark = [pytest.mark.interop, pytest.mark.slow]
 

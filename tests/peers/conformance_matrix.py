@@ -1,4 +1,4 @@
-"""Write docs/topics/conformance.md: how each known implementation of ZRE behaves in each conformance test.
+"""Write docs/reference/protocol/conformance.md: how each known implementation of ZRE behaves in each conformance test.
 
     python -m tests.peers.conformance_matrix
 
@@ -20,7 +20,7 @@ from tests.support.network import enter_private_network
 from zyre.conformance import PROBES, Kit, Outcome
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "topics" / "conformance.md"
+PAGE = ROOT / "docs/reference/protocol/conformance.md"
 COMMAND = "python -m tests.peers.conformance_matrix"
 
 KINDS = {"zyre": "zyre (this)", "libzyre": "libzyre", "pyre": "zeromq-pyre", "zyrejs": "zyre.js"}
@@ -36,7 +36,7 @@ HEAD = """# Conformance with 36/ZRE
 
 It connects as one new peer after the other, and checks after each probe that the node still answers. It sees only what
 the node sends, not the events of its application. With `--beacon-port`, all nodes on the network receive the probes.
-[The commands](../commands.md#zyre-conform) lists options and exit codes.
+`zyre conform --help` lists options and exit codes.
 
 """
 

@@ -15,7 +15,7 @@ from tests.support.patience import PATIENCE
 
 pytestmark = pytest.mark.slow
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs/ends.md"
+MANUAL = Path(__file__).resolve().parents[2] / "docs/reference/ends.md"
 DEV = "is in the extra dev, which make lab installs"
 
 

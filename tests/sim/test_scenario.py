@@ -259,9 +259,9 @@ def test_only_the_seed_changes_a_run():
 
 
 def test_the_documentation_has_every_key_and_a_working_example():
-    page = (ROOT / "docs" / "simulator.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/simulator.md").read_text("utf-8")
     for name in (*VERBS, *QUESTIONS, *Expectations.__slots__, *Weather.__slots__):
-        assert name in page, f"docs/simulator.md does not say what {name} is"
+        assert name in page, f"docs/reference/simulator.md does not say what {name} is"
     example = page.partition("## A scenario in three lines\n\n")[2].partition("\n\n")[0]
     assert len(example.splitlines()) == 3
     assert run_scenario(read(textwrap.dedent(example))).unmet == ()

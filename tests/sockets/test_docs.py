@@ -13,7 +13,7 @@ import pytest
 from tests.peers.harness import unused_port
 from tests.support.patience import PATIENCE
 
-PAGES = sorted((Path(__file__).parents[2] / "docs" / "sockets").glob("*.md"))
+PAGES = sorted((Path(__file__).parents[2] / "docs/reference/sockets").glob("*.md"))
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.M | re.S)
 PORT = re.compile(r"tcp://(\*|localhost|127\.0\.0\.1):(\d+)")
 

@@ -1,4 +1,4 @@
-"""Reads the layouts, examples and vectors in docs/topics, and parses bytes by these layouts.
+"""Reads the layouts, examples and vectors in docs/reference/protocol, and parses bytes by these layouts.
 
 This module knows only the notation of formats.md. It must not import zyre.
 """
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-TOPICS = Path(__file__).resolve().parents[2] / "docs" / "topics"
+FOLDER = Path(__file__).resolve().parents[2] / "docs/reference/protocol"
 NUMBERS = {"u8": ">B", "u16": ">H", "u32": ">I", "u64": ">Q", "le32": "<I", "le64": "<Q", "f64": ">d", "bool": "?"}
 ALIASES = {"uuid": "bytes16", "blob": "u32*byte", "rest": "*byte", "byte": "u8"}
 TEXTS = {"string": "u8*byte", "longstr": "u32*byte"}
@@ -30,7 +30,7 @@ class Layout:
 
 
 def page(name):
-    return (TOPICS / name).read_text("utf-8")
+    return (FOLDER / name).read_text("utf-8")
 
 
 def rows(name, heading):
@@ -41,7 +41,7 @@ def rows(name, heading):
 
 def _lines(language):
     """The lines of all code blocks in a language. A deeply indented line continues the previous one."""
-    for path in sorted(TOPICS.glob("*.md")):
+    for path in sorted(FOLDER.glob("*.md")):
         for block in re.findall(rf"^```{language}\n(.*?)^```", page(path.name), re.MULTILINE | re.DOTALL):
             yield from re.sub(r"\n {4,}", " ", block).splitlines()
 

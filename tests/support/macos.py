@@ -1,4 +1,4 @@
-"""Gives Python on Linux the behaviour of Python on macOS, as docs/topics/macos.md describes it.
+"""Gives Python on Linux the behaviour of Python on macOS, as docs/contributors/macos.md describes it.
 
 ``ZYRE_TEST_SYSTEM=macos pytest ...`` runs tests with it. ``selectors`` keeps epoll, which stands in for kqueue: both
 are descriptors that become readable. libzmq, and programs that tests start, are not affected.

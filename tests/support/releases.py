@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.support.conda import CACHE
 
 ROOT = Path(__file__).resolve().parents[2]
-#: The commits for which docs/compatibility.md gives its promises, the oldest first.
+#: The commits for which docs/reference/compatibility.md gives its promises, the oldest first.
 RELEASES = ("b47053c", "eb1b977c", "0dfd30be", "8a5a45de")
 LAST = RELEASES[-1]
 

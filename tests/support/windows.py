@@ -1,7 +1,7 @@
 """Gives Python on Linux the behaviour of Python on Windows, as far as zyre depends on it.
 
 ``ZYRE_TEST_SYSTEM=windows pytest ...`` runs tests with it, and ``make full`` does so for the main ones. Programs that
-tests start are not affected. docs/compatibility.md lists what was tried on which system.
+tests start are not affected. docs/reference/not-tried.md lists what was tried on which system.
 """
 
 import errno

@@ -18,7 +18,7 @@ from zyre.web.site.app import PAGES
 
 pytestmark = pytest.mark.slow
 
-MANUAL = Path(__file__).parents[2] / "docs" / "web.md"
+MANUAL = Path(__file__).parents[2] / "docs/guides/web/serve-from-python.md"
 SAYS = "document.body.innerText.includes({!r})".format
 
 

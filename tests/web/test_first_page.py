@@ -28,7 +28,7 @@ def enter(browser, url, name, **options):
 
 
 def test_the_manual_shows_the_buzzer_and_lines_of_the_other_examples():
-    manual = (ROOT / "docs" / "first-page.md").read_text()
+    manual = "".join((ROOT / "docs/guides/web" / name).read_text() for name in ("first-page.md", "move-together.md"))
     assert re.search("```html\n(.*?)```", manual, re.DOTALL)[1] == (EXAMPLES / "buzzer.html").read_text()
     lines = {line.strip() for page in EXAMPLES.glob("*.html") for line in page.read_text().splitlines()}
     quoted = re.findall(r"<!-- from the example -->\n```js\n(.*?)```", manual, re.DOTALL)

@@ -17,7 +17,7 @@ from zyre.security.secret import cluster_keys
 ec = pytest.importorskip("cryptography.hazmat.primitives.asymmetric.ec", reason="needs the extra security")
 x509 = pytest.importorskip("cryptography.x509", reason="needs the extra security")
 
-PAGE = (Path(__file__).parents[3] / "docs/topics/device-key-format.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs/reference/protocol/device-key-format.md").read_text(encoding="utf-8")
 VECTORS = dict(re.findall(r"(?m)^(\w+) +(\S+)$", re.sub(r"\n +", "", PAGE.partition("```text")[2])))
 PIN, TICKET = VECTORS["key"].split(".")
 

@@ -133,7 +133,9 @@ def test_a_connection_begins_with_the_first_state_of_each_kind():
 
 def test_the_manual_shows_the_table():
     rows = re.findall(
-        r"^\|.*?\| `([A-Z]+)` \|.*\|(.*)\|$", (ROOT / "docs/topics/links.md").read_text("utf-8"), re.MULTILINE
+        r"^\|.*?\| `([A-Z]+)` \|.*\|(.*)\|$",
+        (ROOT / "docs/reference/protocol/links.md").read_text("utf-8"),
+        re.MULTILINE,
     )
     shown = {state: re.findall("[A-Z]+", following) for state, following in rows}
     assert shown == {state.name: [one.name for one in following] for state, following in TRANSITIONS.items()}

@@ -1,4 +1,4 @@
-"""The rules of iPhones, as far as WebKit on a computer and the source can show them: see docs/browsers.md."""
+"""The rules of iPhones, as far as WebKit on a computer and the source can show them: see docs/reference/browsers.md."""
 
 import re
 from pathlib import Path

@@ -20,7 +20,7 @@ from tests.web.http_client import LOCAL
 from zyre.cli import READY_PAGES, cli
 from zyre.web.pages.home.tiles import HEADINGS
 
-MANUAL = Path(__file__).parents[3] / "docs" / "own-pages.md"
+MANUAL = Path(__file__).parents[3] / "docs/guides/web/add-a-program.md"
 PROGRAM = """
 def start(page):
     @page.call

@@ -1,4 +1,4 @@
-"""The emulated computers: one for each recipe in docs/raspberry-pi.md."""
+"""The emulated computers: one for each recipe in docs/reference/raspberry-pi.md."""
 
 import tempfile
 from dataclasses import dataclass
@@ -45,7 +45,7 @@ class Machine:
     @property
     def recipe(self):
         """The commands of the manual. The last one starts zyre."""
-        page = (PROJECT / "docs/raspberry-pi.md").read_text(encoding="utf-8")
+        page = (PROJECT / "docs/reference/raspberry-pi.md").read_text(encoding="utf-8")
         section = page.partition(f"\n## {self.heading}\n")[2].partition("\n## ")[0]
         return [line.removeprefix("$ ") for line in section.splitlines() if line.startswith("$ ")]
 

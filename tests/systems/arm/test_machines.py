@@ -137,5 +137,5 @@ def test_the_manual_names_the_calls_that_the_emulator_lacks(machine):
         json.loads(run(*python, "-m", "tests.systems.arm.system_calls"))
         for python in ([sys.executable], machine.python)
     )
-    page = (PROJECT / "docs/topics/verification.md").read_text()
+    page = (PROJECT / "docs/contributors/verification.md").read_text()
     assert not {name: emulated[name] for name in on_host if emulated[name] != on_host[name] and f"`{name}`" not in page}

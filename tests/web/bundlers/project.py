@@ -21,7 +21,8 @@ VITE = ("node", BUNDLERS / "node_modules" / "vite" / "bin" / "vite.js")
 
 def recipe(heading):
     """The files in a section of the manual, by name."""
-    section = (ROOT / "docs" / "bundlers.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    guides = "".join((ROOT / "docs/guides/web" / name).read_text() for name in ("react.md", "vue-and-svelte.md"))
+    section = guides.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return dict(re.findall(r"(?ms)^`\./(\S+)`\n\n```\w+\n(.*?)^```", section))
 
 

@@ -18,7 +18,7 @@ from tests.support.nodes import until
 from tests.support.patience import PATIENCE
 from tests.web.conftest import PARTY
 
-MANUAL = (Path(__file__).parents[3] / "docs" / "proxies.md").read_text()
+MANUAL = (Path(__file__).parents[3] / "docs/guides/web/behind-a-proxy.md").read_text()
 #: The address from which ``client`` connects, so that it differs from that of the proxy.
 GUEST = "127.0.0.7"
 
