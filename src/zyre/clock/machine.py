@@ -462,6 +462,10 @@ class ClockMachine(ServiceMachine):
     def _may_settle(self, now: float) -> bool:
         return True
 
+    def _settling_pause(self) -> float:
+        """Seconds until the next check whether the clock can settle."""
+        return _BURST_PAUSE
+
     def _settle(self) -> None:
         self.settled = True
         self.hand_over()
@@ -583,7 +587,7 @@ class ClockMachine(ServiceMachine):
         if time >= self.barriers.next_moment:
             self.barriers.handle_time(time)
         if now >= self._settles_at and not self.settled:
-            self._settles_at = now + _BURST_PAUSE
+            self._settles_at = now + self._settling_pause()
             if self._adopted and self._may_settle(now):
                 self._settle()
         if now >= self._handover_ends:

@@ -34,6 +34,8 @@ _MOST_HOPS: Final = 64
 class TreeClock(ClockMachine):
     """A ``ClockMachine`` that uses a tree while the cluster is large, and more than a few nodes have a clock."""
 
+    takes_turns = True
+
     def __init__(
         self,
         me: PeerId,
@@ -215,6 +217,25 @@ class TreeClock(ClockMachine):
 
     # -- time ----------------------------------------------------------------------------------------------------------
 
+    @property
+    def _is_strained(self) -> bool:
+        return self._users is not None and self._uses is not None and self._uses.is_strained
+
+    def _settling_pause(self) -> float:
+        return MEETING_PAUSE if self._is_strained else super()._settling_pause()
+
+    def _ask_source(self, source: PeerId, now: float) -> None:
+        if not self._is_strained:
+            super()._ask_source(source, now)
+        elif self._unanswered > _MOST_UNANSWERED:
+            self._forget(source)
+            self._replace_source(now)
+        else:
+            # A burst would measure the overload, and add to it. It follows when that is over.
+            self._ask(source, now)
+            self._next_ask = now + (SELDOM if self._adopted or self._unanswered else MEETING_PAUSE)
+            self._unanswered += 1
+
     def _may_settle(self, now: float) -> bool:
         if self._users is None or now >= self._began + _LONGEST_SETTLING:
             return True
@@ -233,14 +254,14 @@ class TreeClock(ClockMachine):
 
     def handle_timeout(self, now: float) -> None:
         if (users := self._users) is not None:
-            if now >= min(users.calm.due_at, self._recheck_at):
+            if now >= self._recheck_at or (now >= users.calm.due_at and not users.awaits_more(now)):
                 self._choose(users, now)
             if self._parent is not None and self._parent != self.source and now >= self._compare_at:
                 self._ask_parent(users, self._parent, now)
         super().handle_timeout(now)
 
     def _ask_parent(self, users: Users, parent: PeerId, now: float) -> None:
-        self._compare_at, self._questions = now + MEETING_PAUSE, self._questions + 1
+        self._compare_at, self._questions = now + (SELDOM if self._is_strained else MEETING_PAUSE), self._questions + 1
         if self._questions <= _MOST_UNANSWERED:
             self._ask(parent, now)
         elif parent in users.all:

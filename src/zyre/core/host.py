@@ -418,6 +418,10 @@ class Host(ABC):
         """Run a function in the background; it may wait. Returns False if the program is about to exit. Never waits for
         the node's lock."""
 
+    def run_in_turn(self, step: Callable[[], T]) -> T:
+        """Run a short step of a service's thread. Among many such threads, it may wait for the steps of others."""
+        return step()
+
     # -- receivers of events --------------------------------------------------------------------------
 
     @abstractmethod

@@ -160,12 +160,16 @@ class NodeMachine:
         copies = Copies(shared)
         self.gaps = Gaps(shared, membership.await_entries, copies.recover)
         members = new_members(shared, membership, copies, self.gaps, on_twin=collisions.suspect, signer=signer)
-        self._make_messaging(shared, members.opening)
+        self._make_messaging(shared, members.opening, members.strain.was_felt)
         links = Links(shared, membership, self.reliable, self.durable, self.transfers)
         self._make_overlay(shared, members, links)
         self._make_groups(shared, members.opening)
         self.direct_links = DirectLinks(
-            shared, heard=membership.failure_detector.heard, go_on=links.continue_sending, on_ways=self._on_ways
+            shared,
+            heard=membership.failure_detector.heard,
+            go_on=links.continue_sending,
+            on_ways=self._on_ways,
+            is_strained=members.strain.was_felt,
         )
         key_rotation = KeyRotation(shared, membership, self._announcer, links)
         self._ways = Switching(shared, membership.dialling, key_rotation, self.direct_links, self._recover)
@@ -238,7 +242,7 @@ class NodeMachine:
             self.outgoing.live_groups.follow()
         self._elections.follow(now)
 
-    def _make_messaging(self, shared: Shared, reach: Reach) -> None:
+    def _make_messaging(self, shared: Shared, reach: Reach, is_strained: Callable[[], bool]) -> None:
         """Create the components that receive messages of the application, or store them until they are confirmed."""
         await_entries = self._membership.await_entries
         self.newest_receiver = NewestReceiver(shared, await_entries)
@@ -253,7 +257,9 @@ class NodeMachine:
         self.slow_peers = SlowPeers(shared, self.transfers)
         self.newest_sender = NewestSender(shared, self.transfers, self.guests.messages)
         checks = self.transfers.look, self.gaps.look, self.newest_sender.look, self.newest_receiver.look
-        self._delivery_reports = DeliveryReports(shared, self._announcer, self.reliable, self.transfers, checks=checks)
+        self._delivery_reports = DeliveryReports(
+            shared, self._announcer, self.reliable, self.transfers, checks=checks, is_strained=is_strained
+        )
 
     def _make_overlay(self, shared: Shared, members: Members, links: Links) -> None:
         """Create the component for large clusters, and the components that shout through it."""

@@ -78,6 +78,8 @@ class Engine:
         """The time at which the current wait ends. A thread that sets an earlier timer must wake the background thread.
         Minus infinity while the background thread is awake.
         """
+        self.service_turn = threading.Lock()
+        """Lets the services of an overloaded process work one at a time; see ``NodeHost.run_in_turn``."""
         self._selector = selectors.DefaultSelector()
         self._wake_out, self._wake_in = socket.socketpair()
         self._wake_out.setblocking(False)

@@ -102,6 +102,8 @@ _LISTENER_PAUSE = 0.05
 #: From this number of nodes in a process on, only the background thread reads for those of a large cluster. Their own
 #: threads would compete for Python's lock at each system call, which triples the cost of a message.
 _CROWD = 16
+#: Longest wait in seconds of a service for its turn. The service before it may wait for a disk.
+_LONGEST_TURN = 10.0
 
 _log = logging.getLogger("zyre")
 
@@ -574,6 +576,16 @@ class NodeHost(Host):
 
     def spawn(self, job: Callable[[], object]) -> bool:
         return spawn(job)
+
+    def run_in_turn(self, step: Callable[[], T]) -> T:
+        # A thread that waits for Python's lock wakes every 5 ms. A hundred of them fill a core, and starve the engine.
+        is_crowded = self.event_reader.is_crowded and self.machine.overlay.is_strained(clock.now())
+        if not (is_crowded and self._engine.service_turn.acquire(timeout=_LONGEST_TURN)):
+            return step()
+        try:
+            return step()
+        finally:
+            self._engine.service_turn.release()
 
     def attend(self) -> None:
         self.sending.flush_batches()

@@ -41,6 +41,8 @@ _MOST_WAITING: Final = 16 * 1024 * 1024
 _COLLECTING: Final = 0.01
 #: Seconds between two checks whether the last messages of a stopping node are sent.
 _CHECK: Final = 0.005
+#: A thread of the program waits for its turn before it processes more events than this: all peers of a large cluster.
+_MANY: Final = 200
 
 _log = logging.getLogger("zyre")
 
@@ -216,7 +218,13 @@ class Runner(Generic[M]):
         self._begin_use()
         self._end_use()
 
+    def _take_many(self) -> None:
+        with self._lock:
+            self._take_arrived()
+
     def _begin_use(self) -> M:
+        if self._arrived and self._machine.takes_turns and len(self._arrived) > _MANY:
+            self._host.run_in_turn(self._take_many)
         self._lock.__enter__()
         try:
             self._take_arrived()
@@ -284,20 +292,22 @@ class Runner(Generic[M]):
 
     def _work(self) -> None:
         while not self.over:
-            with self._lock:
-                self._is_called = False
-                self._take_arrived()
-                now = self._host.unadjusted_time()
-                if self._machine.next_timeout <= now:
-                    self._machine.handle_timeout(now)
-                self._finish()
-                self._planned = self._machine.next_timeout
-                wait = max(0.0, self._planned - self._host.unadjusted_time())
-                if self._backlogs:
-                    wait = min(wait, _RETRY)
-            self._wait(wait)
+            self._wait(self._host.run_in_turn(self._step) if self._machine.takes_turns else self._step())
         with self._lock:
             self._finish()
+
+    def _step(self) -> float:
+        """Do all that is due. Returns the seconds until the next step."""
+        with self._lock:
+            self._is_called = False
+            self._take_arrived()
+            now = self._host.unadjusted_time()
+            if self._machine.next_timeout <= now:
+                self._machine.handle_timeout(now)
+            self._finish()
+            self._planned = self._machine.next_timeout
+            wait = max(0.0, self._planned - self._host.unadjusted_time())
+            return min(wait, _RETRY) if self._backlogs else wait
 
     def _wait(self, seconds: float) -> None:
         parker = self._host.new_parker()

@@ -171,6 +171,7 @@ class DirectLinks(Part):
         heard: Callable[[PeerRecord, float], object],
         go_on: Callable[[PeerRecord, float], object],
         on_ways: Callable[[PeerRecord, LinkMessage, float], object],
+        is_strained: Callable[[], bool],
     ) -> None:
         super().__init__(shared)
         self._identity = shared.profile.identity
@@ -178,6 +179,7 @@ class DirectLinks(Part):
         self._heard = heard
         self._go_on = go_on
         self._on_ways = on_ways
+        self._is_strained = is_strained
         self._attempts = 0
         self._by_link: dict[int, PeerRecord] = {}
         """Peers with a direct connection, or an attempt to open one, by the number of their ZeroMQ link."""
@@ -220,6 +222,8 @@ class DirectLinks(Part):
         is_tcp = record.endpoint.is_tcp or record.circuit is not None
         if EXTENSION not in record.extensions or record.state is not READY or not is_tcp:
             return
+        if self._is_strained() and not (record.books and record.books.offered) and not record.transmitted:
+            return  # the handshake costs more than a few messages do; a flood calls again
         if record.direct is None:
             record.direct = DirectLink()
         if record.direct.is_new:

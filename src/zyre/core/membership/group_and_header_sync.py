@@ -23,6 +23,7 @@ from zyre.core.states import PeerState, Violation
 from zyre.events import Gap
 from zyre.wire import state_sync
 from zyre.wire.extensions import decode_extension, encode_extension
+from zyre.wire.roster import USES_HEADER
 
 __all__ = ["StateSync"]
 
@@ -83,7 +84,10 @@ class StateSync(Part):
         """Set a header and send it to all peers that support changed headers. Others get it with the next HELLO."""
         if self._own_hello.headers.get(name) != value:
             self._own_hello.set_header(name, value)
-            self._change(name, value, now)
+            if name == USES_HEADER:  # peers read it only in this node's entry
+                self._publish(now)
+            else:
+                self._change(name, value, now)
 
     def remove_header(self, name: str, now: float) -> None:
         if name in self._own_hello.headers:

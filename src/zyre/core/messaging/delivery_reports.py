@@ -75,6 +75,7 @@ class DeliveryReports(Part):
         reliable: Reliable,
         transfers: ChunkedTransfers,
         checks: tuple[Callable[[float], bool], ...],
+        is_strained: Callable[[], bool],
     ) -> None:
         super().__init__(shared)
         self._interval = shared.profile.config.timing.tally
@@ -90,6 +91,7 @@ class DeliveryReports(Part):
         self._checks = checks
         """Other periodic checks for messages that are not confirmed. Each returns whether there are such messages."""
         self._announcer = announcer
+        self._is_strained = is_strained
         self._rests = False
         announcer.companions.append(self._on_beat)
         self._sent = 0
@@ -146,6 +148,10 @@ class DeliveryReports(Part):
 
     def _ask_if_due(self, record: PeerRecord, awaited: _Awaited | None, now: float) -> None:
         account = record.account
+        if self._is_strained() and self._was_just_asked(record, now):
+            if awaited is not None:
+                self._awaited[record.link] = awaited
+            return
         if awaited is None or awaited.covered != account.tallied:
             if (awaited is None or account.tallied >= awaited.sent) and self._can_wait(record, now):
                 self._delivery.effects.append(CheckDirect(record.link))
@@ -158,6 +164,13 @@ class DeliveryReports(Part):
         self._awaited[record.link] = awaited._replace(sent=account.offered, heard=account.heard)
         account.asked_at, account.unhurried = now, account.offered
         self.probe(record.peer)
+
+    def _was_just_asked(self, record: PeerRecord, now: float) -> bool:
+        """Whether an overloaded node can save the question. In a tree, these would be half of its messages."""
+        account = record.account
+        if account.asked_at is None or account.unhurried != account.offered or record.congested:
+            return False
+        return now < account.asked_at + self._longest_pause
 
     def _on_stalled(self, report: DirectStalled, now: float) -> None:
         """Ask the question that was put off."""

@@ -149,6 +149,10 @@ class Overlay(Part, LargeCluster):
         """Whether most beacons may stay unread. Not beside plain peers, which say goodbye only by a beacon."""
         return self.needs_few_beacons and not self._outsiders
 
+    def is_strained(self, now: float) -> bool:
+        """Whether the computer is overloaded. Any thread may ask."""
+        return self._strain.was_felt() or self._strain.is_overdue(now)
+
     def handlers(self) -> Mapping[int, Handler]:
         if not self._is_able:
             return {}

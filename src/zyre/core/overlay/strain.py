@@ -23,6 +23,13 @@ class Strain:
         self._felt_until = -NEVER
 
     def is_felt(self, now: float) -> bool:
-        if now > self.check_due + _LATE:
+        if self.is_overdue(now):
             self._felt_until = now + _REMEMBERED
         return now < self._felt_until
+
+    def was_felt(self) -> bool:
+        """Whether a recent check was late. It changes nothing, so any thread may ask."""
+        return self.check_due < self._felt_until
+
+    def is_overdue(self, now: float) -> bool:
+        return now > self.check_due + _LATE

@@ -20,6 +20,8 @@ __all__ = ["Calm", "Order"]
 _SHORT, _LONG, _SINGLE = 0.15, 0.5, 2
 #: Longest delay of a choice in seconds, while members keep coming.
 _LONGEST: Final = 2.0
+#: ``_LONG`` and ``_LONGEST`` on an overloaded computer, where entries spread slowly.
+_STRAINED_LONG, _STRAINED_LONGEST = 3.0, 20.0
 #: Seconds for which a member without an answer is passed over, with exponential backoff.
 _FIRST_RETRY, _LAST_RETRY = 4.0, 120.0
 
@@ -30,18 +32,30 @@ class Calm:
     def __init__(self) -> None:
         self.due_at = self._due_by = NEVER
         self._changes = 0
+        self._changed_at, self._prolonged_by = -NEVER, NEVER
 
     def on_change(self, now: float) -> None:
-        self._changes += 1
+        self._changes, self._changed_at = self._changes + 1, now
         if self._changes == 1:
             self._due_by = min(self._due_by, now + _LONGEST)
+            self._prolonged_by = min(self._prolonged_by, now + _STRAINED_LONGEST)
         self.due_at = min(self._due_by, now + (_SHORT if self._changes <= _SINGLE else _LONG))
 
     def hurry(self, when: float) -> None:
         self._due_by, self.due_at = min(self._due_by, when), min(self.due_at, when)
+        self._prolonged_by = min(self._prolonged_by, when)
+
+    def prolong(self, now: float) -> bool:
+        """Wait for a longer pause, unless the choice is urgent. Returns whether the timer goes on."""
+        until = min(self._changed_at + _STRAINED_LONG, self._prolonged_by)
+        if self._changes and now < until:
+            self.due_at, self._due_by = until, self._prolonged_by
+            return True
+        return False
 
     def reset(self) -> None:
         self.due_at, self._due_by, self._changes = NEVER, NEVER, 0
+        self._prolonged_by = NEVER
 
 
 class Order:

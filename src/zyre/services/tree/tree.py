@@ -29,6 +29,8 @@ __all__ = ["Tree"]
 #: Shortest time in seconds between two messages with the changes of others. If a thousand members write together, a
 #: branch then carries some dozen messages, and not a thousand.
 _PASSING: Final = 0.03
+#: This time on an overloaded computer, where a message costs far more than a further change in it.
+_STRAINED_PASSING: Final = 0.5
 #: Seconds until this node has heard of some of the members that have opened the object together with it, and of all.
 _FIRST_NEWS, _ALL_NEWS = 0.8, 3.0
 #: Seconds between two digests to the parent. They keep the connection, which would close after a minute without use.
@@ -209,7 +211,7 @@ class Tree(Routes):
 
     def plan_passing(self, now: float) -> None:
         if self._pass_at == NEVER:
-            self._pass_at = max(now, self._passed_at + _PASSING)
+            self._pass_at = max(now, self._passed_at + (_STRAINED_PASSING if self._uses.is_strained else _PASSING))
 
     def review(self, now: float) -> None:
         self._users.calm.hurry(now)
@@ -268,7 +270,8 @@ class Tree(Routes):
             self._refresh_at = now + _REFRESH if self.is_tree else NEVER
             if (parent := self._uplink.parent) is not None:
                 self._copy.greet(parent.peer, now)
-        if now >= min(self._users.calm.due_at, self._recheck_at) or (now >= self._due_at and self._is_urgent(now)):
+        is_calm = now >= self._users.calm.due_at and not (self.is_tree and self._users.awaits_more(now))
+        if is_calm or now >= self._recheck_at or (now >= self._due_at and self._is_urgent(now)):
             self._choose(now)
         if now >= self._due_at:
             self._advance(now)
@@ -345,7 +348,7 @@ class Tree(Routes):
             return
         links, uplink, waves = self._links, self._uplink, self._waves
         was = self.is_informed, uplink.parent
-        works = uplink.check(now)
+        works = uplink.check(now, is_strained=self._uses.is_strained)
         if self._copy.is_settled and (works or not self._users.all):
             self._release_former(now)
         waves.advance(uplink.parent, uplink.is_root, now)
@@ -389,7 +392,8 @@ class Tree(Routes):
                     *(lacking, self._copy.subject),
                 )
         elif survey is None and has_waited and (is_attached or self._uplink.target is None):
-            self._first_survey, self._due_at = self._waves.survey(now, self._switched_at + HELD_UP - now), now
+            ends_at = self._switched_at + (_MISSING if self._uses.is_strained else HELD_UP)
+            self._first_survey, self._due_at = self._waves.survey(now, ends_at - now), now
 
     def _tell_branches(self, now: float) -> bool:
         """Send news behind the changes that they vouch for. Returns False if some must wait for these."""

@@ -21,6 +21,7 @@ __all__ = ["Uplink"]
 #: overload, which further connections would add to.
 _PATIENCE: Final = 1.6
 #: This timeout for ``_OVERLOAD`` seconds after a member that was passed over has answered. It was only slow.
+#: A node that is overloaded itself waits for up to ``_OVERLOAD`` seconds, or until the member is gone.
 _LONG_PATIENCE, _OVERLOAD = 10.0, 60.0
 #: Seconds until the next choice after a refusal, for each member that is passed over.
 _PAUSE: Final = 0.05
@@ -41,7 +42,7 @@ class Uplink:
         self.voters: list[PeerId] = []
         self.fails_at = NEVER
         self._parent: Link | None = None
-        self._patient_until = -NEVER
+        self._patient_until = self._endures_until = -NEVER
 
     @property
     def parent(self) -> Link | None:
@@ -89,7 +90,7 @@ class Uplink:
         chosen = (link for link in self._links.branches.values() if link.is_chosen)
         return [link for link in chosen if link.peer != self.target and link.peer not in self.voters]
 
-    def check(self, now: float) -> bool:
+    def check(self, now: float, *, is_strained: bool) -> bool:
         """Returns whether the target works. One that has not worked for too long is passed over."""
         self._forgive(now)
         link = None if self.target is None else self._links.all.get(self.target)
@@ -102,6 +103,9 @@ class Uplink:
         elif self.fails_at == NEVER:
             least = _LONG_PATIENCE if now < self._patient_until else 0.0
             self.fails_at = now + max(least, _PATIENCE * (1 + len(self._users.order.avoided)))
+            self._endures_until = now + _OVERLOAD
+        elif is_strained and self.fails_at <= now < self._endures_until:
+            self.fails_at = now + _LONG_PATIENCE / 2
         elif now >= self.fails_at:
             self.fails_at = NEVER
             self.on_lost(link.peer, now)

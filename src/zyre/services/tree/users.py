@@ -71,6 +71,10 @@ class Users:
             if use.is_leaf or use.has_circle or use.vote:
                 self.special[peer] = use
 
+    def awaits_more(self, now: float) -> bool:
+        """Whether the choice of a parent is put off, because overload delays the news of further users."""
+        return len(self.all) < len(self.members) and self._uses.is_strained and self.calm.prolong(now)
+
     def is_too_large(self, was_too_large: bool, now: float) -> bool:
         """Whether this node needs a tree. A settled group within ``Limits.mesh`` keeps the stronger guarantees of a
         mesh, and so does one with members of earlier versions."""

@@ -91,6 +91,11 @@ class Uses:
         """Whether the node avoids connections before the cluster is large. Any group may then be about to grow."""
         return self._node.overlay.density.is_provisional
 
+    @property
+    def is_strained(self) -> bool:
+        """Whether this computer is overloaded. A late answer then says nothing about the peer."""
+        return self._node.overlay.is_strained(self._host.protocol_time())
+
     def may_crowd(self, users: int) -> bool:
         """Whether so many nodes may open an object at this moment that its few known users could not serve them."""
         return len(self._node.directory.listed) > 2 * max(self.few, users)
