@@ -8,7 +8,7 @@ lists.
 from __future__ import annotations
 
 import struct
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from zyre.config import Timing
@@ -163,7 +163,7 @@ class NodeMachine:
         self._make_messaging(shared, members.opening, members.strain.was_felt)
         links = Links(shared, membership, self.reliable, self.durable, self.transfers)
         self._make_overlay(shared, members, links)
-        self._make_groups(shared, members.opening)
+        self._make_groups(shared, members.opening, members.strain.was_felt)
         self.direct_links = DirectLinks(
             shared,
             heard=membership.failure_detector.heard,
@@ -279,13 +279,13 @@ class NodeMachine:
             shared, members.opening, relay, self._access_control, self.guests.messages, self.newest_sender
         )
 
-    def _make_groups(self, shared: Shared, reach: Reach) -> None:
+    def _make_groups(self, shared: Shared, reach: Reach, is_strained: Callable[[], bool]) -> None:
         """Create the components for groups, headers, leaders and locks."""
         membership, overlay = self._membership, self.overlay
         self.state_sync = StateSync(
             shared, everyone=membership.everyone, peer_updates=membership.peer_updates, publish=overlay.on_change
         )
-        large = LargeGroups(shared, overlay.is_too_large, self.is_sparse)
+        large = LargeGroups(shared, overlay.is_too_large, self.is_sparse, is_strained)
         self._elections = Elections(shared, reach, large)
         self.leases = Leases(shared, reach, large, self._elections.terms, asides=self.asides)
 

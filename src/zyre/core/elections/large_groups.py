@@ -57,11 +57,19 @@ class Wake(NamedTuple):
 class LargeGroups(Part):
     """The sizes of groups, and the members of large ones."""
 
-    def __init__(self, shared: Shared, is_too_large: Callable[[str], bool], is_sparse: Callable[[], bool]) -> None:
+    def __init__(
+        self,
+        shared: Shared,
+        is_too_large: Callable[[str], bool],
+        is_sparse: Callable[[], bool],
+        is_strained: Callable[[], bool],
+    ) -> None:
         super().__init__(shared)
         self._profile = shared.profile
         self.can_poll = shared.profile.extensions >= FOR_POLLS
         self._is_too_large, self._is_sparse = is_too_large, is_sparse
+        self.is_strained = is_strained
+        """Tells whether the computer is overloaded. Polls are then slow, and more of them would be slower still."""
         self._few = min(FEW, shared.profile.config.limits.mesh)
         self._electorates: dict[str, Electorate] = {}
 

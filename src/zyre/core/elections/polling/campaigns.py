@@ -25,12 +25,12 @@ __all__ = ["Campaigns"]
 
 #: Longest time in seconds between two polls of a claimant, and of a holder. At least three fit into a lease.
 _RETRY, _RENEWAL = 1.0, 2.5
-#: Longest time in seconds for which a silent claimant stays the favourite.
+#: Longest time in seconds for which a silent claimant stays the favourite. Under overload it is twice as long.
 _FAVOUR: Final = 3.0
 #: Longest time in seconds for which a silent holder stays the favourite, or a claimant keeps votes without a majority.
 _LONGEST: Final = 10.0
-#: Seconds in which a poll usually reaches all members.
-_SPREADING: Final = 0.05
+#: Seconds in which a poll reaches all members: usually, and under overload.
+_SPREADING, _STRAINED_SPREADING = 0.05, 0.3
 #: Seconds after the first poll in which a release trusts the tree. Later ones flood, because they get no answer.
 _YOUNG: Final = 0.5
 #: So many polls follow each other at once if they fail: a broken tree, or the votes for a rival, pass quickly.
@@ -96,6 +96,10 @@ class Campaigns(Polls):
     def runs(self, claim: Claim) -> bool:
         return (claim.group, claim.name) in self._campaigns
 
+    @property
+    def _favour(self) -> float:
+        return 2 * _FAVOUR if self._large.is_strained() else _FAVOUR
+
     def _free_at(self, topic: Topic) -> float:
         vote = self._books.voter_state(topic.group, topic.name)
         waits = (vote.holder, vote.until), (topic.favourite, topic.favoured_until)
@@ -106,7 +110,8 @@ class Campaigns(Polls):
         self.release(claim)
         claim.give_up()
         turn = (int(self._own[-8:], 16) ^ claim.attempt * 2_654_435_761) % 1021
-        self._books.ask_at(claim, max(now, until) + _SPREADING * math.log2(2 + turn))
+        spreading = _STRAINED_SPREADING if self._large.is_strained() else _SPREADING
+        self._books.ask_at(claim, max(now, until) + spreading * math.log2(2 + turn))
 
     def _poll(self, topic: Topic, claim: Claim, now: float) -> None:
         campaign = self._campaigns.setdefault((claim.group, claim.name), _Campaign(now))
@@ -116,7 +121,7 @@ class Campaigns(Polls):
         campaign.polls += 1
         if campaign.polls == 1:
             self._timers.add(now + _YOUNG, Wake(self, campaign))
-        again_at = now + min(claim.seconds / 3, _RENEWAL if claim.held else _RETRY)
+        again_at = now + min(claim.seconds / 3, _RENEWAL if claim.held or self._large.is_strained() else _RETRY)
         self._books.ask_at(claim, min(again_at, claim.held_until) if claim.held else again_at)
         milliseconds = int(claim.seconds * 1000)
         tally = self._vote(topic, self._own, claim.term, milliseconds / 1000, claim.held, now)
@@ -186,7 +191,7 @@ class Campaigns(Polls):
         return tally
 
     def _vote(self, topic: Topic, origin: PeerId, term: int, seconds: float, holds: bool, now: float) -> Tally:
-        topic.favour(origin, now + min(seconds, _LONGEST if holds else _FAVOUR), is_held=holds)
+        topic.favour(origin, now + min(seconds, _LONGEST if holds else self._favour), is_held=holds)
         vote = self._books.voter_state(topic.group, topic.name)
         if (vote.back if holds else vote.vote)(origin, term, seconds, now, self._books.may_vote(seconds, now)):
             return Tally(1, voters=self._own.octets)
@@ -211,4 +216,4 @@ class Campaigns(Polls):
 
     def _hand_over(self, topic: Topic, origin: PeerId, successor: PeerId | None, now: float) -> None:
         if topic.favourite == origin:
-            topic.favour(successor, now + _FAVOUR)
+            topic.favour(successor, now + self._favour)

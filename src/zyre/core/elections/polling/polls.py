@@ -27,14 +27,16 @@ from zyre.wire.zre import HEADER_SIZE
 __all__ = ["UUID_BYTES", "Polls", "Round", "Tally", "Topic"]
 
 UUID_BYTES: Final = 16
-#: Seconds for which answers wait for those of further neighbours, which may be dead.
-_PATIENCE: Final = 0.04
+#: Seconds for which answers wait for those of further neighbours, which may be dead: usually, and under overload.
+_PATIENCE, _STRAINED_PATIENCE = 0.04, 0.4
 #: Number of rounds that a topic remembers, to recognise late duplicates and to pass releases on.
 _MOST_ROUNDS: Final = 64
 #: Largest number of topics, and the seconds after which an unused one is forgotten. Programs may use countless names.
 _MOST_TOPICS, _UNUSED = 10_000, 60.0
 #: Seconds between two floods while the tree still reaches as many members as the last flood, but not all.
 _FLOOD_PAUSE: Final = 5.0
+#: Under overload, missing answers are probably late. A poll that still awaits some causes a flood only this rarely.
+_STRAINED_FLOOD_PAUSE: Final = 15.0
 
 
 @dataclass(slots=True, eq=False)
@@ -155,6 +157,8 @@ class Polls(Component):
         last, flood = topic.own_round, topic.own_flood
         if last is None or last.reached > len(self._large.electorate(topic.group).able):
             return False
+        if last.awaited and flood is not None and self._large.is_strained():
+            return now >= flood.began_at + _STRAINED_FLOOD_PAUSE
         return flood is None or last.reached < flood.reached or now >= flood.began_at + _FLOOD_PAUSE
 
     def _end(self, topic: Topic, flags: int, term: int, successor: PeerId | None) -> None:
@@ -229,7 +233,7 @@ class Polls(Component):
             self._flush(known, now)
         elif known.tally is not None and not known.is_timed:
             known.is_timed = True
-            self._timers.add(now + _PATIENCE, Wake(self, known))
+            self._timers.add(now + (_STRAINED_PATIENCE if self._large.is_strained() else _PATIENCE), Wake(self, known))
 
     def on_wake(self, subject: Any, now: float) -> None:
         subject.is_timed = False
