@@ -61,7 +61,7 @@ class _Relay(ServiceMachine):
     """Passes the events and messages of the node to the thread that runs the protocol of documents."""
 
     service = DOCUMENT
-    sends_bursts = True
+    sends_bursts = takes_turns = True
 
     def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None]) -> None:
         super().__init__()

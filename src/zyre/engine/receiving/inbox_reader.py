@@ -428,7 +428,7 @@ class InboxReader:
         """Read the socket once, in a thread that does not wait for an event, but for an item in ``place``, for example
         the queue of a service. Returns None if this thread cannot read the socket now; see ``Host.read_for``.
         """
-        if not self._can_lead():
+        if self.is_crowded or not self._can_lead():
             return None
         self._leader = threading.get_ident()
         try:

@@ -377,7 +377,7 @@ class Tree(Routes):
 
     def _inform(self, is_attached: bool, now: float) -> None:
         """An empty partner proves nothing, because it may be new, too. Without an informed one, a survey decides."""
-        survey, has_waited = self._first_survey, now >= self._switched_at + _FIRST_NEWS
+        survey, has_waited = self._first_survey, now >= self._switched_at + _FIRST_NEWS and not self._is_listening
         if self._has_informed_partner(now):
             self.is_informed = self._copy.is_settled
         elif (has_waited and not self._users.all) or (survey is not None and survey.is_done):
