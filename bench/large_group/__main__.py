@@ -16,7 +16,7 @@ from bench.large_group.networks import PARTS, Real, Simulated
 from bench.large_group.program import KINDS
 
 #: Seconds after which a step is given up.
-_PATIENCE: Final = 120.0
+_PATIENCE: Final = 300.0
 #: Seconds after which unused connections are closed.
 _IDLE: Final = 66.0
 #: Messages are counted for one period of the clock's requests, with this many single changes in it.
@@ -58,8 +58,7 @@ class Run:
 
     def begin(self) -> Iterator[Figure]:
         network, size = self._network, self._size
-        for part in self._parts:
-            network.ask([part], "start", list(range(part * size, (part + 1) * size)), [])
+        network.ask(self._parts, "start", size, [])
         self._wait(self._parts, "know", PARTS * size - 1)
         network.sleep(_PERIOD)
         for kind in self._kinds:
@@ -89,7 +88,7 @@ class Run:
 
     def faults(self) -> Iterator[Figure]:
         network, kinds, began = self._network, self._kinds, self._network.now()
-        network.ask([PARTS - 1], "start", [PARTS * self._size], kinds)
+        network.ask([PARTS - 1], "start", 1, kinds)
         yield "a newcomer has all, s", self._agree(began, kinds, [PARTS - 1])
         network.kill(PARTS - 1)
         self._parts = range(PARTS - 1)

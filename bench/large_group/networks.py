@@ -35,7 +35,7 @@ class Simulated(ExitStack):
         super().__init__()
         self._lan, self._config = Lan(1, _CONDITIONS, checkers=()), zyre.NodeConfig(limits=zyre.Limits(mesh=mesh))
         self.callback(self._lan.close)
-        self._parts = [Tenth(self._new_node, self._spawn) for _ in range(PARTS)]
+        self._parts = [Tenth(part, self._new_node, self._spawn) for part in range(PARTS)]
 
     def _new_node(self, number: int) -> zyre.Node:
         return self._lan.node(f"n{number}", groups=["ALL", "ORDERS"], config=self._config, store=number < VOTERS)
@@ -130,7 +130,9 @@ def _serve(folder: Path, mesh: int, part: int) -> None:
     _ip("address", "add", f"10.78.0.{part + 1}/16", "brd", "+", "dev", "eth0")
     for interface in ("lo", "eth0"):
         _ip("link", "set", interface, "up")
-    tenth = Tenth(new_node, lambda member, kind: threading.Thread(target=member.open, args=[kind], daemon=True).start())
+    tenth = Tenth(
+        part, new_node, lambda member, kind: threading.Thread(target=member.open, args=[kind], daemon=True).start()
+    )
     for line in sys.stdin:
         method, *arguments = json.loads(line)
         print(json.dumps(getattr(tenth, method)(*arguments)), flush=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
@@ -9,6 +10,7 @@ import zyre
 
 KINDS: Final = ("counter", "log", "agreed", "document", "timeline")
 VOTERS: Final = 3
+_MOST_IN_A_PART: Final = 10_000
 
 
 class Member:
@@ -61,13 +63,14 @@ class Member:
 class Tenth:
     """A tenth of the members. ``new_node`` starts the node with a number, and ``spawn`` a thread of a member."""
 
-    def __init__(self, new_node: Callable[[int], zyre.Node], spawn: Callable[[Member, str], object]) -> None:
+    def __init__(self, part: int, new_node: Callable[[int], zyre.Node], spawn: Callable[[Member, str], object]) -> None:
         self._new_node, self._spawn = new_node, spawn
+        self._numbers = itertools.count(part * _MOST_IN_A_PART)
         self.members: list[Member] = []
         self._confirmed: dict[tuple[str, int], int] = {}
 
-    def start(self, numbers: Sequence[int], kinds: Sequence[str]) -> None:
-        for number in numbers:
+    def start(self, count: int, kinds: Sequence[str]) -> None:
+        for number in itertools.islice(self._numbers, count):
             self.members.append(Member(self._new_node(number), number))
             for kind in kinds:
                 self._spawn(self.members[-1], kind)

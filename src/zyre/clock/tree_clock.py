@@ -34,8 +34,6 @@ _MOST_HOPS: Final = 64
 class TreeClock(ClockMachine):
     """A ``ClockMachine`` that uses a tree while the cluster is large, and more than a few nodes have a clock."""
 
-    takes_turns = True
-
     def __init__(
         self,
         me: PeerId,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
@@ -65,6 +65,8 @@ _STOP_TIMEOUT = 2.0
 DISCOVERY = 0.8
 #: Seconds between two checks while a program waits for peers or members.
 CHECK = 0.005
+#: The turn of a thread that need not wait for others.
+AT_ONCE = nullcontext()
 
 
 class Life(Enum):
@@ -418,9 +420,13 @@ class Host(ABC):
         """Run a function in the background; it may wait. Returns False if the program is about to exit. Never waits for
         the node's lock."""
 
-    def run_in_turn(self, step: Callable[[], T]) -> T:
-        """Run a short step of a service's thread. Among many such threads, it may wait for the steps of others."""
-        return step()
+    def working_turn(self) -> AbstractContextManager[None]:
+        """Encloses a step of a service's thread. In an overloaded process with many nodes, one runs at a time."""
+        return AT_ONCE
+
+    def opening_turn(self) -> AbstractContextManager[None]:
+        """Encloses a program's pass over all peers. It waits only for other such passes, never for services."""
+        return AT_ONCE
 
     # -- receivers of events --------------------------------------------------------------------------
 

@@ -10,9 +10,10 @@ import atexit
 import os
 import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from zyre.core.host import require_started
@@ -61,7 +62,7 @@ class _Relay(ServiceMachine):
     """Passes the events and messages of the node to the thread that runs the protocol of documents."""
 
     service = DOCUMENT
-    sends_bursts = takes_turns = True
+    sends_bursts = True
 
     def __init__(self, machine: DocumentMachine, plan: Callable[[Job], None]) -> None:
         super().__init__()
@@ -296,20 +297,37 @@ class Documents:
                     replica.release()
 
     def _process_jobs(self) -> None:
-        overdue = 0
         while True:
-            left = self._machine.next_timeout - self._host.unadjusted_time()
-            overdue = overdue + 1 if left <= 0 else 0
             try:
-                self._jobs.get(None if left == NEVER else max(0.0, left))()
-            except RecvTimeout:
-                overdue = _MOST_OVERDUE
+                first = self._wait_for_job()
+                with self._host.working_turn():
+                    self._run(first)
             except NodeStopped:
                 return
-            if overdue >= _MOST_OVERDUE:
-                overdue = 0
-                self._machine.handle_timeout(self._host.unadjusted_time())
-            if self._machine.outbox:
-                with self._runner.use() as relay:
-                    relay.outbox += self._machine.outbox
-                self._machine.outbox.clear()
+
+    def _wait_for_job(self) -> Iterable[Job]:
+        """Return the next job, or none when a timer is due."""
+        left = self._machine.next_timeout - self._host.unadjusted_time()
+        try:
+            return (self._jobs.get(None if left == NEVER else max(0.0, left)),)
+        except RecvTimeout:
+            return ()
+
+    def _jobs_at_hand(self) -> Iterator[Job]:
+        while len(self._jobs):
+            yield self._jobs.get_nowait()
+
+    def _run(self, first: Iterable[Job]) -> None:
+        """Run the jobs at hand, and then a due timer."""
+        for job in chain(first, islice(self._jobs_at_hand(), _MOST_OVERDUE)):
+            job()
+            self._send()
+        if self._machine.next_timeout <= (now := self._host.unadjusted_time()):
+            self._machine.handle_timeout(now)
+            self._send()
+
+    def _send(self) -> None:
+        if self._machine.outbox:
+            with self._runner.use() as relay:
+                relay.outbox += self._machine.outbox
+            self._machine.outbox.clear()

@@ -25,6 +25,7 @@ from zyre.core.timers import NEVER
 from zyre.engine import clock
 from zyre.engine.gevent_check import require_unpatched
 from zyre.engine.transport.descriptor_budget import explained
+from zyre.engine.turns import Turns
 from zyre.support.signals import install, interruptible
 from zyre.support.system.socket_options import tune
 
@@ -78,8 +79,7 @@ class Engine:
         """The time at which the current wait ends. A thread that sets an earlier timer must wake the background thread.
         Minus infinity while the background thread is awake.
         """
-        self.service_turn = threading.Lock()
-        """Lets the services of an overloaded process work one at a time; see ``NodeHost.run_in_turn``."""
+        self.working, self.opening = Turns(), Turns()
         self._selector = selectors.DefaultSelector()
         self._wake_out, self._wake_in = socket.socketpair()
         self._wake_out.setblocking(False)

@@ -22,7 +22,7 @@ from zyre.config import SAME_UUID, peer_ports
 from zyre.core.circuits.effects import AddressRulesSet, PathWorks
 from zyre.core.driver import Driver
 from zyre.core.effects import FewDescriptors, LinkWritable, LocalityChanged, NameResolved, PeerRefused, Report
-from zyre.core.host import Host, Interceptor, Life, Place, stop_times, why_not
+from zyre.core.host import AT_ONCE, Host, Interceptor, Life, Place, stop_times, why_not
 from zyre.core.newest.slots import Slots
 from zyre.core.node import NodeMachine
 from zyre.core.profile import NodeProfile
@@ -102,8 +102,6 @@ _LISTENER_PAUSE = 0.05
 #: From this number of nodes in a process on, only the background thread reads for those of a large cluster. Their own
 #: threads would compete for Python's lock at each system call, which triples the cost of a message.
 _CROWD = 16
-#: Longest wait in seconds of a service for its turn. The service before it may wait for a disk.
-_LONGEST_TURN = 10.0
 
 _log = logging.getLogger("zyre")
 
@@ -577,15 +575,12 @@ class NodeHost(Host):
     def spawn(self, job: Callable[[], object]) -> bool:
         return spawn(job)
 
-    def run_in_turn(self, step: Callable[[], T]) -> T:
-        # A thread that waits for Python's lock wakes every 5 ms. A hundred of them fill a core, and starve the engine.
-        is_crowded = self.event_reader.is_crowded and self.machine.overlay.is_strained(clock.now())
-        if not (is_crowded and self._engine.service_turn.acquire(timeout=_LONGEST_TURN)):
-            return step()
-        try:
-            return step()
-        finally:
-            self._engine.service_turn.release()
+    def working_turn(self) -> AbstractContextManager[None]:
+        is_needed = self.event_reader.is_crowded and self.machine.overlay.is_strained(clock.now())
+        return self._engine.working.take() if is_needed else AT_ONCE
+
+    def opening_turn(self) -> AbstractContextManager[None]:
+        return self._engine.opening.take() if self.event_reader.is_crowded else AT_ONCE
 
     def attend(self) -> None:
         self.sending.flush_batches()

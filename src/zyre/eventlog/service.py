@@ -113,7 +113,7 @@ class EventLogs:
             disk = Disk(self._folder, group, self._own, self._bell.ring, keep.age, self._host.unadjusted_time)
             hooks = {"restore": disk.restore, "on_added": disk.write}
         self._join(group)
-        with self._runner.use() as machine:
+        with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = machine.open(group, now, keep=keep.records, size=keep.size, age=keep.age, **hooks)
             waits = isinstance(self._node, Node)
@@ -133,7 +133,7 @@ class EventLogs:
         keep = limits.complete(None if disk is None else disk.folder)
         self._join(group)
         memory = Memory() if disk is None else disk.restore(keep.age)
-        with self._runner.use() as machine:
+        with self._host.opening_turn(), self._runner.use() as machine:
             now = self._host.unadjusted_time()
             replica = AgreedReplica(
                 group,

@@ -72,7 +72,7 @@ class Services:
         require_own_process(self._host, key if isinstance(key, str) else "service")
         service = self._services.get(key)
         if service is None:
-            with self._services_guard:
+            with self._services_guard, self._host.opening_turn():
                 service = self._services.get(key)
                 if service is None:
                     service = self._services[key] = make(cast("BaseNode", self))

@@ -37,8 +37,6 @@ class ServiceMachine:
     """Number of the service in zyre.wire.services."""
     sends_bursts: ClassVar[bool] = False
     """Whether it may send megabytes that get no answer. The ``Runner`` then asks for delivery reports in between."""
-    takes_turns: ClassVar[bool] = False
-    """Whether its steps run no code of the program, so that the services of other nodes may wait for them."""
 
     def __init__(self) -> None:
         self.outbox: list[tuple[PeerId, Frames]] = []

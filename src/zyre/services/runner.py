@@ -41,8 +41,6 @@ _MOST_WAITING: Final = 16 * 1024 * 1024
 _COLLECTING: Final = 0.01
 #: Seconds between two checks whether the last messages of a stopping node are sent.
 _CHECK: Final = 0.005
-#: A thread of the program waits for its turn before it processes more events than this: all peers of a large cluster.
-_MANY: Final = 200
 
 _log = logging.getLogger("zyre")
 
@@ -218,13 +216,7 @@ class Runner(Generic[M]):
         self._begin_use()
         self._end_use()
 
-    def _take_many(self) -> None:
-        with self._lock:
-            self._take_arrived()
-
     def _begin_use(self) -> M:
-        if self._arrived and self._machine.takes_turns and len(self._arrived) > _MANY:
-            self._host.run_in_turn(self._take_many)
         self._lock.__enter__()
         try:
             self._take_arrived()
@@ -292,7 +284,9 @@ class Runner(Generic[M]):
 
     def _work(self) -> None:
         while not self.over:
-            self._wait(self._host.run_in_turn(self._step) if self._machine.takes_turns else self._step())
+            with self._host.working_turn():
+                pause = self._step()
+            self._wait(pause)
         with self._lock:
             self._finish()
 

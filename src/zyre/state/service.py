@@ -64,7 +64,7 @@ class States:
             if group not in self._contents:
                 self._require_opening(group)
             self._host.join(group, _USER)
-            with self._runner.use() as machine:
+            with self._host.opening_turn(), self._runner.use() as machine:
                 content = self._contents.get(group)
                 if content is None:
                     sync = machine.open(group, self._host.unadjusted_time())

@@ -55,7 +55,7 @@ class Timelines:
         handover_of(node).sources.append(self._writes)
 
     def _answers(self) -> Answers:
-        with self._runner.use() as machine:
+        with self._host.opening_turn(), self._runner.use() as machine:
             return machine.copy.answers
 
     def _last_answers(self) -> Answers:

@@ -18,15 +18,18 @@ __all__ = ["HELD_UP", "Search", "check_pause", "is_connecting"]
 
 #: Longest wait in seconds for a member that is held up, for instance by a slow disk: three, and one to connect.
 HELD_UP: Final = 4.0
-#: In a large cluster, the pause between two checks is this share of the wait so far, and at most this many seconds.
+#: In a large cluster, the pause between two checks is this share of the wait so far.
 _BACKOFF: Final = 0.2
+#: The longest such pause in seconds: usually, and on an overloaded computer.
+_LONGEST, _STRAINED_LONGEST = 0.2, 3.0
 
 
 def check_pause(host: Host, began: float) -> float:
     """Seconds until a wait for members is checked again. A thousand nodes may wait together, for seconds."""
     if not host.machine.directory.listed:
         return CHECK
-    return max(CHECK, _BACKOFF * min(1.0, host.unadjusted_time() - began))
+    longest = _STRAINED_LONGEST if host.machine.overlay.is_strained(host.protocol_time()) else _LONGEST
+    return max(CHECK, min(longest, _BACKOFF * (host.unadjusted_time() - began)))
 
 
 class Search:

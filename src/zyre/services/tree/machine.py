@@ -32,8 +32,6 @@ class SharedMachine(GroupMachine[C]):
     A subclass gives messages that begin with ``BRANCH`` to ``receive_branch``, and checks all others with ``accepts``.
     """
 
-    takes_turns = True
-
     def __init__(self) -> None:
         super().__init__()
         self._uses: Uses | None = None
