@@ -84,6 +84,17 @@ class Forwarding:
             if not slot[0].startswith(COUNTER):  # each part of a counter has only one writer
                 self._note(slot, self._replica.latest, base)
 
+    def unseen_by(self, known: Mapping[int, int], changes: Changes, bases: Mapping[Slot, int]) -> dict[Slot, int]:
+        """Return lower bases for the writes that a partner had while it lacked this replica's value. After a partition,
+        their own bases may be later values from their side, which would hide the conflict."""
+        lower = {}
+        for name, section in changes.sections:
+            for key, item in () if name.startswith(COUNTER) else section.items():
+                own = self._current(slot := (name, key))
+                if own is not None and item.time <= known.get(item.life, 0) and known.get(own.life, 0) < own.time:
+                    lower[slot] = min(bases.get(slot, own.time), own.time - 1)
+        return lower
+
     def note_merged(self, changes: Changes, bases: Mapping[Slot, int]) -> None:
         sections = dict(changes.sections)
         for slot, base in bases.items():

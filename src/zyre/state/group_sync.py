@@ -6,7 +6,7 @@ In a large group, it sends them to its branches, which pass them on.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from zyre.core.timers import NEVER
@@ -59,6 +59,8 @@ class StatePartner(Partner):
         """Whether the partner has reported that it has all writes from this node's store."""
         self.ticket = 0
         """The last call of ``sync`` that the partner has answered."""
+        self.knew: Mapping[int, int] = {}
+        """In a tree, the writes that the partner had when it asked for more. Kept until its own answer is here."""
 
 
 class GroupSync(DigestExchange[StatePartner]):
@@ -360,6 +362,8 @@ class GroupSync(DigestExchange[StatePartner]):
         branches, is_answer = self.branches_beside(peer), bool(changes.flags & Flag.ANSWER)
         news = news_in(changes, self.replica.known) if branches else changes
         bases = decode_bases(rest[0], changes) if rest else {}
+        if is_answer and (partner := self.partners[peer]).knew:
+            bases, partner.knew = bases | self._forwarding.unseen_by(partner.knew, changes, bases), {}
         if not self.replica.merge(changes, seen if is_answer else self.replica.latest, bases):
             return False
         self._forwarding.note_merged(changes, bases)
@@ -387,6 +391,8 @@ class GroupSync(DigestExchange[StatePartner]):
         is_ahead = replica.lacks(have.known)
         if is_ahead:
             partner.has_more()
+            if self.routes.is_tree:
+                partner.knew = partner.knew or have.known
         if not have.flags & Flag.REPORT:
             flags = Flag.ANSWER if is_ahead else Flag.ANSWER | Flag.EVEN
             self._send(peer, replica.changes_since(have.known, flags))

@@ -7,8 +7,10 @@ import pytest
 import zyre
 from tests.services.tree.history import KINDS, Agreed, Group, Log, State
 from zyre.config import SUPPORTED_EXTENSIONS
+from zyre.core.overlay.strain import Strain
 from zyre.services.circles import circles_of
 from zyre.services.runner import Runner
+from zyre.services.tree.order import Order
 from zyre.testing import simulated
 from zyre.wire.services import CLOCK
 
@@ -123,6 +125,16 @@ def test_nodes_that_open_together_do_not_all_connect_to_the_first_user(lan, name
     assert sum(peer.link != "on demand" for peer in first.peers) <= 12
 
 
+@pytest.mark.full
+@each_kind
+def test_overloaded_members_agree_after_the_crash_of_their_root(lan, monkeypatch, kind):
+    monkeypatch.setattr(Strain, "was_felt", lambda strain: True)
+    group = begin(lan, kind)
+    group.wait(lambda: len(group.copies) == 9, 20)
+    group.kill(group.nodes[0])
+    all_write(group, within=20)
+
+
 def test_a_first_read_without_the_only_holder_warns(lan, caplog):
     group = begin(lan, State, uses=False)
     run(group, (group.open, group.nodes[0]))
@@ -161,6 +173,38 @@ def test_a_writer_learns_of_its_lost_value_but_not_of_one_that_was_seen(lan):
         lan.run_for(0.5)
         lost.append(changes.get_nowait().lost)
     assert lost == ["mine", None]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("side", [slice(4), slice(5, 9), slice(1, 9, 2)], ids=["low", "high", "mixed"])
+def test_writers_learn_of_values_lost_to_several_writers_behind_a_cut(lan, side):
+    group = begin(lan, State)
+    near, far = group.nodes[side], [node for node in group.nodes if node not in group.nodes[side]]
+    lan.partition(near)
+    group.wait(lambda: len(near[0].peers) == 3 and len(far[0].peers) == 4, 40)
+    lan.run_for(8)
+    for node in near:
+        group.copies[node].shared[node.name] = "mine"
+    for writer in far[:2]:
+        lan.run_for(1)
+        group.copies[writer].shared.update({node.name: writer.name for node in near})
+    feeds = [group.copies[node].shared.changes() for node in near]
+    lan.heal()
+    lan.run_for(20)
+    assert [[feed.get_nowait().lost for _ in near].count("mine") for feed in feeds] == [1] * 4
+
+
+@pytest.mark.parametrize("is_strained", [False, True])
+def test_only_an_overloaded_node_keeps_a_slow_parent(lan, monkeypatch, is_strained):
+    group, passed_over, avoid = begin(lan, State), [], Order.avoid
+    monkeypatch.setattr(Strain, "was_felt", lambda strain: is_strained)
+    monkeypatch.setattr(Order, "avoid", lambda *arguments: passed_over.append(avoid(*arguments)))
+    lan.stall(group.nodes[0], 9)
+    for node in group.nodes[1:]:
+        group.write(node)
+    lan.run_for(9)
+    assert bool(passed_over) != is_strained
+    group.wait(group.agrees, 10)
 
 
 @pytest.mark.full
