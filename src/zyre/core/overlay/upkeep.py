@@ -31,6 +31,8 @@ _IDLE: Final = 60.0
 _UNUSED: Final = 0.8
 #: A HELLO is repeated after this multiple of ``Timing.handshake``. Earlier repetitions would add to an overload.
 _UNANSWERED: Final = 2.0
+#: An overloaded node waits this many times longer for answers. They are probably unread, at either end.
+_STRAINED: Final = 4.0
 
 
 class Upkeep(Component):
@@ -42,6 +44,7 @@ class Upkeep(Component):
         self._table, self._connections = members.table, members.connections
         self._exchange, self._opening = members.exchange, members.opening
         self._own, self._timing = shared.profile.identity, shared.profile.config.timing
+        self._strain = members.strain
         self._tokens = 0
 
     def handlers(self) -> Mapping[int, Handler]:
@@ -74,7 +77,7 @@ class Upkeep(Component):
             link.is_wanted = link.is_chosen or keeps_all or self._is_used(link, now)
             self._opening.follow_entry(link, now)
             if link.token:
-                if now >= link.asked_at + self._timing.handshake:  # the answer is lost, and the peer may have closed
+                if now >= link.asked_at + self._patience:  # the answer is lost, and the peer may have closed
                     self._opening.reopen(link, now)
             elif link.record.awaits_hello and self._is_hello_lost(link, now):
                 self._opening.reopen(link, now)
@@ -83,10 +86,14 @@ class Upkeep(Component):
             elif max(link.opened_at, link.asked_at) <= unused and self._is_idle(link.record):
                 self._ask_to_rest(link, now)
 
+    @property
+    def _patience(self) -> float:
+        return self._timing.handshake * (_STRAINED if self._strain.was_felt() else 1.0)
+
     def _is_hello_lost(self, link: Link, now: float) -> bool:
         """Whether a member runs, but does not answer. Its other signs of life would keep the messages waiting."""
         runs = link.record.phase is ALIVE or link.record.answered_at > link.opened_at
-        return runs and now >= link.opened_at + _UNANSWERED * self._timing.handshake
+        return runs and now >= link.opened_at + _UNANSWERED * self._patience
 
     def _is_used(self, link: Link, now: float) -> bool:
         record = link.record

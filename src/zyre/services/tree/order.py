@@ -20,8 +20,8 @@ __all__ = ["Calm", "Order"]
 _SHORT, _LONG, _SINGLE = 0.15, 0.5, 2
 #: Longest delay of a choice in seconds, while members keep coming.
 _LONGEST: Final = 2.0
-#: ``_LONG`` and ``_LONGEST`` on an overloaded computer, where entries spread slowly.
-_STRAINED_LONG, _STRAINED_LONGEST = 3.0, 20.0
+#: This delay on an overloaded computer, where entries spread slowly.
+_STRAINED_LONGEST: Final = 60.0
 #: Seconds for which a member without an answer is passed over, with exponential backoff.
 _FIRST_RETRY, _LAST_RETRY = 4.0, 120.0
 
@@ -45,11 +45,11 @@ class Calm:
         self._due_by, self.due_at = min(self._due_by, when), min(self.due_at, when)
         self._prolonged_by = min(self._prolonged_by, when)
 
-    def prolong(self, now: float) -> bool:
+    def prolong(self, pause: float, now: float) -> bool:
         """Wait for a longer pause, unless the choice is urgent. Returns whether the timer goes on."""
-        until = min(self._changed_at + _STRAINED_LONG, self._prolonged_by)
+        until = min(self._changed_at + pause, self._prolonged_by)
         if self._changes and now < until:
-            self.due_at, self._due_by = until, self._prolonged_by
+            self.due_at, self._due_by = min(until, now + _LONGEST), self._prolonged_by
             return True
         return False
 
@@ -61,9 +61,9 @@ class Calm:
 class Order:
     """The other users of one object, sorted by their identities."""
 
-    def __init__(self, own: PeerId) -> None:
+    def __init__(self, own: PeerId, peers: Iterable[PeerId] = ()) -> None:
         self._own = own
-        self._peers: list[PeerId] = []
+        self._peers = sorted(peers)
         self.avoided: dict[PeerId, float] = {}
         """Members that are passed over, each with the time of the next attempt."""
         self._delays: dict[PeerId, float] = {}

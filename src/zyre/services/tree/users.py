@@ -19,6 +19,8 @@ _MOST_NAMED, _WARNING_PAUSE = 10, 60.0
 _GROWING: Final = 10.0
 #: A group that does not grow leaves its tree at this share of ``Limits.mesh``.
 _RETURN_SHARE: Final = 0.75
+#: Under overload, news of users can pause for a second for so many members. Measured with real nodes on two cores.
+_ENTRIES_A_SECOND: Final = 70
 
 _log = logging.getLogger("zyre")
 
@@ -73,7 +75,11 @@ class Users:
 
     def awaits_more(self, now: float) -> bool:
         """Whether the choice of a parent is put off, because overload delays the news of further users."""
-        return len(self.all) < len(self.members) and self._uses.is_strained and self.calm.prolong(now)
+        if len(self.all) == len(self.members) or not self._uses.is_strained:
+            return False
+        if Order(self._uses.own, self.members).parent() in self.all:
+            return False  # no further user could be a better one
+        return self.calm.prolong(len(self.members) / _ENTRIES_A_SECOND, now)
 
     def is_too_large(self, was_too_large: bool, now: float) -> bool:
         """Whether this node needs a tree. A settled group within ``Limits.mesh`` keeps the stronger guarantees of a
