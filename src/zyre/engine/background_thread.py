@@ -40,6 +40,8 @@ _LONGEST_SLEEP = 60.0
 #: Seconds until a function that has raised an exception is called again. By then, the cause may be gone, such as a lack
 #: of file descriptors.
 _RETRY_DELAY = 1.0
+#: Seconds after which a long turn of the loop is interrupted for the urgent descriptor.
+_URGENT_DELAY = 0.2
 
 _log = logging.getLogger("zyre")
 
@@ -80,6 +82,9 @@ class Engine:
         Minus infinity while the background thread is awake.
         """
         self.working, self.opening = Turns(), Turns()
+        self.urgent: int | None = None
+        """A watched descriptor that cannot wait for the next turn, which takes seconds with many overloaded nodes."""
+        self._urgent_at = NEVER
         self._selector = selectors.DefaultSelector()
         self._wake_out, self._wake_in = socket.socketpair()
         self._wake_out.setblocking(False)
@@ -210,6 +215,8 @@ class Engine:
     def unwatch(self, descriptor: int) -> None:
         """Stop calling back for a file descriptor. If the descriptor is not watched, do nothing."""
         self._busy.pop(descriptor, None)
+        if descriptor == self.urgent:
+            self.urgent = None
         try:
             self._selector.unregister(descriptor)
         except (KeyError, ValueError):
@@ -238,14 +245,15 @@ class Engine:
         self.sleeping_until = -NEVER
         self._run_calls()
         busy, self._busy = self._busy, {}
+        self._urgent_at = NEVER
         for descriptor, callback in busy.items():
             try:
                 if callback():
                     self._busy[descriptor] = callback
             except BaseException:
-                _log.exception("a callback of descriptor %d failed: %r", descriptor, callback)
-                self._failed.add(descriptor)
-                self._retry.set(clock.now() + _RETRY_DELAY)
+                self._on_failure(descriptor, callback)
+            if self.urgent is not None:
+                self._serve_urgent(self.urgent)
         self._ring_alarms()
         with self._guard:
             if self._users or self._calls:
@@ -253,6 +261,23 @@ class Engine:
             self._thread = None
             self.advanced.clear()  # the timers would keep their nodes alive
             return False
+
+    def _on_failure(self, descriptor: int, callback: Callback) -> None:
+        _log.exception("a callback of descriptor %d failed: %r", descriptor, callback)
+        self._failed.add(descriptor)
+        self._retry.set(clock.now() + _RETRY_DELAY)
+
+    def _serve_urgent(self, descriptor: int) -> None:
+        now = clock.now()
+        if now < self._urgent_at:
+            self._urgent_at = min(self._urgent_at, now + _URGENT_DELAY)
+            return
+        self._urgent_at, callback = NEVER, self._selector.get_key(descriptor).data
+        try:
+            if callback():
+                self._busy[descriptor] = callback
+        except BaseException:
+            self._on_failure(descriptor, callback)
 
     def _run_calls(self) -> None:
         while self._calls:
@@ -300,6 +325,8 @@ class Engine:
                     alarm.deadline = min(alarm.deadline, now + _RETRY_DELAY)
             self.advanced.append(alarm)
             self._run_calls()  # otherwise a node that starts would wait for the timers of all others
+            if self.urgent is not None:
+                self._serve_urgent(self.urgent)
 
     def _next_deadline(self) -> float:
         """Update the heap, and return the earliest deadline of all timers."""

@@ -6,13 +6,14 @@ The decoder of pyzmq is not used, because it accepts invalid text: five characte
 from __future__ import annotations
 
 import struct
+from functools import lru_cache
 from typing import Final
 
 from zyre.errors import InvalidKey
 from zyre.support.light.dataclasses import dataclass
 from zyre.support.light.hashes import compare_digest
 
-__all__ = ["KEY_TEXT", "KeyPair", "decode_key", "encode_key", "is_key", "same"]
+__all__ = ["KEY_TEXT", "KeyPair", "decode_key", "encode_key", "is_key", "public_key_text", "same"]
 
 #: Size of a CURVE key as text, in characters.
 KEY_TEXT: Final = 40
@@ -48,6 +49,12 @@ def encode_key(key: bytes) -> str:
             digits[place] = _ALPHABET[digit]
         text += digits
     return text.decode("ascii")
+
+
+@lru_cache(maxsize=1024)
+def public_key_text(key: bytes) -> str:
+    """Like ``encode_key``, with a cache for the keys in beacons. Secret keys must not stay in it."""
+    return encode_key(key)
 
 
 def decode_key(text: object, what: str = "public key") -> bytes:

@@ -98,6 +98,10 @@ class LargeCluster:
         """Handle the HELLO of a listed peer. Returns False if the peer must be admitted as a new one."""
         return False
 
+    def is_strained(self, now: float) -> bool:
+        """Whether the computer is overloaded, so that all answers are late."""
+        return False
+
     def hold(self, record: PeerRecord) -> None:
         """Called before such a HELLO as in ``on_resumed`` is handled: messages to the peer may have to wait."""
 
@@ -379,7 +383,7 @@ class Membership(Part):
         """Whether a peer has probably refused this node's first connection, although it accepts this node now. Then a
         new connection is needed, because libzmq would repeat the attempt only after the handshake timeout."""
         asked_at = record.greet_again_at - self._timing.handshake
-        is_late = record.state is PENDING and now > asked_at + _ANSWER_TIME
+        is_late = record.state is PENDING and now > asked_at + _ANSWER_TIME and not self.large.is_strained(now)
         return self.access_control.secured and is_late and record.circuit is None
 
     def on_goodbye_beacon(self, peer: PeerId, now: float) -> None:

@@ -31,6 +31,8 @@ _PAUSE: Final = 0.2
 #: start, reading all would take longer than meeting all nodes. A new node does not wait for the end of a pause, because
 #: it greets the first node that it hears.
 _LONG_PAUSE: Final = 2.0
+#: Under overload, such a pause ends late. The next one is then longer by this multiple of the delay, up to a limit.
+_BACKOFF, _LONGEST_PAUSE = 8, 8.0
 
 
 class BeaconReception:
@@ -50,6 +52,7 @@ class BeaconReception:
         samples: Callable[[], bool] = lambda: False,
     ) -> None:
         self.alarm = EngineAlarm(self._after_pause)
+        self._sample_at = NEVER
         self._driver = driver
         self._samples = samples
         self._lock = lock
@@ -104,8 +107,11 @@ class BeaconReception:
     def _after_pause(self) -> None:
         if self._samples() and self._beacons is not None:
             self._read()
-            self.alarm.set(clock.now() + _LONG_PAUSE)
+            late = max(0.0, clock.now() - self._sample_at)
+            self._sample_at = clock.now() + min(_LONGEST_PAUSE, _LONG_PAUSE + _BACKOFF * late)
+            self.alarm.set(self._sample_at)
         else:
+            self._sample_at = NEVER
             self._watch()
 
     def _watch(self) -> None:

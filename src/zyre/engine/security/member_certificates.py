@@ -320,6 +320,8 @@ class MemberProtection(Protection):
         self._check_own_certificate()
         self._check_validity()
         now = time.time()
+        if self.member_records.are_all_valid(now):  # saves a copy of the roster
+            return
         if any(self.member_records.judge(key, now) for key in set(map(self.key_of, self._roster()))):
             self.judge_again()
 

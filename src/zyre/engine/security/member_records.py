@@ -10,7 +10,7 @@ from zyre.refusals import RefusalCode
 from zyre.security.access_rules import groups_of
 from zyre.security.certificate import Certificate
 from zyre.security.credential import NAME, Credential
-from zyre.security.keys import encode_key
+from zyre.security.keys import public_key_text
 from zyre.security.revocation import Revocations
 from zyre.support.light.tuples import NamedTuple
 
@@ -55,6 +55,11 @@ class MemberRecords:
             return "unknown key"
         return None if now < member_record.expires else "expired"
 
+    def are_all_valid(self, now: float) -> bool:
+        """Whether each key that was ever stored may still connect."""
+        with self._guard:
+            return len(self._known) < self._most and not any(self.judge(key, now) for key in self._known)
+
     def of(self, key: str) -> MemberRecord | None:
         """Return the record of a key, or None if the key is unknown."""
         return self._known.get(key)
@@ -65,7 +70,7 @@ class MemberRecords:
         """
         if not self._is_signed(credential):
             return "unknown key"
-        key = encode_key(credential.key)
+        key = public_key_text(credential.key)
         with self._guard:
             known = self._known.get(key)
             if certificate is not None:

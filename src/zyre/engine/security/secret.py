@@ -16,7 +16,6 @@ import math
 import secrets
 import time
 from collections.abc import Callable, Iterable
-from functools import lru_cache
 from typing import TypeAlias
 
 from zyre.config import NodeConfig
@@ -34,7 +33,7 @@ from zyre.identity import PeerId
 from zyre.refusals import RefusalCode
 from zyre.roster import Peer
 from zyre.security.beacon_seal import BeaconSeal, SecretProof
-from zyre.security.keys import KeyPair, encode_key, same
+from zyre.security.keys import KeyPair, public_key_text, same
 from zyre.security.secret import ClusterKeys, cluster_keys
 from zyre.wire.discovery.envelope import ENVELOPE_SIZE, open_envelope
 from zyre.wire.discovery.sealed_beacon import MAX_SEALED, sealed_time
@@ -301,14 +300,9 @@ class SealedBeacons(BeaconSockets):
             if not self._excuses(beacon, sealed_time(inner)):
                 self._on_refused(beacon, source)
             return None
-        if len(beacon) > _KEY.start and not self._expects(PeerId.parse(beacon[_UUID]), _public_key_text(beacon[_KEY])):
+        if len(beacon) > _KEY.start and not self._expects(PeerId.parse(beacon[_UUID]), public_key_text(beacon[_KEY])):
             return None
         return envelope + beacon
-
-
-@lru_cache(maxsize=1024)
-def _public_key_text(key: bytes) -> str:
-    return encode_key(key)
 
 
 def _fixed_place(config: NodeConfig) -> str | None:

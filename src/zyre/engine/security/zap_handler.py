@@ -84,7 +84,8 @@ class ZapHandler:
     def _attend(self) -> None:
         with self._guard:
             if self._socket is not None and not self._socket.closed and self._engine is not None:
-                self._engine.watch(int(self._socket.get(zmq.FD)), self._on_questions)
+                self._engine.watch(descriptor := int(self._socket.get(zmq.FD)), self._on_questions)
+                self._engine.urgent = descriptor  # without an answer, a handshake times out and starts again
 
     def _close_if_idle(self) -> None:
         with self._guard:
