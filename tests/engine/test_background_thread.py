@@ -381,3 +381,23 @@ def test_an_action_runs_in_the_thread_and_at_once_if_it_comes_from_there(engine)
     seen = []
     engine.call(lambda: (engine.run_soon(partial(seen.append, "first")), seen.append("second")))
     assert seen == ["first", "second"]
+
+
+@pytest.mark.parametrize("is_urgent", [False, True])
+def test_only_the_urgent_descriptor_is_served_between_the_timers_of_a_long_turn(engine, monkeypatch, is_urgent):
+    def begin():
+        engine.watch(one.fileno(), lambda: calls.append("descriptor"))
+        engine.urgent = one.fileno() if is_urgent else None
+        for alarm in alarms:
+            alarm.set(0.0)
+
+    monkeypatch.setattr("zyre.engine.background_thread._URGENT_DELAY", 0.0)
+    calls, (one, other) = [], socket.socketpair()
+    alarms = [EngineAlarm(lambda: calls.append("timer")) for _ in range(4)]
+    engine.acquire(*alarms)
+    with one, other:
+        engine.call(begin)
+        until(lambda: calls.count("timer") == 4)
+        engine.call(lambda: engine.unwatch(one.fileno()))
+    engine.release(*alarms)
+    assert ("descriptor" in calls[calls.index("timer") :][:4], engine.urgent) == (is_urgent, None)
