@@ -5,7 +5,7 @@ import { WebsocketProvider } from "y-websocket";
 import * as Y from "yjs";
 
 const area = document.querySelector("textarea"), status = document.querySelector("p");
-const doc = new Y.Doc(), text = doc.getText("text");
+const doc = new Y.Doc(), shown = new Y.Doc(), text = shown.getText("text");
 const server = new URL("documents", location).href.replace("http", "ws");
 const provider = new WebsocketProvider(server, "notes", doc, { params: { key: location.hash.slice(1) } });
 new IndexeddbPersistence(`${server}/notes${location.hash}`, doc); // unsent edits survive a reload and a crash
@@ -18,14 +18,25 @@ provider.on("connection-close", (event) => {
   status.textContent = event.reason;
 });
 
+// A script that changes the textarea would break a word that the keyboard composes, so edits of others wait for its end.
+let isComposing = false;
+const catchUp = () => isComposing || Y.applyUpdate(shown, Y.encodeStateAsUpdate(doc, Y.encodeStateVector(shown)), doc);
+doc.on("update", (update, origin) => origin === shown || catchUp());
+shown.on("update", (update, origin) => origin === doc || Y.applyUpdate(doc, update, shown));
+area.addEventListener("compositionend", () => {
+  area.oninput({ isComposing: false }); // browsers differ in the order of these two events
+  catchUp();
+});
+
 // An edit in the page: what differs between the beginning and the end that are equal.
-area.oninput = () => {
+area.oninput = (event) => {
+  isComposing = event.isComposing;
   const old = [...text.toString()], now = [...area.value]; // characters: an emoji must not be cut in two
   let start = 0, end = 0;
   while (start < now.length && old[start] === now[start]) start++;
   while (end < Math.min(old.length, now.length) - start && old.at(-1 - end) === now.at(-1 - end)) end++;
   const place = old.slice(0, start).join("").length;
-  doc.transact(() => {
+  shown.transact(() => {
     text.delete(place, old.slice(start, old.length - end).join("").length);
     text.insert(place, now.slice(start, now.length - end).join(""));
   });

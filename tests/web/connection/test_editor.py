@@ -57,6 +57,21 @@ def test_browsers_and_nodes_write_one_text(browser, node, port, page):
 
 
 @pytest.mark.full
+def test_a_composed_word_survives_an_edit_of_others(browser, node, page):
+    with serve(node, page, documents=["notes"]) as site:
+        notes = node.document("notes", initial="Minutes")["text"]
+        mia, bob = browser.open(site.url), browser.open(site.url)
+        write(mia, " ", 7)
+        mia.call("Input.imeSetComposition", text="ni", selectionStart=2, selectionEnd=2)
+        bob.until(shows("Minutes ni"))
+        notes.insert(0, "Our ")
+        bob.until(shows("Our Minutes ni"))
+        mia.call("Input.insertText", text="\u4f60")
+        for one in (mia, bob):
+            one.until(shows("Our Minutes \u4f60"))
+
+
+@pytest.mark.full
 def test_unsent_edits_survive_their_page(browser, node, page):
     with serve(node, page, documents=["notes"]) as site:
         notes, mia = node.document("notes", initial="Minutes")["text"], browser.open(site.url)
