@@ -25,7 +25,7 @@ __all__ = ["Bundles", "without_version"]
 #: is a bundle of its own.
 _TOGETHER: Final = (("zyre.js",), ("page.js", "zyre-invite.js"), ("files.js",), ("zyre-kit.js", "zyre-question.js"))
 #: Scripts that no page imports. They are served as they are.
-_UNBUNDLED: Final = ("zyre-develop.js", "zyre-fallback.js", "zyre-node.js", "zyre-worker.js")
+_UNBUNDLED: Final = ("zyre-develop.js", "zyre-fallback.js", "zyre-language.js", "zyre-node.js", "zyre-worker.js")
 
 _VERSION_DIGITS: Final = 12
 _VERSION: Final = re.compile(rf"^zyre-[0-9a-f]{{{_VERSION_DIGITS}}}-")

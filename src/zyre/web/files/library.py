@@ -19,6 +19,7 @@ from starlette.types import ASGIApp, Scope
 
 from zyre.support.folders.changes import file_state
 from zyre.web.files.bundles import Bundles, without_version
+from zyre.web.files.languages import LANGUAGE_SCRIPT, catalogues_in, language_answer
 from zyre.web.files.site_files import SiteFiles
 from zyre.web.http.compression import Compressor
 from zyre.web.http.media_types import media_type
@@ -83,12 +84,29 @@ class Library(SiteFiles):
         """Return the file with the name ``path``."""
         if scope["method"] not in ("GET", "HEAD"):
             raise HTTPException(405)
-        is_free = path in LIBRARY_NAMES and path not in _RESERVED and scope["query_string"] != _OWN_QUERY
+        is_free = (
+            path in LIBRARY_NAMES and path not in _RESERVED and _OWN_QUERY not in scope["query_string"].split(b"&")
+        )
         if is_free and self.own_files and await asyncio.to_thread(self.own_files.real_path, Path(path)):
             return await self.own_files.get_response(path, scope)
         return await super().get_response(path, scope)
 
     async def _uncompressed(self, path: str, scope: Scope) -> Response:
+        if path == LANGUAGE_SCRIPT:
+            response = await asyncio.to_thread(lambda: language_answer(Request(scope), self._own_catalogues()))
+        else:
+            response = await self._bundled(path)
+        is_known = self.is_not_modified(response.headers, Headers(scope=scope))
+        return NotModifiedResponse(response.headers) if is_known else response
+
+    def _own_catalogues(self) -> list[Path]:
+        """Return the catalogues of the page, without those that it would not serve as files."""
+        own = self.own_files
+        if own is None or own.directory is None:
+            return []
+        return [path for path in catalogues_in(Path(own.directory, "texts")) if own.real_path(Path("texts", path.name))]
+
+    async def _bundled(self, path: str) -> Response:
         bundles, has_version = await asyncio.to_thread(_current_bundles), path not in LIBRARY_NAMES
         # A page that has stayed open during an upgrade asks for its own version. It gets today's, but may not keep it.
         name = bundles.versioned(without_version(path)) if has_version else path
@@ -98,6 +116,4 @@ class Library(SiteFiles):
             "Cache-Control": _IMMUTABLE if has_version and name == path else "no-cache",
             "ETag": f'"{sha256(content).hexdigest()[:32]}"',
         }
-        response = Response(content, headers=headers, media_type=media_type(Path(name)))
-        is_known = self.is_not_modified(response.headers, Headers(scope=scope))
-        return NotModifiedResponse(response.headers) if is_known else response
+        return Response(content, headers=headers, media_type=media_type(Path(name)))

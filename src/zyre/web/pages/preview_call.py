@@ -40,8 +40,8 @@ def preview_answer(page: Page, previews: Previews, path: Path, name: str, is_lar
         if 0 <= (age := time.time() - path.stat().st_mtime) < _SETTLE:
             time.sleep(_SETTLE - age)
         if file_state(path) != before:
-            raise Refusal(f"{name} is still being written.") from None
-        raise Refusal(page.unreadable(name, str(cause))) from None
+            raise Refusal(f"{name} is still being written.", code="still-written", name=name) from None
+        raise Refusal(page.unreadable(name, str(cause)), code="unreadable", name=name, cause=cause) from None
     if not picture:
-        raise Refusal(f"{name} has no small picture, because the computer lacks ffmpeg.")
+        raise Refusal(f"{name} has no small picture, because the computer lacks ffmpeg.", code="no-ffmpeg", name=name)
     return Response(picture, media_type="image/jpeg", headers={"Cache-Control": "private, max-age=86400"})

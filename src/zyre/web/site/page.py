@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
 from hashlib import blake2b
 from pathlib import Path
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from zyre.errors import ZyreError
@@ -41,7 +42,17 @@ _log = logging.getLogger("zyre")
 
 
 class Refusal(Exception):
-    """Raised by the program of a page to refuse a call. The page gets the text, which is a sentence for people."""
+    """Raised by the program of a page to refuse a call. The page gets the text, which is a sentence for people.
+    It decides by ``code``, and fills ``values`` into its translation of the sentence."""
+
+    # Defaults for a subclass that does not call __init__.
+    code: str = ""
+    values: Mapping[str, object] = MappingProxyType({})
+
+    def __init__(self, *text: object, code: str = "", **values: object) -> None:
+        super().__init__(*text)
+        if code:
+            self.code, self.values = code, values
 
 
 class Obstacle(NamedTuple):
@@ -202,7 +213,7 @@ class Page:
         """Return the path of a file that pages see in the shared folder. Raises Refusal if there is none."""
         path = None if self.files is None else self.files.find(name)
         if path is None or not path.is_file():
-            raise Refusal("This file is not there any more.")
+            raise Refusal("This file is not there any more.", code="file-gone")
         return path
 
     def every(self, seconds: float, function: Callable[[], object]) -> None:

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import ClientDisconnect, Request
-from starlette.responses import PlainTextResponse, Response
+from starlette.responses import Response
 from starlette.routing import Route
 
 from zyre.arrays.large_integers import has_long_number, warn_of_value
@@ -30,6 +30,7 @@ from zyre.web.connection.gateway import Gateway
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.frames import json_text
 from zyre.web.half_characters import with_stand_ins
+from zyre.web.http.refusals import refused
 from zyre.web.site.page import Caller, Page, Refusal, Stranger
 
 __all__ = ["ProgramCalls"]
@@ -70,11 +71,11 @@ class ProgramCalls:
         name = request.path_params["name"].partition(".")[0]
         function = self._page.calls.get(name)
         if function is None:
-            return PlainTextResponse(f"The program of this page has no call {name!r}.", 404)
+            return refused(404, "no-such-call", f"The program of this page has no call {name!r}.", name=name)
         try:
             arguments = _checked(function, await _arguments(request), set(request.query_params))
         except (ValueError, TypeError, RecursionError, OverflowError, ClientDisconnect) as error:
-            return PlainTextResponse(f"The call {name!r} is wrong: {error}.", 400)
+            return refused(400, "wrong-call", f"The call {name!r} is wrong: {error}.", name=name, cause=error)
         item_of = None if right.standing.is_tied else page.item_of_call
         if item_of and not right.standing.has(page.group, item_of(name, arguments)):
             raise NotAdmitted(_FOREIGN)
@@ -89,9 +90,11 @@ class ProgramCalls:
                 result.stat()
                 return FileAnswer(result)
         except Refusal as refusal:
-            return PlainTextResponse(str(refusal), 409)
+            return refused(409, refusal.code, str(refusal), **refusal.values)
         except OSError as error:
-            return PlainTextResponse(f"The computer cannot use the file: {error.strerror}.", 507)
+            return refused(
+                507, "disk-error", f"The computer cannot use the file: {error.strerror}.", cause=error.strerror
+            )
         if isinstance(result, Response):
             return result
         return self._json_answer(name, result)

@@ -32,3 +32,32 @@ export function code(): Promise<[HTMLImageElement, HTMLElement]>;
 
 /** Shows the dialog with the code for further guests. */
 export function invite<Shown>(room: Room<Shown>): Promise<void>;
+
+/** Returns a text of the page's catalogue in the guest's language. The value `count` chooses the plural form. */
+export function t(key: string, values?: Record<string, unknown>, otherwise?: string): string;
+
+/** Gives an element, or one of its attributes, a text that follows the language. */
+export function translated<Given extends Element>(element: Given, key: string, values?: Record<string, unknown>, attribute?: string): Given;
+
+/** Returns an error, or sentences of the server, in the guest's language. */
+export function explain(problem: unknown): string;
+
+/** Numbers and dates in the guest's language. A time is a `Date`, or an argument for one. */
+export const format: {
+  readonly language: string;
+  readonly locale: string;
+  readonly isRightToLeft: boolean;
+  number(value: number, options?: Intl.NumberFormatOptions): string;
+  percent(part: number): string;
+  unit(value: number, unit: string, display?: "long" | "short" | "narrow"): string;
+  bytes(bytes: number): string;
+  date(time: number | string | Date, options?: Intl.DateTimeFormatOptions): string;
+  ago(time: number | string | Date): string;
+  list(items: string[]): string;
+};
+
+/** Shows the first part as one line, and all parts after a tap. Without any part, hides the element. */
+export function caveats(element: HTMLElement, ...parts: (string | Node | false | null | undefined)[]): void;
+
+/** Returns the button that chooses the language. `enter()` puts it into the header. */
+export function languageSwitch(): HTMLButtonElement;

@@ -1,8 +1,15 @@
 // What most pages need: a name for the guest, the state of the connection, and the code for further guests.
 import { join, RoomError } from "./zyre.js";
 import { classifyDevice } from "./zyre-devices.js";
+import { ownLanguage, translated } from "./zyre-labels.js";
 import { keyIn, pageKeys, siteUrl } from "./zyre-link.js";
+import { explain } from "./zyre-refusals.js";
 import { followKeyboard } from "./zyre-safari.js";
+import { languageSwitch, protectRoom } from "./zyre-switch.js";
+import { format, isPageTranslated, needTexts, t } from "./zyre-texts.js";
+
+export { caveats } from "./zyre-caveats.js";
+export { explain, format, languageSwitch, t, translated };
 
 /** Makes an element. Children are elements or texts; a text is never read as markup. */
 export const make = (tag, properties = {}, ...children) => {
@@ -183,13 +190,17 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   if (!find("header")) document.body.prepend(make("header", {}, make("h1", {}, document.title)));
   const codes = import("./zyre-invite.js"); // now, because this server may die
   const inviting = make("button", { textContent: "Invite", onclick: async () => (await codes).invite(), hidden: !invites });
-  find("header").append(inviting);
+  find("header").append(inviting, ...(isPageTranslated ? [languageSwitch()] : []));
   find("header").after(notice);
   document.body.classList.add("entering");
   followKeyboard();
   addEventListener("hashchange", () => isOver && keyIn(location) && location.reload()); // a new code may differ only behind "#"
   const home = make("a", { className: "zyre-home", href: new URL(`../${linkHash()}`, options.url ?? siteUrl()), ariaLabel: "All pages" }, "‹");
   if (location.pathname !== "/" && remembered("zyre-home") === home.href) find("header").prepend(home); // also beside the question
+  if (!isPageTranslated) await needTexts(options.url ?? siteUrl());
+  translated(inviting, "zyre-invite");
+  translated(home, "zyre-all-pages", {}, "aria-label");
+  Object.assign(notice, ownLanguage());
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === linkHash();
   const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
   say(CONNECTING);
@@ -205,6 +216,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     const sayRefusal = (error) => error instanceof RoomError && say(error.message, error.why !== "store" && 8);
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
     addEventListener("error", ({ error }) => sayRefusal(error));
+    protectRoom(room);
     showConnection(room);
     showPartners(room);
     codes.then(({ useRoom }) => useRoom(room));

@@ -1,12 +1,13 @@
 // Remembers the names of chosen files until they are sent. iPhones close a page without "beforeunload", so only the
 // next visit can tell that files are missing. No interface for other pages.
 import { attempt, random } from "./zyre-connection.js";
+import { lastingTitle } from "./zyre-labels.js";
 import { localItems } from "./zyre-storage.js";
 
 const MOST_NAMES = 3;
 
 export class ChosenFiles {
-  #prefix = `zyre-chosen ${location.pathname} ${document.title} `;
+  #prefix = `zyre-chosen ${location.pathname} ${lastingTitle()} `;
   /** @type {Map<File, string>} the keys of the files that this page sends */
   #own = new Map();
 

@@ -1,6 +1,6 @@
 // Parts that several ready pages use. They are no interface for other pages, and may change.
 import { STAGE } from "./zyre-devices.js";
-import { make } from "./page.js";
+import { explain, make } from "./page.js";
 
 export { showCodes } from "./zyre-invite.js";
 export { sendFiles } from "./zyre-sending.js";
@@ -40,7 +40,7 @@ export const trying = (action) => async (...values) => {
   try {
     return await action(...values);
   } catch (error) {
-    toast(error.message);
+    toast(explain(error));
   }
 };
 

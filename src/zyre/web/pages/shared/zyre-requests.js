@@ -1,9 +1,13 @@
 // HTTP requests that always end. A phone that leaves the Wi-Fi gets neither an answer nor an error for many minutes.
 import { isAway, reasonOf } from "./zyre-diagnosis.js";
 import { fetchSignedIn, LoginNeeded } from "./zyre-login.js";
+import { codeOf } from "./zyre-refusals.js";
 import { RoomError } from "./zyre-store.js";
 
 const ANSWER = 60; // seconds
+
+/** @param {string} code @param {string} message */
+const offline = (code, message) => Object.assign(new RoomError("offline", message), { code });
 
 /**
  * Runs a request, and aborts it after a time. Seconds in which the page sleeps do not count.
@@ -37,10 +41,13 @@ export function withDeadline(request, seconds = () => ANSWER) {
 export const ask = (url, options, socket) =>
   withDeadline(async (signal) => {
     const answer = await fetchSignedIn(url, { ...options, signal });
-    if (!answer.ok) throw new RoomError(isAway(answer) ? "offline" : "call", await reasonOf(answer, socket));
+    if (!answer.ok) {
+      const reason = await reasonOf(answer, socket);
+      throw Object.assign(new RoomError(isAway(answer) ? "offline" : "call", reason), codeOf(answer, reason));
+    }
     return answer.headers.get("Content-Type") === "application/json" ? answer.json() : answer.blob();
   }).catch((error) => {
     if (error instanceof RoomError) throw error;
-    if (error instanceof LoginNeeded) throw new RoomError("offline", "Sign in again at the proxy, and try once more.");
-    throw new RoomError("offline", "The computer does not answer. Try again in a moment.");
+    if (error instanceof LoginNeeded) throw offline("sign-in", "Sign in again at the proxy, and try once more.");
+    throw offline("no-answer", "The computer does not answer. Try again in a moment.");
   });

@@ -1,12 +1,16 @@
 // What all stores have in common: listeners, and the copy of the gateway's items.
 export { makeStore, safely } from "./zyre-listeners.js";
 
-/** Rejects a write. `message` is a sentence for people, and `why` a word for programs. */
+/** Rejects a write. `message` is a sentence for people, and `why` a word for programs. `code` may be more exact. */
 export class RoomError extends Error {
   constructor(why, message, key) {
     super(message);
     Object.assign(this, { name: "RoomError", why, key });
   }
+
+  #code;
+  get code() { return this.#code ?? this.why; }
+  set code(code) { this.#code = code; }
 }
 
 export const fromBase64 = (text) => Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));

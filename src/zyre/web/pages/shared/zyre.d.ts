@@ -68,6 +68,10 @@ export interface State<Data> extends Section<Data> {
 /** The reason why a call was refused. `message` is a sentence for people. */
 export class RoomError extends Error {
   why: "value" | "size" | "rights" | "closed" | "disk" | "store" | "barrier" | "call" | "offline" | "kept" | "fresh" | "left";
+  /** Names the refusal, such as "file-gone". Without a code of its own, it equals `why`. */
+  code: string;
+  /** The values for a translation of `message`. */
+  values?: Record<string, unknown>;
   key?: string;
 }
 

@@ -1,0 +1,104 @@
+"""Chooses the language of a browser, and joins the catalogues for it; see docs/reference/languages.md."""
+
+from __future__ import annotations
+
+import json
+import logging
+import re
+from collections.abc import Collection, Sequence
+from functools import lru_cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from zyre.support.folders.changes import file_state
+from zyre.support.folders.walk import files_in
+
+__all__ = ["LANGUAGE_SCRIPT", "catalogues_in", "language_answer", "language_script"]
+
+LANGUAGE_SCRIPT: Final = "zyre-language.js"
+_SHARED: Final = Path(__file__).parents[1] / "pages" / "shared" / "texts"
+_ENGLISH: Final = "en"
+_TAG: Final = re.compile(r"[a-z]{2,3}(-[a-z]{4})?(-[a-z]{2}|-[0-9]{3})?")
+_WISH: Final = re.compile(r"\s*([\w-]+)\s*(?:;\s*q=([01](?:\.[0-9]*)?))?\s*")
+_PLURAL: Final = re.compile(r"_(zero|one|two|few|many|other)$")
+#: Pages recognize these texts in the sentences of a server, so they need the English beside the translation.
+_RECOGNIZED: Final = ("refusal-", "said-")
+#: Catalogues in memory: enough for all ready pages in all languages.
+_CACHED: Final = 256
+
+_log = logging.getLogger("zyre")
+
+
+def catalogues_in(folder: Path) -> list[Path]:
+    """Return the files in a folder that are named after a language."""
+    return [path for path in files_in(folder, ".json") if _TAG.fullmatch(_language_of(path))]
+
+
+def language_script(request: Request, folder: Path) -> Response:
+    """Return zyre-language.js for a page that has its catalogues in ``folder``. Reads the disk."""
+    return language_answer(request, catalogues_in(folder))
+
+
+def language_answer(request: Request, own: Sequence[Path]) -> Response:
+    """Return the shared texts and those of a page, as a script, or as JSON for the query ``json``. Reads the disk."""
+    paths = [*_shared_catalogues(), *own]
+    languages = sorted({_ENGLISH, *map(_language_of, own or paths)})
+    language = _choose(request, languages)
+    texts, english = _merged(paths, language.partition("-")[0]) | _merged(paths, language), _merged(paths, _ENGLISH)
+    if language == _ENGLISH:
+        texts = {}
+    needed = {key: text for key, text in english.items() if key.startswith(_RECOGNIZED) or _is_missing(key, texts)}
+    content = {"language": language, "languages": languages, "texts": texts, "english": needed}
+    body, kind = json.dumps(content, ensure_ascii=False).encode(errors="replace"), "application/json"
+    if "json" not in request.query_params:
+        body, kind = b"globalThis.zyreLanguage = %b;\n" % body, "text/javascript"
+    # No "Vary: Cookie": a kept page must find its copy after any cookie has changed.
+    headers = {"Cache-Control": "private, no-cache", "ETag": f'"{sha256(body).hexdigest()[:32]}"'}
+    return Response(body, headers=headers, media_type=kind)
+
+
+def _is_missing(key: str, texts: Collection[str]) -> bool:
+    return _PLURAL.sub("_other", key) not in texts
+
+
+@lru_cache(1)
+def _shared_catalogues() -> list[Path]:
+    return sorted(files_in(_SHARED, ".json", is_deep=True))
+
+
+def _language_of(path: Path) -> str:
+    return path.stem.lower().replace("_", "-")
+
+
+def _choose(request: Request, languages: Collection[str]) -> str:
+    """Return the choice of the switch, or else the browser's first wish that has a catalogue (RFC 4647, lookup)."""
+    wishes = filter(None, map(_WISH.fullmatch, request.headers.get("accept-language", "").split(",")))
+    weights = {wish[1]: float(wish[2] or 1) for wish in wishes}
+    accepted = sorted((tag for tag in weights if weights[tag]), key=lambda tag: -weights[tag])
+    for tag in (request.query_params.get("language", ""), request.cookies.get("zyre-language", ""), *accepted):
+        if fitting := [language for language in languages if f"{tag.lower()}-".startswith(f"{language}-")]:
+            return max(fitting, key=len)
+    return _ENGLISH
+
+
+def _merged(paths: Sequence[Path], language: str) -> dict[str, str]:
+    chosen = (path for path in paths if _language_of(path) == language)
+    return {key: text for path in chosen for key, text in _read(path, file_state(path)).items()}
+
+
+@lru_cache(_CACHED)
+def _read(path: Path, state: tuple[int, ...]) -> dict[str, str]:
+    """``state`` only tells the cache that the file was edited. An empty text counts as not translated."""
+    try:
+        content = json.loads(path.read_bytes())
+    except (OSError, ValueError) as error:
+        _log.warning("the texts in %s are left out: %s", path, error)
+        return {}
+    if not isinstance(content, dict):
+        _log.warning("the texts in %s are left out: it must contain a JSON object", path)
+        return {}
+    return {key: text for key, text in content.items() if text and isinstance(text, str)}

@@ -1,0 +1,83 @@
+// Gives refusals their codes, and says them in the language of the guest: see docs/reference/languages.md.
+//
+// A sentence without a code comes from an earlier version, from a store, or from a place without room for a code. It is
+// recognized by the English text in the catalogue.
+import { catalogue, PLACEHOLDER, t, translation } from "./zyre-texts.js";
+
+/** @typedef {import("./zyre-texts.js").Values} Values */
+/** @typedef {{key: string, names: string[], pattern: RegExp, rank: number}} Template */
+
+const LONGEST = 2000; // characters; a longer text is not searched, because that could take long
+
+/** @type {WeakMap<object, Template[]>} */
+const compiled = new WeakMap();
+
+/** @param {[string, string]} entry @returns {Template} */
+function compile([key, text]) {
+  const parts = text.split(PLACEHOLDER);
+  const names = parts.filter((_, index) => index % 2);
+  const source = parts.map((part, index) => {
+    if (index % 2) return part === "count" ? "(\\d[\\d,.]*)" : "(.+?)";
+    return part.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+  });
+  const pattern = new RegExp(`^${source.join("")}${/[.?!…]$/.test(text) ? "(?=\\s|$)" : "$"}`);
+  // A placeholder at the start could swallow a whole sentence, so such a text is tried last.
+  const rank = text.replace(PLACEHOLDER, "").length + (parts[0] ? LONGEST : 0);
+  return { key: key.replace(/_(one|other)$/, ""), names, pattern, rank };
+}
+
+function templates() {
+  const { english } = catalogue();
+  const known = compiled.get(english);
+  if (known) return known;
+  const entries = Object.entries(english).filter(([key]) => /^(refusal|said)-/.test(key));
+  const sorted = entries.map(compile).sort((a, b) => b.rank - a.rank);
+  compiled.set(english, sorted);
+  return sorted;
+}
+
+/** Returns the text of the catalogue with which `sentences` begin. @param {string} sentences */
+function recognize(sentences) {
+  for (const { key, names, pattern } of sentences.length > LONGEST ? [] : templates()) {
+    const found = pattern.exec(sentences);
+    if (!found) continue;
+    /** @type {Values} */
+    const values = Object.fromEntries(names.map((name, index) => [name, found[index + 1]]));
+    values.count = Number(`${values.count ?? 1}`.replaceAll(",", ""));
+    return { key, values, english: found[0] };
+  }
+  return undefined;
+}
+
+/** Returns the code and the values of a refusal: see http/refusals.py.
+ * @param {Response} answer @param {string} sentence
+ * @returns {{code?: string, values?: Values}} */
+export function codeOf(answer, sentence) {
+  const header = answer.headers.get("Zyre-Refusal");
+  if (header) return JSON.parse(header);
+  const found = recognize(sentence);
+  return found?.key.startsWith("refusal-") ? { code: found.key.replace("refusal-", ""), values: found.values } : {};
+}
+
+/** @param {string} key @param {Values} values @returns {string} */
+const filled = (key, values) => t(key, { ...values, cause: explain(values.cause) });
+
+/** @param {string} sentences @returns {string} */
+function translate(sentences) {
+  if (!sentences || sentences.length > LONGEST) return sentences;
+  const found = recognize(sentences);
+  const first = found?.english ?? /^\s+|^.*?([.?!…](?=\s)|$)/m.exec(sentences)?.[0] ?? sentences;
+  const isKnown = found && found.values.cause !== sentences && translation(found.key, found.values);
+  const [, space, rest] = /^(\s*)(.*)/s.exec(sentences.slice(first.length)) ?? [];
+  return (isKnown ? filled(found.key, found.values) : first) + space + translate(rest);
+}
+
+/** Returns an error, or sentences of the server, in the language of the guest. Unknown sentences stay as they are.
+ * @param {unknown} problem @returns {string} */
+export function explain(problem) {
+  const { code, values = {}, message = problem ?? "" } = Object(problem);
+  if (catalogue().language === "en") return `${message}`;
+  const text = translation(`refusal-${code}`, values);
+  const isComplete = text && [...text.matchAll(PLACEHOLDER)].every(([, name]) => name in values);
+  return isComplete ? filled(`refusal-${code}`, values) : translate(`${message}`);
+}

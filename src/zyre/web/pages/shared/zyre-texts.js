@@ -1,0 +1,146 @@
+// Texts, numbers and dates in the language of the guest: see docs/reference/languages.md.
+
+/** @typedef {Record<string, unknown>} Values */
+/** @typedef {Record<string, string>} Texts */
+/** @typedef {{language: string, languages: string[], texts: Texts, english: Texts}} Catalogue */
+
+const RIGHT_TO_LEFT = /^(ar|ckb|dv|fa|he|ps|sd|ug|ur|yi)\b/;
+const PATIENCE = 4000; // ms for a catalogue, after which the page goes on in its present language
+const BYTE_UNITS = ["kilobyte", "megabyte", "gigabyte", "terabyte"];
+/** @type {[Intl.RelativeTimeFormatUnit, number][]} each with its seconds */
+const TIME_UNITS = [
+  ["year", 365 * 86_400],
+  ["month", 30 * 86_400],
+  ["day", 86_400],
+  ["hour", 3600],
+  ["minute", 60],
+];
+export const PLACEHOLDER = /\{\{(\w+)\}\}/g;
+
+const given = /** @type {{zyreLanguage?: Catalogue}} */ (globalThis).zyreLanguage;
+/** Whether the page has loaded zyre-language.js. In other pages, only the texts of zyre are translated. */
+export const isPageTranslated = Boolean(given);
+/** @type {Catalogue} */
+let present = given ?? { language: "en", languages: [], texts: {}, english: {} };
+/** @type {Promise<unknown> | undefined} */
+let loading;
+/** Objects of Intl, which are slow to make. @type {Map<string, unknown>} */
+const formatters = new Map();
+
+export const catalogue = () => present;
+
+/** Returns the language that the guest has chosen with the switch, if any. */
+export function chosenLanguage() {
+  try {
+    return /(?:^|; )zyre-language=([\w-]+)/.exec(document.cookie)?.[1];
+  } catch {
+    return undefined; // a sandboxed frame
+  }
+}
+
+/** Replaces the catalogue, or throws. @param {string | URL} site */
+export async function loadLanguage(site, language = "") {
+  const url = new URL(`zyre-language.js?zyre-library&json&language=${language}`, site);
+  url.username = url.password = ""; // the browser remembers them, and `fetch` refuses them
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), PATIENCE);
+  const loaded = await (await fetch(url, { cache: "no-cache", signal: controller.signal })).json();
+  if (!loaded.texts || !loaded.english) throw new Error(`${url} is no catalogue`);
+  present = loaded;
+  formatters.clear();
+}
+
+/** Loads the shared texts for a page without zyre-language.js. Never fails. @param {string | URL} site */
+export async function needTexts(site) {
+  if (present.languages.length || !globalThis.document) return;
+  loading ??= loadLanguage(site).catch(() => {
+    loading = undefined;
+  });
+  await loading;
+}
+
+/** Returns the language with the browser's region, such as de-CH. */
+function locale() {
+  const own = globalThis.navigator?.languages?.find((tag) => `${tag}-`.startsWith(`${present.language}-`));
+  try {
+    return Intl.getCanonicalLocales(own)[0] ?? present.language;
+  } catch {
+    return present.language; // a browser may pass on a name of its system, such as en-US@posix
+  }
+}
+
+/**
+ * @template Formatter, Options
+ * @param {new (locale: string, options?: Options) => Formatter} Kind
+ * @param {Options} [options]
+ */
+function intl(Kind, options) {
+  const key = Kind.name + JSON.stringify(options);
+  if (!formatters.has(key)) formatters.set(key, new Kind(locale(), options));
+  return /** @type {Formatter} */ (formatters.get(key));
+}
+
+/** @param {number} value @param {Intl.NumberFormatOptions} [options] */
+const number = (value, options) => intl(Intl.NumberFormat, options).format(value);
+
+export const format = {
+  get language() {
+    return present.language;
+  },
+  get locale() {
+    return locale();
+  },
+  get isRightToLeft() {
+    return RIGHT_TO_LEFT.test(present.language);
+  },
+  number,
+  /** @param {number} part */
+  percent: (part) => number(part, { style: "percent" }),
+  /** @param {number} value @param {string} unit @param {"long" | "short" | "narrow"} unitDisplay */
+  unit: (value, unit, unitDisplay = "long") => number(value, { style: "unit", unit, unitDisplay }),
+  /** @param {number} bytes */
+  bytes(bytes) {
+    const power = Math.min(BYTE_UNITS.length, Math.max(1, Math.floor(Math.log10(bytes || 1) / 3)));
+    return number(bytes / 1000 ** power, { style: "unit", unit: BYTE_UNITS[power - 1], maximumFractionDigits: 1 });
+  },
+  /** @param {number | string | Date} time @param {Intl.DateTimeFormatOptions} options */
+  date(time, options = { dateStyle: "medium", timeStyle: "short" }) {
+    const date = new Date(time);
+    return Number.isNaN(date.getTime()) ? "" : intl(Intl.DateTimeFormat, options).format(date);
+  },
+  /** @param {number | string | Date} time */
+  ago(time) {
+    const seconds = (new Date(time).getTime() - Date.now()) / 1000;
+    if (Number.isNaN(seconds)) return "";
+    const fitting = TIME_UNITS.find(([, length]) => Math.abs(seconds) >= length);
+    // Only "now" is a word: 30 hours ago need not be "yesterday".
+    if (!fitting) return intl(Intl.RelativeTimeFormat, /** @type {const} */ ({ numeric: "auto" })).format(0, "second");
+    return intl(Intl.RelativeTimeFormat).format(Math.trunc(seconds / fitting[1]), fitting[0]);
+  },
+  /** @param {string[]} items */
+  list: (items) => intl(Intl.ListFormat).format(items.map(isolated)),
+};
+
+/** Keeps a name in another script from changing the order of the words around it. @param {string} text */
+function isolated(text) {
+  return text && RIGHT_TO_LEFT.test(present.language) ? `\u2068${text}\u2069` : text;
+}
+
+/** Returns a text with its placeholders, if the present language has it. @param {string} key @param {Values} values */
+export function translation(key, { count }) {
+  const { texts } = present;
+  const form = typeof count === "number" ? intl(Intl.PluralRules).select(count) : "other";
+  return /** @type {string | undefined} */ (texts[`${key}_${form}`] ?? texts[`${key}_other`] ?? texts[key]);
+}
+
+/** Returns a text in the guest's language, or else in English, or else `otherwise`.
+ * @param {string} key @param {Values} values */
+export function t(key, values = {}, otherwise = key) {
+  const { english } = present;
+  const text = translation(key, values) ?? english[`${key}_${values.count === 1 ? "one" : "other"}`] ?? english[key];
+  if (text === undefined) return otherwise;
+  return text.replace(PLACEHOLDER, (_, name) => {
+    const value = values[name] ?? "";
+    return typeof value === "number" ? number(value) : isolated(`${value}`);
+  });
+}
