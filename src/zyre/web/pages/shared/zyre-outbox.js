@@ -1,6 +1,7 @@
 // All unsent writes of a room. It stores them, takes over those of other tabs, and ends them when the room ends.
 import { Farewell } from "./zyre-farewell.js";
 import { save } from "./zyre-storage.js";
+import { LOOK, StorageWatch } from "./zyre-storage-watch.js";
 import { RoomError } from "./zyre-store.js";
 import { nameOf, UnsentWrites } from "./zyre-unsent.js";
 import { Writes } from "./zyre-writes.js";
@@ -24,7 +25,6 @@ import { Writes } from "./zyre-writes.js";
  * @property {boolean} [crowd]
  */
 
-const LOOK = 2000; // ms between two searches for the writes of tabs that have ended
 const BUSY = 1000; // number of own unsent writes from which that search is too costly
 const CLOSED = "The room was closed.";
 const STRANDED = "A change waits in this browser that was made with another link, or as another guest.";
@@ -35,21 +35,23 @@ export class Outbox {
   hasNumbers = false;
   /** The edition of the site at the page's own computer. */
   edition = "";
-  /** Whether a write waits that would end with this page, because the browser cannot store it. */
-  isUnstored = false;
   /** @type {Map<string, Writes>} */
   #queues = new Map();
   /** @type {UnsentWrites | undefined} only in a browser */
   #stored;
-  /** @type {Set<string>} the stored writes at the last search */
-  #seen = new Set();
   /** @type {Set<string>} stores with stored writes, which this page cannot open */
   #forbidden = new Set();
   /** @type {Failure | undefined} the reason why no further write is accepted */
   #refusal;
   #isClosed = false;
-  #isCheckDue = false;
-  #timer = 0;
+  #watch = new StorageWatch({
+    hasGaps: () => Boolean(this.#stored?.hasGaps),
+    onChange: () => {
+      if (this.isUnstored) this.report(UNSTORED, undefined, "storage");
+      this.#context.onUnsent();
+    },
+    search: () => this.#look(),
+  });
   #farewell = new Farewell();
   #context;
   #owner;
@@ -64,6 +66,10 @@ export class Outbox {
     context.time.onSure(() => {
       for (const queue of this.#queues.values()) queue.sendSoon();
     });
+  }
+
+  get isUnstored() {
+    return this.#watch.isUnstored;
   }
 
   get size() {
@@ -122,7 +128,7 @@ export class Outbox {
     const isOffline = !this.#context.link.isOpen;
     this.#stored?.put(write, isOffline);
     if (replaced) this.#stored?.delete(replaced);
-    if (isOffline) this.#checkStorage();
+    if (isOffline) this.#watch.check();
     this.#context.onUnsent();
   }
 
@@ -130,9 +136,9 @@ export class Outbox {
   onEnded(writes) {
     for (const write of writes) {
       this.#stored?.delete(write);
-      this.#seen.delete(nameOf(write));
+      this.#watch.forget(nameOf(write));
     }
-    this.isUnstored &&= this.size > 0;
+    this.#watch.isUnstored &&= this.size > 0;
     this.#context.onUnsent();
     this.#farewell.onProgress();
   }
@@ -173,7 +179,7 @@ export class Outbox {
     if (!globalThis.document || this.#stored?.guest === identity.guest) return;
     this.#abandon("A copy of this tab has taken its place.");
     this.#stored = new UnsentWrites({ ...this.#owner, key, guest: identity.guest });
-    this.#timer ||= setInterval(() => this.#look(), LOOK);
+    this.#watch.start();
     this.#reportStranded(this.#stored);
   }
 
@@ -184,8 +190,7 @@ export class Outbox {
   }
 
   onOffline() {
-    this.#seen.clear();
-    this.#checkStorage();
+    this.#watch.onOffline();
     this.#farewell.onProgress();
   }
 
@@ -200,7 +205,7 @@ export class Outbox {
   /** Waits as long as the gateway answers writes, and then ends the promises of the others. */
   async close() {
     this.#isClosed = true;
-    clearInterval(this.#timer);
+    this.#watch.stop();
     this.#cancelLoading(new RoomError("left", CLOSED));
     await this.#farewell.wait(() => this.size > 0 && this.#context.link.isOpen);
     await save();
@@ -232,25 +237,12 @@ export class Outbox {
     return writes;
   }
 
-  async #checkStorage() {
-    if (this.#isCheckDue || !this.#stored) return;
-    this.#isCheckDue = true;
-    await save();
-    this.#isCheckDue = false;
-    const was = this.isUnstored;
-    this.isUnstored = this.#stored.hasGaps;
-    if (this.isUnstored === was) return;
-    if (this.isUnstored) this.report(UNSTORED, undefined, "storage");
-    this.#context.onUnsent();
-  }
-
-  /** Takes over the writes that have stayed since the last search. A living tab would have sent them. */
+  /** Takes over the writes that have stayed since the last search. */
   async #look() {
-    if (this.isUnstored) this.#checkStorage();
     if (!this.canSend || this.size > BUSY) return;
     const writes = await this.#load();
-    const left = writes.filter((write) => this.#seen.has(nameOf(write)));
-    this.#seen = new Set(writes.map(nameOf));
+    const stayed = this.#watch.stayed(writes.map(nameOf));
+    const left = writes.filter((write) => stayed.has(nameOf(write)));
     if (this.#isClosed) return;
     for (const [store, last] of new Map(left.map((write) => [write.store, write]))) {
       const queue = this.#queues.get(store);

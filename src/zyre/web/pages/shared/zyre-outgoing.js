@@ -4,6 +4,7 @@ import { encode, random, write } from "./zyre-connection.js";
 import { Farewell } from "./zyre-farewell.js";
 import { withText } from "./zyre-messages.js";
 import { failed, save } from "./zyre-storage.js";
+import { StorageWatch } from "./zyre-storage-watch.js";
 import { RoomError } from "./zyre-store.js";
 import { fieldsOf, forget, isLasting, keep, loadMessages, prefixOf } from "./zyre-stored-messages.js";
 
@@ -24,12 +25,9 @@ import { fieldsOf, forget, isLasting, keep, loadMessages, prefixOf } from "./zyr
 const MOST_VALUES = 64;
 const KEEP = 120; // seconds, as long as a gateway waits for a page; a much later command would surprise
 const MOST_TAKEN = 200; // messages of an earlier page; new ones wait behind them, for 8 s at the gateway's rate
-const LOOK = 2000; // ms between two searches for the messages of tabs that have ended
 const UNSTORED = "This browser cannot store messages. Keep the page open until it is connected again.";
 
 export class Outgoing {
-  /** Whether a message waits that would end with this page, because the browser cannot store it. */
-  isUnstored = false;
   /** @type {Map<Message, number>} with their turns */
   #queue = new Map();
   /** @type {Message[]} sent over the last connection, and not confirmed */
@@ -38,8 +36,6 @@ export class Outgoing {
   #waiters = [];
   /** @type {Welcome} the last one */
   #welcome = { gateway: "", got: 0, fresh: true, longest: 0 };
-  /** @type {Set<string>} the key of each sender's first message at the last search */
-  #seen = new Set();
   /** @type {Set<string>} the kinds of calls that were refused since the room has ended */
   #refused = new Set();
   #life = "";
@@ -47,7 +43,14 @@ export class Outgoing {
   #count = 0;
   #turns = 0;
   #isHeld = false;
-  #timer = 0;
+  #watch = new StorageWatch({
+    hasGaps: () => failed.size > 0 && this.#unkept().length > 0,
+    onChange: () => {
+      if (this.isUnstored) this.#report("storage", UNSTORED);
+      this.#context.onChange();
+    },
+    search: () => this.#look(),
+  });
   #farewell = new Farewell();
   #context;
   #owner;
@@ -65,6 +68,10 @@ export class Outgoing {
     context.time.onSure(() => this.#isHeld && this.#repeat());
   }
 
+  get isUnstored() {
+    return this.#watch.isUnstored;
+  }
+
   get size() {
     return this.#queue.size;
   }
@@ -77,7 +84,7 @@ export class Outgoing {
   /** Takes over the messages of earlier pages, now and later. Call it when the clock is known. */
   async start() {
     if (!this.#seconds || this.#context.link.ending) return;
-    this.#timer = setInterval(() => this.#look(), LOOK);
+    this.#watch.start();
     await this.#look();
   }
 
@@ -134,7 +141,7 @@ export class Outgoing {
     this.#queue.set(message, ++this.#turns);
     if (this.#context.link.isOpen && !this.#isHeld) return this.#transmit(message);
     keep(message, true);
-    this.#checkStorage();
+    this.#watch.check();
   }
 
   /** @param {Message} message */
@@ -151,7 +158,7 @@ export class Outgoing {
     for (const message of messages) if (this.#queue.delete(message)) forget(message);
     const [first = Infinity] = this.#queue.values();
     while (this.#waiters[0]?.turn < first) this.#waiters.shift()?.resolve();
-    if (this.isUnstored) this.#checkStorage();
+    if (this.isUnstored) this.#watch.check();
     if (messages.length) this.#farewell.onProgress();
   }
 
@@ -199,14 +206,13 @@ export class Outgoing {
   }
 
   onOffline() {
-    this.#seen.clear();
-    this.#checkStorage();
+    this.#watch.onOffline();
     this.#farewell.onProgress();
   }
 
   /** Waits as long as the gateway confirms messages, and then reports those that end with the room. */
   async close() {
-    clearInterval(this.#timer);
+    this.#watch.stop();
     await this.#farewell.wait(() => this.size > 0 && this.#context.link.isOpen);
     await this.giveUp();
     for (const message of this.#unkept()) {
@@ -229,16 +235,6 @@ export class Outgoing {
     return [...this.#queue.keys()].filter(({ type, origin }) => (origin ? failed.has(origin.key) : isLasting(type)));
   }
 
-  async #checkStorage() {
-    if (!this.#seconds) return;
-    await save();
-    const was = this.isUnstored;
-    this.isUnstored = failed.size > 0 && this.#unkept().length > 0;
-    if (this.isUnstored === was) return;
-    if (this.isUnstored) this.#report("storage", UNSTORED);
-    this.#context.onChange();
-  }
-
   /** @type {(what: string, why: string, message?: Message, event?: string) => void} */
   #report(what, why, message, event = "refused") {
     const { emit, listeners } = this.#context;
@@ -251,16 +247,15 @@ export class Outgoing {
   /** Takes over the messages of an earlier page in this tab, and of tabs that have sent none since the last search. */
   async #look() {
     const { link, time } = this.#context;
-    if (this.isUnstored) this.#checkStorage();
     const canTake = () => link.isOpen && !link.ending && time.isSure && this.#welcome.receipts;
     if (!canTake() || this.size > MOST_TAKEN) return;
     const { lists, damaged } = await loadMessages(this.#prefix);
     if (damaged) this.#report("shout", "A message that this browser had stored is damaged.");
-    const [seen, busy] = [this.#seen, new Set([link.page, ...[...this.#queue.keys()].map(({ by }) => by)])];
-    this.#seen = new Set(lists.map(([{ origin }]) => origin.key));
+    const busy = new Set([link.page, ...[...this.#queue.keys()].map(({ by }) => by)]);
+    const stayed = this.#watch.stayed(lists.map(([{ origin }]) => origin.key));
     for (const messages of canTake() ? lists : []) {
       const [{ by, origin }] = messages;
-      if (!busy.has(by) && (origin.tab === link.identity.name || seen.has(origin.key))) this.#takeOver(messages);
+      if (!busy.has(by) && (origin.tab === link.identity.name || stayed.has(origin.key))) this.#takeOver(messages);
     }
   }
 
