@@ -15,13 +15,13 @@ from weakref import WeakKeyDictionary
 
 from starlette.datastructures import MutableHeaders
 from starlette.requests import HTTPConnection
-from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from zyre.web.access.link_validity import Access, Grant, Holder, NotAdmitted
 from zyre.web.access.received_links import Right
 from zyre.web.http.load_check import POLICY_QUERY, LoadCheck, policy_check
 from zyre.web.http.proxy import arrival_of
+from zyre.web.http.refusals import refused
 
 __all__ = ["NOT_ADMITTED", "REPLACED", "Entry", "Gate", "Public", "entry_of"]
 
@@ -150,7 +150,9 @@ class _Request(_Passage):
             await app(scope, self.receive, self.send)
         except* NotAdmitted as refusals:
             if not self._has_begun:  # otherwise the server closes the connection, and the browser knows of the cut
-                await PlainTextResponse(str(refusals.exceptions[0]), 403)(scope, self._receive, self._send)
+                first = refusals.exceptions[0]
+                code = first.code if isinstance(first, NotAdmitted) else "not-admitted"
+                await refused(403, code, str(first))(scope, self._receive, self._send)
 
     async def receive(self) -> Message:
         message = await self._receive()
@@ -167,11 +169,11 @@ class _Request(_Passage):
                 MutableHeaders(scope=message).setdefault("Cache-Control", "private")
             await self._begin(message)
         else:
-            raise NotAdmitted("This address needs a link.")
+            raise NotAdmitted("This address needs a link.", code="link-needed")
 
     def _check(self) -> None:
         if not self._entry.is_unchanged():
-            raise NotAdmitted("The rights of this link have changed. Try once more.")
+            raise NotAdmitted("The rights of this link have changed. Try once more.", code="rights-changed")
 
 
 def _check_sockets() -> None:
@@ -222,7 +224,7 @@ class _Socket(_Passage):
         if message["type"] == "websocket.accept":
             await self._begin(message)
         elif message["type"] == "websocket.send" and self._entry.grant is None:
-            raise NotAdmitted("This address needs a link.")
+            raise NotAdmitted("This address needs a link.", code="link-needed")
         else:
             self._is_over = message["type"] == "websocket.close"
             await self._send(message)

@@ -31,7 +31,11 @@ _INVALID: Final = "This link is not valid. Scan the code again."
 
 
 class NotAdmitted(Exception):
-    """A link does not permit something. The text is a sentence for its user."""
+    """A link does not permit something. The text is a sentence for its user, and ``code`` a word for pages."""
+
+    def __init__(self, text: str, *, code: str = "not-admitted") -> None:
+        super().__init__(text)
+        self.code = code
 
 
 class Grant(NamedTuple):
@@ -90,7 +94,7 @@ class Access:
         key = key if key in self.invitations else unquote(key)  # browsers encode umlauts as %...
         is_own, received = key in self.invitations, self.site.received.rights
         if not is_own and (not received or key.startswith(HIDDEN) or key in self.site.history.ended_keys):
-            raise NotAdmitted(_INVALID)
+            raise NotAdmitted(_INVALID, code="link-invalid")
         grant = Grant(key if is_own or key in received else link_id(key), is_own, group)
         self.check(grant, holder)
         return grant
@@ -102,7 +106,7 @@ class Access:
             return right
         is_same = first.uuid == holder.uuid if first.uuid and holder.uuid else first.browser == holder.browser != ""
         if not is_same:
-            raise NotAdmitted("This link works once, and was used already. Ask for a new one.")
+            raise NotAdmitted("This link works once, and was used already. Ask for a new one.", code="link-used")
         return right
 
     def use(self, grant: Grant, holder: Holder) -> None:
@@ -119,11 +123,13 @@ class Access:
         else:
             right = (received := self.site.received.rights.get(grant.name)) and self._within_own(received)
         if right is None:
-            raise NotAdmitted(_INVALID)
+            raise NotAdmitted(_INVALID, code="link-invalid")
         if (steady_time() if now is None else now) >= right.invitation.expires:
-            raise NotAdmitted("This link has expired. Ask for a new one.")
+            raise NotAdmitted("This link has expired. Ask for a new one.", code="link-expired")
         if grant.group and not right.invitation.permits(grant.group):
-            raise NotAdmitted("This link does not open this page. Scan the code on the computer that serves it.")
+            raise NotAdmitted(
+                "This link does not open this page. Scan the code on the computer that serves it.", code="other-page"
+            )
         return right
 
     def _within_own(self, right: Right) -> Right:
@@ -143,7 +149,7 @@ class Access:
         """Return the grant of a token that was made for this purpose. Raises NotAdmitted."""
         name, proof = token[:_HALF], token[_HALF:]
         if name not in self._grants or not (proof.isascii() and hmac.compare_digest(proof, self._sign(name, purpose))):
-            raise NotAdmitted("The host has started again. Try once more.")
+            raise NotAdmitted("The host has started again. Try once more.", code="host-restarted")
         return self._grants[name]
 
     def _sign(self, *parts: str) -> str:

@@ -8,11 +8,13 @@ from itertools import islice
 from typing import Final
 from urllib.parse import quote
 
+from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 
 from zyre.support.folders.names import NOT_UTF8, is_utf8, readable
 from zyre.support.folders.walk import Walk
 from zyre.support.markup import html
+from zyre.web.files.languages import shared_text
 
 __all__ = ["folder_index"]
 
@@ -34,7 +36,9 @@ _LIST: Final = """<!doctype html>
 """
 
 
-def folder_index(folder: str, depth: int, reason: Callable[[str], str], left_out: dict[str, str]) -> Response:
+def folder_index(
+    request: Request, folder: str, depth: int, reason: Callable[[str], str], left_out: dict[str, str]
+) -> Response:
     """Return the page for a folder that lies ``depth`` levels below the root of its site. ``reason`` tells why a file
     is not served. Such files are added to ``left_out``."""
     walk = Walk(folder, is_deep=False, links="followed", order=str.casefold)
@@ -43,10 +47,16 @@ def folder_index(folder: str, depth: int, reason: Callable[[str], str], left_out
     items = [_item(folder, name) for name in names[:_MOST_LISTED] if name not in left_out]
     left_out |= {name: NOT_UTF8 for name in names if not is_utf8(name)}
     if len(names) > _MOST_LISTED:
-        items.append(html("<li>The list ends here: this folder has over {most} files.", most=f"{_MOST_LISTED:,}"))
-    items = items or [html("<li>There are no files here.")]
+        items.append(_remark(request, "zyre-list-ends"))
+    items = items or [_remark(request, "zyre-no-files")]
     page = html(_LIST, title=readable(os.path.basename(folder)), root="../" * depth, items=items)
     return HTMLResponse(page, headers={"Cache-Control": "no-store"})
+
+
+def _remark(request: Request, key: str) -> str:
+    language, text = shared_text(request, key)
+    most = f"{_MOST_LISTED:,}" if language == "en" else str(_MOST_LISTED)  # elsewhere, a comma may begin the decimals
+    return html('<li dir="auto" lang="{language}">{text}', language=language, text=text.replace("{{most}}", most))
 
 
 def _item(folder: str, name: str) -> str:

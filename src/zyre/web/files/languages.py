@@ -17,7 +17,7 @@ from starlette.responses import Response
 from zyre.support.folders.changes import file_state
 from zyre.support.folders.walk import files_in
 
-__all__ = ["LANGUAGE_SCRIPT", "catalogues_in", "language_answer", "language_script"]
+__all__ = ["LANGUAGE_SCRIPT", "catalogues_in", "language_answer", "language_script", "shared_text"]
 
 LANGUAGE_SCRIPT: Final = "zyre-language.js"
 _SHARED: Final = Path(__file__).parents[1] / "pages" / "shared" / "texts"
@@ -59,6 +59,14 @@ def language_answer(request: Request, own: Sequence[Path]) -> Response:
     # No "Vary: Cookie": a kept page must find its copy after any cookie has changed.
     headers = {"Cache-Control": "private, no-cache", "ETag": f'"{sha256(body).hexdigest()[:32]}"'}
     return Response(body, headers=headers, media_type=kind)
+
+
+def shared_text(request: Request, key: str) -> tuple[str, str]:
+    """Return the language of a request, and a text for a page that the server writes itself. Reads the disk."""
+    paths = _shared_catalogues()
+    language = _choose(request, set(map(_language_of, paths)))
+    text = _merged(paths, language).get(key)
+    return (language, text) if text else (_ENGLISH, _merged(paths, _ENGLISH)[key])
 
 
 def _is_missing(key: str, texts: Collection[str]) -> bool:

@@ -93,18 +93,19 @@ class Library(SiteFiles):
 
     async def _uncompressed(self, path: str, scope: Scope) -> Response:
         if path == LANGUAGE_SCRIPT:
-            response = await asyncio.to_thread(lambda: language_answer(Request(scope), self._own_catalogues()))
+            response = await asyncio.to_thread(self._language, Request(scope))
         else:
             response = await self._bundled(path)
         is_known = self.is_not_modified(response.headers, Headers(scope=scope))
         return NotModifiedResponse(response.headers) if is_known else response
 
-    def _own_catalogues(self) -> list[Path]:
-        """Return the catalogues of the page, without those that it would not serve as files."""
+    def _language(self, request: Request) -> Response:
+        """Of the page's catalogues, only those count that it would serve as files, too."""
         own = self.own_files
-        if own is None or own.directory is None:
-            return []
-        return [path for path in catalogues_in(Path(own.directory, "texts")) if own.real_path(Path("texts", path.name))]
+        if own is None or own.directory is None or "shared" in request.query_params:
+            return language_answer(request, [])
+        found = catalogues_in(Path(own.directory, "texts"))
+        return language_answer(request, [path for path in found if own.real_path(Path("texts", path.name))])
 
     async def _bundled(self, path: str) -> Response:
         bundles, has_version = await asyncio.to_thread(_current_bundles), path not in LIBRARY_NAMES

@@ -30,7 +30,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from starlette.requests import ClientDisconnect, Request
-from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from zyre.errors import DecodeError, InvalidConfig
@@ -50,6 +50,7 @@ from zyre.web.files.duplicates import equal_file
 from zyre.web.files.media.file_answer import FileAnswer
 from zyre.web.files.media.place_removal.any_file import SIDECAR, SIDECARS, Withheld, WithoutPlace, remove_place
 from zyre.web.files.shared_listing import Listing, Sharing, is_among
+from zyre.web.http.refusals import refused
 from zyre.web.limits import WebLimits
 
 __all__ = ["SharedFolder", "Sharing"]
@@ -168,18 +169,20 @@ class SharedFolder:
             files = [file for file in await asyncio.to_thread(self.files) if is_visible(file["name"])]
             return JSONResponse(files, headers={"Cache-Control": "no-store"})
         except OSError as error:  # for example, its drive was taken out
-            return PlainTextResponse(f"The shared folder cannot be read: {error.strerror}.\n", 503)
+            return refused(
+                503, "folder-unreadable", f"The shared folder cannot be read: {error.strerror}.\n", cause=error.strerror
+            )
 
     async def _send(self, request: Request) -> Response:
         is_visible, name = self._enter(request), request.path_params["name"]
         path = self.find(name) if is_visible(name) else None
         if path is None or not os.path.isfile(path):
-            return PlainTextResponse("There is no such file.\n", 404)
+            return refused(404, "no-such-file", "There is no such file.\n")
         try:
             return await asyncio.to_thread(self._answer, path)
         except (OSError, Withheld) as error:
             self.withheld.add(path.name, why := reason_of(error))
-            return PlainTextResponse(f"This file is not sent: {why}.\n", 403)
+            return refused(403, "file-withheld", f"This file is not sent: {why}.\n", cause=why)
 
     def _answer(self, path: Path) -> Response:
         path.open("rb").close()  # later, an error could only break the connection
@@ -202,17 +205,22 @@ class SharedFolder:
     async def _receive(self, request: Request) -> Response:
         right = entry_of(request.scope).with_token(request.path_params["token"], self._add)
         if right.invitation.read_only or not (right.standing.is_tied or self.is_common):
-            raise NotAdmitted("This link cannot add files on this computer.")
+            raise NotAdmitted("This link cannot add files on this computer.", code="no-uploads")
         id, asked = request.query_params.get("id", ""), _RANGE.match(request.headers.get("content-range", ""))
         name = request.path_params["name"]
         path = self.find(name)
         if path is None or path.name.casefold() in self.reserved:
-            return PlainTextResponse("A file with this name is not accepted: choose another name.\n", 400)
+            return refused(400, "file-name", "A file with this name is not accepted: choose another name.\n")
         if asked is None or not _ID.match(id):
-            return PlainTextResponse("An upload needs an id, and the header Content-Range.\n", 400)
+            return refused(400, "wrong-upload", "An upload needs an id, and the header Content-Range.\n")
         first, size = asked[1], int(asked[3])
         if size > self._limits.upload:
-            return PlainTextResponse(f"A file may have at most {self._limits.upload:,} bytes.\n", 413)
+            return refused(
+                413,
+                "file-too-large",
+                f"A file may have at most {self._limits.upload:,} bytes.\n",
+                count=self._limits.upload,
+            )
         if id in self._done:
             return JSONResponse({"have": size, "name": self._done[id]}, 201)
         writer = self._take_over(id)
@@ -230,9 +238,11 @@ class SharedFolder:
                 final = self._done.get(id) or await self._finish(id, path, request.query_params)
         except Withheld as reason:
             remove_file(self._partial / id)
-            return PlainTextResponse(f"This file is not accepted: {reason}.\n", 415)
+            return refused(415, "file-not-accepted", f"This file is not accepted: {reason}.\n", cause=reason)
         except OSError as error:
-            return PlainTextResponse(f"The file cannot be stored: {error.strerror}.\n", 507)
+            return refused(
+                507, "file-not-stored", f"The file cannot be stored: {error.strerror}.\n", cause=error.strerror
+            )
         return JSONResponse({"have": size, "name": final}, 201)
 
     def _make_partial(self) -> None:

@@ -153,7 +153,9 @@ class SiteFiles(LocalFiles):
         if not scope["path"].endswith("/"):
             return RedirectResponse(f"{url_part(os.path.basename(path))}/")
         left_out: dict[str, str] = {}
-        page = folder_index(folder, len(Path(path).parts), lambda name: self._why(os.path.join(path, name)), left_out)
+        page = folder_index(
+            Request(scope), folder, len(Path(path).parts), lambda name: self._why(os.path.join(path, name)), left_out
+        )
         self._unlisted.update(self._unlisted.reasons | {str(Path(path, name)): why for name, why in left_out.items()})
         return page
 

@@ -31,7 +31,7 @@ _ALWAYS: Final = [(b"x-content-type-options", b"nosniff"), (b"referrer-policy", 
 _PERMITS: Final = [
     (b"access-control-allow-methods", b"GET, POST, PUT"),
     (b"access-control-allow-headers", b"content-range, content-type, range"),
-    (b"access-control-expose-headers", b"content-range, zyre-site"),
+    (b"access-control-expose-headers", b"content-range, zyre-site, zyre-refusal"),
     (b"vary", b"origin"),
 ]
 

@@ -7,9 +7,9 @@ from typing import Final
 
 from starlette.responses import PlainTextResponse
 
-__all__ = ["REFUSAL_HEADER", "refused"]
+__all__ = ["refused"]
 
-REFUSAL_HEADER: Final = "Zyre-Refusal"
+_HEADER: Final = "Zyre-Refusal"
 #: Longest header in bytes. By default, nginx has 4 KiB for all headers of an answer (proxy_buffer_size).
 _LONGEST: Final = 2000
 
@@ -18,8 +18,8 @@ def refused(status: int, code: str, sentence: str, /, **values: object) -> Plain
     """Return the answer. ``values`` fill the placeholders of a translation."""
     try:
         header = json.dumps({"code": code, "values": values}, default=str, allow_nan=False)
-    except ValueError:
+    except (TypeError, ValueError):
         header = ""
     if not 0 < len(header) <= _LONGEST:
         header = json.dumps({"code": code})  # the page then finds the values in the sentence
-    return PlainTextResponse(sentence, status, {REFUSAL_HEADER: header} if code else None)
+    return PlainTextResponse(sentence, status, {_HEADER: header} if code else None)

@@ -13,14 +13,17 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.types import Scope
 
+from zyre.support.markup import html
+from zyre.web.files.languages import shared_text
+
 __all__ = ["LASTING", "fallback_page"]
 
 #: Lets a browser use its copy for a year. A proxy must not give it to other browsers.
 LASTING: Final = "private, max-age=31536000"
 _SCRIPT: Final = Path(__file__).parents[1] / "pages" / "shared" / "zyre-fallback.js"
-_START: Final = b"""<!doctype html><html lang="en"><title>Connecting</title>
+_START: Final = """<!doctype html><html lang="{language}"><title>{text}</title>
 <meta name="viewport" content="width=device-width"><meta name="color-scheme" content="light dark">
-<p>Looking for the computer ...</p><script type="module">"""
+<p dir="auto">{text}</p><script type="module">"""
 
 
 def fallback_page(path: str, scope: Scope) -> Response | None:
@@ -28,4 +31,6 @@ def fallback_page(path: str, scope: Scope) -> Response | None:
     request = Request(scope)
     if path not in (".", "index.html") or "zyre-fallback" not in {*request.headers, *request.cookies}:
         return None
-    return HTMLResponse(b"".join((_START, _SCRIPT.read_bytes(), b"</script>")), headers={"Cache-Control": LASTING})
+    language, text = shared_text(request, "zyre-looking")
+    start = html(_START, language=language, text=text).encode()
+    return HTMLResponse(b"".join((start, _SCRIPT.read_bytes(), b"</script>")), headers={"Cache-Control": LASTING})

@@ -11,7 +11,6 @@ from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property
 from hashlib import blake2b
 from pathlib import Path
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from zyre.errors import ZyreError
@@ -45,13 +44,15 @@ class Refusal(Exception):
     """Raised by the program of a page to refuse a call. The page gets the text, which is a sentence for people.
     It decides by ``code``, and fills ``values`` into its translation of the sentence."""
 
-    # Defaults for a subclass that does not call __init__.
-    code: str = ""
-    values: Mapping[str, object] = MappingProxyType({})
+    code: str
+    values: Mapping[str, object]
+    #: A subclass from an earlier version may use these two names for data of its own, which pages must not get.
+    _for_page: tuple[str, Mapping[str, object]] = ("", {})
 
     def __init__(self, *text: object, code: str = "", **values: object) -> None:
         super().__init__(*text)
-        if code:
+        self._for_page = code, values
+        if code or not (hasattr(self, "code") or hasattr(self, "values")):
             self.code, self.values = code, values
 
 

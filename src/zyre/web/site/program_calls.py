@@ -78,7 +78,7 @@ class ProgramCalls:
             return refused(400, "wrong-call", f"The call {name!r} is wrong: {error}.", name=name, cause=error)
         item_of = None if right.standing.is_tied else page.item_of_call
         if item_of and not right.standing.has(page.group, item_of(name, arguments)):
-            raise NotAdmitted(_FOREIGN)
+            raise NotAdmitted(_FOREIGN, code="other-owner")
         try:
             if inspect.iscoroutinefunction(function):
                 result = await function(guest, **arguments)
@@ -86,11 +86,12 @@ class ProgramCalls:
                 result = await run_in_threadpool(partial(function, guest, **arguments))
             if isinstance(result, Path):
                 if not right.standing.is_tied and page.group not in page.ties.personal:  # its content is not proven
-                    raise NotAdmitted(_FOREIGN)
+                    raise NotAdmitted(_FOREIGN, code="other-owner")
                 result.stat()
                 return FileAnswer(result)
         except Refusal as refusal:
-            return refused(409, refusal.code, str(refusal), **refusal.values)
+            code, values = refusal._for_page
+            return refused(409, code, str(refusal), **values)
         except OSError as error:
             return refused(
                 507, "disk-error", f"The computer cannot use the file: {error.strerror}.", cause=error.strerror

@@ -1,5 +1,6 @@
 // Files of a site with a shared folder: see docs/reference/web.md.
 import { random } from "./zyre-connection.js";
+import { refusal } from "./zyre-refusals.js";
 import { ask } from "./zyre-requests.js";
 import { send } from "./zyre-upload.js";
 
@@ -24,7 +25,7 @@ const remembered = (place, id) => {
 /** Uploads a file, and returns its final name. Continues after interruptions where the last one has stopped, also when
  * the page was closed and the same file is chosen again. */
 export async function upload(room, file, { name = file.name, progress = () => {}, keepsTime } = {}) {
-  if (/^\.{0,2}$|\//.test(name)) throw new Error("A file with this name is not accepted: choose another name."); // it has no address
+  if (/^\.{0,2}$|\//.test(name)) throw refusal("file-name", "A file with this name is not accepted: choose another name."); // it has no address
   const place = `zyre-upload ${file.size} ${file.lastModified} ${name}`;
   const query = keepsTime ? `&time=${file.lastModified / 1000}` : "";
   if (running.has(place)) return send(room, file, name, progress, random(16) + query); // an equal file at the same time

@@ -6,7 +6,7 @@ import { keyIn, pageKeys, siteUrl } from "./zyre-link.js";
 import { explain } from "./zyre-refusals.js";
 import { followKeyboard } from "./zyre-safari.js";
 import { languageSwitch, protectRoom } from "./zyre-switch.js";
-import { format, isPageTranslated, needTexts, t } from "./zyre-texts.js";
+import { format, isPageTranslated, needTexts, readsEnglish, t } from "./zyre-texts.js";
 
 export { caveats } from "./zyre-caveats.js";
 export { explain, format, languageSwitch, t, translated };
@@ -80,13 +80,13 @@ const askName = () =>
   new Promise((resolve) => {
     const input = make("input", { id: "name", dir: "auto", value: remembered("zyre-name"), maxLength: 80, required: true, autocomplete: "nickname" });
     const form = make(
-      "form", { className: "welcome card" },
-      make("h2", {}, "Your name"),
-      make("label", { htmlFor: "name", className: "soft" }, "All people in this room see it."),
+      "form", { ...ownLanguage(), className: "welcome card" },
+      translated(make("h2", {}, "Your name"), "zyre-your-name"),
+      translated(make("label", { htmlFor: "name", className: "soft" }, "All people in this room see it."), "zyre-name-is-seen"),
       input,
-      make("button", { className: "main" }, "Join"),
+      translated(make("button", { className: "main" }, "Join"), "zyre-join"),
     );
-    if (isOpen) form.append(make("p", { className: "soft" }, OPEN));
+    if (isOpen) form.append(translated(make("p", { className: "soft" }, OPEN), "zyre-unencrypted"));
     form.onsubmit = (event) => {
       event.preventDefault();
       remembered("zyre-name", input.value);
@@ -122,7 +122,7 @@ const nameButton = (room) => {
     button.firstChild.style.background = room.me.color;
     if (button.lastChild.textContent !== room.me.name) button.lastChild.textContent = room.me.name;
   });
-  return button;
+  return translated(button, "zyre-change-name", {}, "title");
 };
 
 /** Returns a function that disables the controls in `main` and in dialogs, or enables them again. Those within an
@@ -143,14 +143,15 @@ const showConnection = (room) => {
   let lost = ""; // why there is no connection
   const lock = room.page ? locker() : () => {}, { groups } = room;
   const update = () => {
-    const { unsent } = room, text = unsent ? `${lost} ${unsent} ${unsent > 1 ? "changes are" : "change is"} not sent yet.${room.unstored ? UNSTORED : ""}` : lost;
+    const count = room.unsent, unsent = count && t("zyre-unsent", { count }, `${count} ${count > 1 ? "changes are" : "change is"} not sent yet.`);
+    const text = explain(lost) + (count ? ` ${unsent}${room.unstored ? explain(UNSTORED) : ""}` : "");
     if (lost && text !== notice.textContent) say(text);
     lock();
   };
   setInterval(update, 300);
   room.on("offline", ({ code, why }) => ((isOver = code === ENDED), (lost = isOver ? why : "Connection lost. Trying again …"), update()));
-  room.on("refused", ({ what, why }) => (what ? say(`Not sent: ${why}`, 8) : ((lost = why), (isOver = true), update())));
-  room.on("gap", ({ missed }) => say(`${missed} messages did not arrive in time.`, 8));
+  room.on("refused", ({ what, why }) => (what ? say(t("zyre-not-sent", { cause: explain(why) }, `Not sent: ${why}`), 8) : ((lost = why), (isOver = true), update())));
+  room.on("gap", ({ missed }) => say(t("zyre-missed", { count: missed }, `${missed} messages did not arrive in time.`), 8));
   room.on("welcome", () => {
     const isOutdated = room.page && `${room.groups}` !== `${groups}`; // the same link now has another question or talk
     if (isOutdated && dispatchEvent(new Event("zyre-reload", { cancelable: true }))) location.reload(); // an armed alarm objects
@@ -166,7 +167,7 @@ const showPartners = (room) => {
   const line = make("p", { className: "soft zyre-partners", hidden: true });
   notice.after(line);
   room.subscribe(() => {
-    const text = room.partners?.length ? `Also taking part: ${room.partners.join(", ")}` : "";
+    const names = room.partners?.join(", "), text = names ? t("zyre-partners", { names }, `Also taking part: ${names}`) : "";
     if (text !== line.textContent) Object.assign(line, { textContent: text, hidden: !text });
   });
 };
@@ -197,14 +198,15 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   addEventListener("hashchange", () => isOver && keyIn(location) && location.reload()); // a new code may differ only behind "#"
   const home = make("a", { className: "zyre-home", href: new URL(`../${linkHash()}`, options.url ?? siteUrl()), ariaLabel: "All pages" }, "‹");
   if (location.pathname !== "/" && remembered("zyre-home") === home.href) find("header").prepend(home); // also beside the question
-  if (!isPageTranslated) await needTexts(options.url ?? siteUrl());
+  const usesKit = find("link[href$='zyre-pages.css']"); // a copy of an earlier ready page; the kit needs the English texts, too
+  if (!isPageTranslated && (usesKit || !readsEnglish())) await needTexts(options.url ?? siteUrl());
   translated(inviting, "zyre-invite");
   translated(home, "zyre-all-pages", {}, "aria-label");
   Object.assign(notice, ownLanguage());
   const isKnown = remembered("zyre-name") && remembered("zyre-entered") === linkHash();
   const name = isKnown ? remembered("zyre-name") : asks ? await askName() : "guest";
-  say(CONNECTING);
-  const timer = setTimeout(() => find("#zyre-problem") || say(FAR), 8000);
+  say(explain(CONNECTING));
+  const timer = setTimeout(() => find("#zyre-problem") || say(explain(FAR)), 8000);
   try {
     const room = await join(groups, { name, waits: true, ...options });
     say("");
@@ -213,7 +215,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     if (room.page?.hasHome) find("header").prepend(home);
     if (room.page?.isHousehold) keepOffline().catch(() => {}); // a private window has no storage for it
     else if (room.page) renewFallback().catch(() => {});
-    const sayRefusal = (error) => error instanceof RoomError && say(error.message, error.why !== "store" && 8);
+    const sayRefusal = (error) => error instanceof RoomError && say(explain(error), error.why !== "store" && 8);
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
     addEventListener("error", ({ error }) => sayRefusal(error));
     protectRoom(room);
@@ -222,10 +224,10 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     codes.then(({ useRoom }) => useRoom(room));
     document.body.classList.remove("entering");
     if (find("#room")) find("#room").hidden = false;
-    if (isOpen && !asks) (find("main") ?? document.body).append(make("p", { className: "soft zyre-open" }, OPEN));
+    if (isOpen && !asks) (find("main") ?? document.body).append(translated(make("p", { className: "soft zyre-open" }, OPEN), "zyre-unencrypted"));
     return room;
   } catch (error) {
-    say(error.message);
+    say(explain(error));
     inviting.hidden = isOver = true;
     throw error;
   } finally {

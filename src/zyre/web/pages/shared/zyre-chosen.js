@@ -3,6 +3,7 @@
 import { attempt, random } from "./zyre-connection.js";
 import { lastingTitle } from "./zyre-labels.js";
 import { localItems } from "./zyre-storage.js";
+import { t } from "./zyre-texts.js";
 
 const MOST_NAMES = 3;
 
@@ -43,9 +44,11 @@ export class ChosenFiles {
   missing() {
     const names = this.#others().map(([, name]) => name);
     if (!names.length) return "";
-    const more = names.length > MOST_NAMES ? ` and ${names.length - MOST_NAMES} more` : "";
-    const list = names.sort().slice(0, MOST_NAMES).join(", ");
-    return `Not sent yet: ${list}${more}. Choose ${names.length > 1 ? "them" : "it"} again, unless another tab is still sending.`;
+    const first = names.sort().slice(0, MOST_NAMES).join(", ");
+    const more = names.length - MOST_NAMES;
+    const list = more > 0 ? t("zyre-and-more", { first, more }, `${first} and ${more} more`) : first;
+    const english = `Not sent yet: ${list}. Choose ${names.length > 1 ? "them" : "it"} again, unless another tab is still sending.`;
+    return t("zyre-files-missing", { list, count: names.length }, english);
   }
 
   forgetMissing() {

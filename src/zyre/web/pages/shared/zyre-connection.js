@@ -1,6 +1,7 @@
 // The WebSocket to the gateway, which is opened again after each interruption: see
 // docs/reference/protocol/page-protocol.md.
 import { Diagnosis, isAllowed } from "./zyre-diagnosis.js";
+import { codeOfClose } from "./zyre-refusals.js";
 import { RoomError } from "./zyre-store.js";
 
 export const random = (bytes) =>
@@ -121,9 +122,9 @@ export function connect({ home, key, single, crowd, waits, guest, WebSocket, hel
       if (link.isWaiting) later(2 + 4 * Math.random());
       else if (code === 4003 && link.url !== home && !events.signal.aborted) { // the page's own computer may come back
         urls = [...new Set([home, ...urls])].filter((url) => url !== link.url);
-        if (urls.length === 1) on({ type: "refused", why });
+        if (urls.length === 1) on({ type: "refused", code: codeOfClose(why), why });
         later(0.2);
-      } else if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), giveUp(why), on({ type: "refused", why, isFinal: true });
+      } else if (code === 4003 || (single && code === 4001) || (code === 1002 && !wasOpen)) clearTimeout(timer), giveUp(why), on({ type: "refused", code: codeOfClose(why), why, isFinal: true });
       else if (!events.signal.aborted) later(Math.min(5, 0.1 * 2 ** tries) * (0.5 + Math.random())); // not all phones at once
     };
     // A slow computer that a whole crowd joins would otherwise answer only attempts that have been given up.

@@ -1,14 +1,15 @@
 // Finds out why a WebSocket or a request fails, and says so: see setup_check.py, and docs/reference/proxies.md.
 import { isFromGateway, SIGN_IN, seemsLogin, watchLogin } from "./zyre-login.js";
+import { codeOfClose, explain } from "./zyre-refusals.js";
+import { format, needTexts, readsEnglish, t } from "./zyre-texts.js";
 
 const TIMEOUT = 8000; // ms for the answer to a check
 const IDLE_CUTS = 3; // connections in a row that end after the same silence, before a timeout is named
 const SAME_SILENCE = 500; // ms by which these silences may differ
 const LONGEST_SILENCE = 12_000; // ms; a gateway that runs is never silent for so long
 const BLOCKED = "A Content-Security-Policy blocks the connection of this page. Add 'self' wss: ws: to its connect-src.";
-const FULL = /^All \d+ places are taken\./;
 const STYLE = `position: fixed; inset: auto 0 0; z-index: 2147483647; margin: 0; padding: 1em; overflow-wrap: anywhere;
-  background: #fff1d9; color: #5c3200; font: 1rem/1.4 system-ui, sans-serif; text-align: left`;
+  background: #fff1d9; color: #5c3200; font: 1rem/1.4 system-ui, sans-serif; text-align: start`;
 const LINK_STYLE = "display: block; padding: .7em 0; color: inherit; font-weight: 600";
 
 /** Returns the address of the WebSocket beside a page or script. @param {string | URL} site */
@@ -96,7 +97,10 @@ export async function reasonOf(answer, socket) {
 /** Returns a link that leads to the login of the proxy, or nothing. @param {string} problem */
 function linkToLogin(problem) {
   if (problem !== SIGN_IN) return [];
-  const link = Object.assign(document.createElement("a"), { href: location.href, textContent: "Sign in" });
+  const link = Object.assign(document.createElement("a"), {
+    href: location.href,
+    textContent: t("zyre-sign-in", {}, "Sign in"),
+  });
   link.target = "_blank"; // this page holds the files that wait
   link.style.cssText = LINK_STYLE;
   return [link];
@@ -106,22 +110,40 @@ function linkToLogin(problem) {
 function linkByName(problem) {
   const name = / with ([a-z0-9-]+\.local) in place of the address\.$/.exec(problem)?.[1];
   if (!name || name === location.hostname) return [];
-  const link = Object.assign(document.createElement("a"), { href: location.href, textContent: `Open ${name}` });
+  const link = Object.assign(document.createElement("a"), {
+    href: location.href,
+    textContent: t("zyre-open-name", { name }, `Open ${name}`),
+  });
   link.hostname = name;
   link.style.cssText = LINK_STYLE;
   return [link];
 }
 
-/** Returns a function that shows a problem at the lower edge of the page. An empty text removes it. */
-function banner() {
+/** @param {HTMLElement} notice @param {string} problem */
+function fill(notice, problem) {
+  const text = explain(problem);
+  // Advice on the setup of a server stays English, like the manual.
+  const isForHost = text === problem && format.language !== "en";
+  Object.assign(notice, { lang: format.language, dir: "auto" });
+  notice.replaceChildren(
+    isForHost ? t("zyre-for-host", { problem }) : text,
+    ...linkByName(problem),
+    ...linkToLogin(problem),
+  );
+}
+
+/** Returns a function that shows a problem at the lower edge of the page. An empty text removes it.
+ * @param {string} socket the address of the WebSocket */
+function banner(socket) {
   /** @type {HTMLElement | undefined} */
   let notice;
   return (/** @type {string} */ problem) => {
     notice?.remove();
     if (!problem || !globalThis.document) return;
     console.error(`zyre: ${problem}`);
-    notice = Object.assign(document.createElement("p"), { id: "zyre-problem", textContent: problem });
-    notice.append(...linkByName(problem), ...linkToLogin(problem));
+    notice = Object.assign(document.createElement("p"), { id: "zyre-problem" });
+    fill(notice, problem);
+    if (!readsEnglish()) needTexts(socket.replace(/^ws/, "http")).then(fill.bind(null, notice, problem));
     notice.setAttribute("role", "alert");
     notice.style.cssText = STYLE;
     (document.body ?? document.documentElement).append(notice);
@@ -153,7 +175,7 @@ export class Diagnosis {
    * @param {AbortSignal} ended
    * @param {(problem: string) => void} [show]
    */
-  constructor(home, ended, show = banner()) {
+  constructor(home, ended, show = banner(home)) {
     this.#home = this.#present = home;
     this.#show = show;
     this.#ended = ended;
@@ -183,7 +205,7 @@ export class Diagnosis {
     };
     socket.addEventListener?.("message", onFirstFrame, { once: true });
     socket.addEventListener?.("close", ({ code, reason }) => {
-      if (url !== this.#home || this.#ended.aborted || FULL.test(reason)) return;
+      if (url !== this.#home || this.#ended.aborted || codeOfClose(reason) === "room-full") return;
       if (hasSpoken) this.#onCut(code === 1006 ? performance.now() - this.heardAt : 0);
       else if (code !== 1006)
         this.#set(""); // the gateway has given a reason itself
@@ -199,8 +221,8 @@ export class Diagnosis {
 
   /** If a refusal says that the room is full, tells people to wait, and returns true. @param {string} reason */
   waitsForPlace(reason) {
-    const sentence = !this.#ended.aborted && FULL.exec(reason)?.[0];
-    if (sentence) this.#set(`${sentence} Keep this page open: it joins when a place is free.`);
+    const sentence = !this.#ended.aborted && codeOfClose(reason) === "room-full" && reason.split(".")[0];
+    if (sentence) this.#set(`${sentence}. Keep this page open: it joins when a place is free.`);
     return Boolean(sentence);
   }
 

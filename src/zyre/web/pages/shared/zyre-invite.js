@@ -1,5 +1,6 @@
 // The codes with which further phones come in: for the Wi-Fi, for the page, and on an NFC tag.
-import { make } from "./page.js";
+import { explain, make, t } from "./page.js";
+import { ownLanguage } from "./zyre-labels.js";
 import { pageKeys, siteUrl } from "./zyre-link.js";
 import { fetchSignedIn, LoginNeeded } from "./zyre-login.js";
 
@@ -10,6 +11,7 @@ const shown = new Set(); // elements with the codes
 export function useRoom(joined) {
   if (room === joined) return;
   room = joined;
+  addEventListener("zyre-language", () => shown.forEach(showCodes));
   for (const type of ["welcome", "gateways"]) room.on(type, () => shown.forEach(showCodes));
 }
 
@@ -21,17 +23,18 @@ const address = (url) => make("code", {}, ...url.split(/(?=#)/).flatMap((part) =
 
 export async function pageCode() {
   const { url, svg } = await ask();
-  return [picture(svg, "QR code of this page"), address(url)];
+  return [picture(svg, t("zyre-page-code", {}, "QR code of this page")), address(url)];
 }
 
 /** Returns an element with the codes that a new guest scans, and the link. */
 async function codes() {
   const { url, svg, wifi, problem } = await ask();
   const step = (words, ...content) => make("div", {}, make("p", {}, make("b", {}, words)), ...content);
-  const page = step(wifi ? "2. Open this page" : "Scan this with a phone in this Wi\u2011Fi", picture(svg, "QR code of this page"), address(url));
-  if (problem) page.append(make("p", { className: "soft" }, problem));
-  const words = wifi && make("code", {}, make("bdi", {}, wifi.name), wifi.password && `, password ${wifi.password}`);
-  const first = wifi ? [step("1. Join the Wi-Fi", picture(wifi.svg, "QR code of the Wi-Fi"), words)] : [];
+  const page = step(wifi ? t("zyre-step-page", {}, "2. Open this page") : t("zyre-scan", {}, "Scan this with a phone in this Wi\u2011Fi"), picture(svg, t("zyre-page-code", {}, "QR code of this page")), address(url));
+  if (problem) page.append(make("p", { className: "soft" }, explain(problem)));
+  const password = wifi?.password ? [t("zyre-password", {}, ", password"), " ", make("bdi", { dir: "ltr" }, wifi.password)] : [];
+  const words = wifi && make("code", { dir: "auto" }, make("bdi", {}, wifi.name), ...password);
+  const first = wifi ? [step(t("zyre-step-wifi", {}, "1. Join the Wi-Fi"), picture(wifi.svg, t("zyre-wifi-code", {}, "QR code of the Wi-Fi")), words)] : [];
   return [make("div", { className: "zyre-codes" }, ...first, page), url];
 }
 
@@ -55,25 +58,25 @@ export function copyButton(label, text) {
   return button;
 }
 
-const BY_APP = "For an NFC tag: copy the link, and write it as a URL with any NFC app.";
+const byApp = () => t("zyre-tag-by-app", {}, "For an NFC tag: copy the link, and write it as a URL with any NFC app.");
 
 export async function invite() {
-  const [element, url] = await codes().catch((error) => [make("p", {}, error instanceof LoginNeeded ? error.message : "The computer does not answer, so there is no code."), `${location.href.split("#")[0]}#${room?.key ?? pageKeys()[0]}`]);
-  const close = make("button", { className: "main", textContent: "Close", autofocus: true, onclick: () => dialog.close() });
-  const said = make("p", { className: "soft", role: "status" }, BY_APP), end = new AbortController();
-  const tag = make("button", { textContent: "Write on an NFC tag", hidden: !globalThis.NDEFReader });
+  const [element, url] = await codes().catch((error) => [make("p", {}, error instanceof LoginNeeded ? explain(error) : t("zyre-no-code", {}, "The computer does not answer, so there is no code.")), `${location.href.split("#")[0]}#${room?.key ?? pageKeys()[0]}`]);
+  const close = make("button", { className: "main", textContent: t("zyre-close", {}, "Close"), autofocus: true, onclick: () => dialog.close() });
+  const said = make("p", { className: "soft", role: "status" }, byApp()), end = new AbortController();
+  const tag = make("button", { textContent: t("zyre-write-tag", {}, "Write on an NFC tag"), hidden: !globalThis.NDEFReader });
   tag.onclick = async () => {
-    said.textContent = "Hold the tag to the back of this phone.";
+    said.textContent = t("zyre-hold-tag", {}, "Hold the tag to the back of this phone.");
     try {
       await new NDEFReader().write({ records: [{ recordType: "url", data: url }] }, { signal: end.signal });
-      said.textContent = "The tag has the link now. It works as long as the link does.";
+      said.textContent = t("zyre-tag-written", {}, "The tag has the link now. It works as long as the link does.");
     } catch (error) {
-      said.textContent = `The tag was not written: ${error.message} ${BY_APP}`;
+      said.textContent = `${t("zyre-tag-failed", { cause: error.message }, `The tag was not written: ${error.message}`)} ${byApp()}`;
     }
   };
-  const warning = location.protocol === "http:" ? [make("p", { className: "soft" }, "This page is not encrypted: others in this Wi\u2011Fi can read along.")] : [];
-  const buttons = make("div", { className: "row" }, copyButton("Copy the link", url), tag, close);
-  const dialog = make("dialog", { className: "stays", ariaLabel: "Invite others" }, element, buttons, said, ...warning);
+  const warning = location.protocol === "http:" ? [make("p", { className: "soft" }, t("zyre-invite-unencrypted", {}, "This page is not encrypted: others in this Wi\u2011Fi can read along."))] : [];
+  const buttons = make("div", { className: "row" }, copyButton(t("zyre-copy-link", {}, "Copy the link"), url), tag, close);
+  const dialog = make("dialog", { ...ownLanguage(), className: "stays", ariaLabel: t("zyre-invite-others", {}, "Invite others") }, element, buttons, said, ...warning);
   dialog.onclose = () => (end.abort(), dialog.remove());
   document.body.append(dialog);
   dialog.showModal();

@@ -2,8 +2,6 @@
 // away from the site's address, and a router replaces the key. See docs/reference/bundlers.md.
 import { attempt } from "./zyre-connection.js";
 
-/** The beginning of the gateway's answer to an unknown key. */
-const UNKNOWN_KEY = "This link is not valid.";
 const NO_KEY =
   'This link is not valid: its key is missing. Ask for an invitation, or add the part from "#" of the first link.';
 const NO_URL =
@@ -106,8 +104,9 @@ export async function withLink({ url, key }, open) {
       keepKey(candidate);
       return room;
     } catch (error) {
-      if (!(error instanceof Error && error.message.startsWith(UNKNOWN_KEY))) throw error;
-      refusal ??= keyIn({ hash: `#${candidate}` }) || !isApp() ? error : new Error(NO_KEY);
+      if (!(error instanceof Error && "code" in error && error.code === "link-invalid")) throw error;
+      refusal ??=
+        keyIn({ hash: `#${candidate}` }) || !isApp() ? error : Object.assign(new Error(NO_KEY), { code: "no-key" });
     }
   }
   attempt(() => sessionStorage.removeItem("zyre-opened"));

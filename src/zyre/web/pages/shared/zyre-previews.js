@@ -1,4 +1,6 @@
 // Asks for the small pictures of preview_call.py. No interface for other pages.
+import { explain } from "./zyre-refusals.js";
+import { t } from "./zyre-texts.js";
 
 /** @typedef {import("./zyre.js").Room} Room */
 /**
@@ -21,7 +23,4 @@ export const previewOf = (room, { name, changed, size }, large = false) =>
  * @returns {Promise<string>}
  */
 export const whyUnseen = (room, name) =>
-  room.call("preview", { name }).then(
-    () => `${name} cannot be shown here.`,
-    (error) => error.message,
-  );
+  room.call("preview", { name }).then(() => t("zyre-not-shown", { name }, `${name} cannot be shown here.`), explain);

@@ -9,6 +9,25 @@ import { catalogue, PLACEHOLDER, t, translation } from "./zyre-texts.js";
 
 const LONGEST = 2000; // characters; a longer text is not searched, because that could take long
 
+/** A close frame has no room for a code, so the page protocol fixes the beginnings of these reasons. */
+const CLOSE_REASONS = {
+  "link-invalid": /^This link is not valid\./,
+  "link-used": /^This link works once/,
+  "link-expired": /^This link has expired/,
+  "other-page": /^This link does not open this page/,
+  "other-group": /^This link does not include the group/,
+  "room-full": /^All \d+ places are taken\./,
+  "other-tab": /^This page is open in another tab/,
+  "too-many-tabs": /^This page is open in too many tabs/,
+};
+
+/** Returns the code for the reason with which a gateway has refused a WebSocket. @param {string} reason */
+export const codeOfClose = (reason) =>
+  Object.entries(CLOSE_REASONS).find(([, start]) => start.test(reason))?.[0] ?? "not-admitted";
+
+/** @param {string} code @param {string} message */
+export const refusal = (code, message) => Object.assign(new Error(message), { code });
+
 /** @type {WeakMap<object, Template[]>} */
 const compiled = new WeakMap();
 

@@ -1,6 +1,6 @@
 // HTTP requests that always end. A phone that leaves the Wi-Fi gets neither an answer nor an error for many minutes.
 import { isAway, reasonOf } from "./zyre-diagnosis.js";
-import { fetchSignedIn, LoginNeeded } from "./zyre-login.js";
+import { fetchSignedIn, isFromGateway, LoginNeeded } from "./zyre-login.js";
 import { codeOf } from "./zyre-refusals.js";
 import { RoomError } from "./zyre-store.js";
 
@@ -43,6 +43,7 @@ export const ask = (url, options, socket) =>
     const answer = await fetchSignedIn(url, { ...options, signal });
     if (!answer.ok) {
       const reason = await reasonOf(answer, socket);
+      if (isAway(answer) && !isFromGateway(answer)) throw offline("no-answer", reason);
       throw Object.assign(new RoomError(isAway(answer) ? "offline" : "call", reason), codeOf(answer, reason));
     }
     return answer.headers.get("Content-Type") === "application/json" ? answer.json() : answer.blob();

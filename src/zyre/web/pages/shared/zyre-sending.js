@@ -1,5 +1,7 @@
 // Sends the files that people choose or drop, one after the other. No interface for other pages.
 import { ChosenFiles } from "./zyre-chosen.js";
+import { explain, refusal } from "./zyre-refusals.js";
+import { t } from "./zyre-texts.js";
 
 /** Milliseconds after which a floating message without problems goes away. */
 const FADE = 4000;
@@ -7,10 +9,15 @@ const FADE = 4000;
 /** @typedef {(file: File, progress: (part: number) => void) => Promise<unknown>} Send */
 /** @typedef {(sent: number, failed: number) => string} Done */
 
+/** @param {File} file @param {string} cause */
+const problemOf = ({ name }, cause) => t("zyre-file-problem", { name, cause }, `${name}: ${cause}`);
+
 class Queue {
   /** @type {File[]} grows if people choose further files during an upload */
   #files = [];
-  #unsent = new ChosenFiles(() => this.#output.textContent?.startsWith("Not sent yet") && this.#sayMissing());
+  #unsent = new ChosenFiles(() => this.#saysMissing && this.#sayMissing());
+  /** The last sentences about the files that earlier pages have not sent. */
+  #missing = "";
   #output;
   #send;
   #done;
@@ -21,6 +28,10 @@ class Queue {
     this.#send = send;
     this.#done = done;
     this.#sayMissing();
+  }
+
+  get #saysMissing() {
+    return Boolean(this.#missing) && this.#output.textContent === this.#missing;
   }
 
   get isBusy() {
@@ -35,7 +46,7 @@ class Queue {
     if (wasBusy || !chosen.length) return;
     const problems = [];
     for (const [index, file] of this.#files.entries()) {
-      const problem = await this.#sendOne(file, index + 1).catch((error) => `${file.name}: ${error.message}`);
+      const problem = await this.#sendOne(file, index + 1).catch((error) => problemOf(file, explain(error)));
       if (problem) problems.push(problem);
     }
     this.#finish(problems);
@@ -50,10 +61,13 @@ class Queue {
   /** @param {File} file @param {number} number */
   async #sendOne(file, number) {
     /** @param {number} part */
-    const progress = (part) =>
-      this.#say(`${number} of ${this.#files.length}: ${Math.round(100 * part)} %. Keep this page open.`);
+    const progress = (part) => {
+      const [total, percent] = [this.#files.length, Math.round(100 * part)];
+      const english = `${number} of ${total}: ${percent} %. Keep this page open.`;
+      this.#say(t("zyre-sending", { number, total, percent }, english));
+    };
     progress(0);
-    if (!file.size) throw new Error("This file is empty.");
+    if (!file.size) throw refusal("file-empty", "This file is empty.");
     await this.#send(file, progress);
     this.#unsent.remove(file);
   }
@@ -62,7 +76,8 @@ class Queue {
   #finish(problems) {
     const words = this.#done(this.#files.length - problems.length, problems.length);
     for (const file of this.#files.splice(0)) this.#unsent.remove(file);
-    const trouble = [...problems, this.#unsent.missing()].filter(Boolean).join("\n");
+    this.#missing = this.#unsent.missing();
+    const trouble = [...problems, this.#missing].filter(Boolean).join("\n");
     this.#say(trouble || words, Boolean(trouble));
     if (!trouble && this.#output.matches(".progress")) {
       setTimeout(() => this.#output.textContent === words && this.closeMessage(), FADE);
@@ -70,13 +85,14 @@ class Queue {
   }
 
   #sayMissing() {
-    const missing = this.#unsent.missing();
-    if (!this.isBusy) this.#say(missing, Boolean(missing));
+    this.#missing = this.#unsent.missing();
+    if (!this.isBusy) this.#say(this.#missing, Boolean(this.#missing));
   }
 
   /** @param {string} text */
   #say(text, needsTap = false) {
     if (this.#output.textContent !== text) this.#output.textContent = text;
+    this.#output.dataset.hint = t("zyre-tap-to-close", {}, "Tap to close.");
     this.#output.classList.toggle("closes", needsTap);
   }
 }

@@ -38,9 +38,10 @@ export function chosenLanguage() {
   }
 }
 
-/** Replaces the catalogue, or throws. @param {string | URL} site */
+/** Replaces the catalogue, or throws. Without a language, loads only the shared texts.
+ * @param {string | URL} site */
 export async function loadLanguage(site, language = "") {
-  const url = new URL(`zyre-language.js?zyre-library&json&language=${language}`, site);
+  const url = new URL(`zyre-language.js?zyre-library&json&${language ? `language=${language}` : "shared"}`, site);
   url.username = url.password = ""; // the browser remembers them, and `fetch` refuses them
   const controller = new AbortController();
   setTimeout(() => controller.abort(), PATIENCE);
@@ -49,6 +50,9 @@ export async function loadLanguage(site, language = "") {
   present = loaded;
   formatters.clear();
 }
+
+/** Whether the English texts in the code of the shared files suffice for this guest. */
+export const readsEnglish = () => !globalThis.document || /^en\b/.test(chosenLanguage() ?? navigator.language);
 
 /** Loads the shared texts for a page without zyre-language.js. Never fails. @param {string | URL} site */
 export async function needTexts(site) {

@@ -2,6 +2,7 @@
 import { decode, encode } from "./zyre-connection.js";
 import { isAway, isTooLarge, reasonOf, socketAddress } from "./zyre-diagnosis.js";
 import { fetchSignedIn, isFromGateway, seemsLogin } from "./zyre-login.js";
+import { codeOf, refusal } from "./zyre-refusals.js";
 import { withDeadline } from "./zyre-requests.js";
 
 const LARGEST_PIECE = 8 << 20; // bytes
@@ -35,7 +36,7 @@ const smaller = (size) => Math.max(SMALLEST_PIECE, size >> 2);
 /** @param {Blob} piece */
 const read = (piece) =>
   piece.arrayBuffer().catch(() => {
-    throw new Error("This file was changed, moved or deleted. Choose it again.");
+    throw refusal("file-changed", "This file was changed, moved or deleted. Choose it again.");
   });
 
 /**
@@ -73,7 +74,11 @@ export async function send(room, file, name, progress, id, mustAsk = false) {
     size = Math.min(size, limits.get(room) ?? LARGEST_PIECE);
     const piece = await read(mustAsk ? new Blob() : file.slice(have, have + size));
     const place = room.upload;
-    if (!place) throw new Error("This computer takes no files with this link. If your host is away, try again later.");
+    if (!place)
+      throw refusal(
+        "uploads-away",
+        "This computer takes no files with this link. If your host is away, try again later.",
+      );
     const query = `id=${id}&by=${room.page?.token ?? ""}${mayBeThere ? "&repeated=1" : ""}`;
     const url = `${place}${encodeURIComponent(decode(encode(name)))}?${query}`;
     const socket = socketAddress(new URL("../../", place));
@@ -97,7 +102,8 @@ export async function send(room, file, name, progress, id, mustAsk = false) {
       if (piece.byteLength) size = smaller(piece.byteLength);
       await backOff(failures++);
     } else {
-      throw new Error(await reasonOf(answer, socket));
+      const reason = await reasonOf(answer, socket);
+      throw Object.assign(new Error(reason), codeOf(answer, reason));
     }
   }
 }

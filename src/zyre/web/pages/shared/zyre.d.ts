@@ -75,6 +75,9 @@ export class RoomError extends Error {
   key?: string;
 }
 
+/** Returns an error, or sentences of the server, in the guest's language. */
+export function explain(problem: unknown): string;
+
 export interface Clock {
   /** The cluster's time in seconds since 1970, as `node.clock.now()` in Python. */
   now(): number;
@@ -158,7 +161,7 @@ export interface Events {
   offline: { code?: number; why?: string };
   gap: { missed: number };
   /** With `what` "write", an earlier page has made the `write`. */
-  refused: { what?: string; why: string; write?: unknown } & Partial<Omit<Events["shout"], "name">>;
+  refused: { what?: string; why: string; code?: string; write?: unknown } & Partial<Omit<Events["shout"], "name">>;
   /** A message was sent again after its gateway had stopped, and may arrive twice. */
   repeated: { what: string; why: string } & Partial<Omit<Events["shout"], "name">>;
 }

@@ -11,14 +11,16 @@ import { addMessages } from "./zyre-messages.js";
 import { Outbox } from "./zyre-outbox.js";
 import { Outgoing } from "./zyre-outgoing.js";
 import { openPeople } from "./zyre-people.js";
+import { explain, refusal } from "./zyre-refusals.js";
 import { ask } from "./zyre-requests.js";
 import { openState } from "./zyre-state.js";
 import { RoomError, safely } from "./zyre-store.js";
+import { needTexts, readsEnglish } from "./zyre-texts.js";
 import { forgottenGuest } from "./zyre-unsent.js";
 import { newId, queryOf } from "./zyre-values.js";
 
 export { siteUrl } from "./zyre-link.js";
-export { RoomError };
+export { explain, RoomError };
 
 const PATIENCE = 15; // seconds for which a program tries a link; a page tries for ever
 
@@ -129,7 +131,7 @@ async function joinAt(site, key, groups, options) {
     if (type === "gateways") (room.partners = frame.partners), onChange();
     if (type === "offline") mirrors.forEach((mirror) => (mirror.isCurrent = false)), outbox.onOffline(), outgoing.onOffline(), onChange();
     if (type === "refused" && frame.isFinal) outbox.onRefused(frame.why), outgoing.giveUp(), messages.giveUp(), time.giveUp();
-    if (type === "refused" && !frame.what) onRefused(new Error(frame.why));
+    if (type === "refused" && !frame.what) onRefused(refusal(frame.code, frame.why));
     if (!closing || type === "offline") messages.receive(frame);
   };
 
@@ -137,6 +139,7 @@ async function joinAt(site, key, groups, options) {
     const color = Number(link.identity.phone["zyre-color"] ?? -1) | 0;
     return { name: `${name ?? ""}`, headers, groups: wanted, color, merges: true, crowd: Boolean(crowd), hidden: globalThis.document?.hidden, ...people?.hello };
   };
+  const texts = readsEnglish() || needTexts(site); // now, because the server may be away when a text is needed
   const guest = single === false ? undefined : await forgottenGuest();
   options.signal?.throwIfAborted();
   const link = connect({ home: socketAddress(site), key, single, crowd, waits, guest, WebSocket, hello, on, mirrors, onProblem: options.onProblem });
@@ -161,6 +164,7 @@ async function joinAt(site, key, groups, options) {
   } catch (error) {
     options.signal?.removeEventListener("abort", abort);
     room.close();
+    await texts; // for explain()
     throw error;
   } finally {
     clearTimeout(timer);

@@ -1,5 +1,5 @@
 // One room for all components that want it. It is joined for the first of them, and closed after the last.
-import { join, RoomError } from "../zyre.js";
+import { explain, join, RoomError } from "../zyre.js";
 import { keyIn } from "../zyre-link.js";
 
 /** @import { JoinOptions, Room, State } from "../zyre.js" */
@@ -119,7 +119,7 @@ export class SharedRoom {
 
   /** @param {Room<any>} room */
   #follow(room) {
-    const onEvent = (/** @type {{type: string, what?: string, why?: string, code?: number}} */ event) => {
+    const onEvent = (/** @type {{type: string, what?: string, why?: string, code?: unknown}} */ event) => {
       if (event.what) {
         console.error(event.why, event); // the room does so only if it has no listener
         return this.#showNotice(event.why ?? "");
@@ -156,7 +156,10 @@ export class SharedRoom {
   #update() {
     const [status, sentence] = this.#status();
     const { unsent, unstored } = this.joined?.room ?? CONNECTING;
-    const message = [sentence, unstored && status === "offline" && UNSTORED, this.#notice].filter(Boolean).join(" ");
+    const message = [sentence, unstored && status === "offline" && UNSTORED, this.#notice]
+      .filter(Boolean)
+      .map(explain)
+      .join(" ");
     const connection = { status, online: status === "online", unsent, unstored, message };
     if (JSON.stringify(connection) === JSON.stringify(this.connection)) return;
     this.connection = Object.freeze(connection);
