@@ -199,7 +199,8 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
   const home = make("a", { className: "zyre-home", href: new URL(`../${linkHash()}`, options.url ?? siteUrl()), ariaLabel: "All pages" }, "‹");
   if (location.pathname !== "/" && remembered("zyre-home") === home.href) find("header").prepend(home); // also beside the question
   const usesKit = find("link[href$='zyre-pages.css']"); // a copy of an earlier ready page; the kit needs the English texts, too
-  if (!isPageTranslated && (usesKit || !readsEnglish())) await needTexts(options.url ?? siteUrl());
+  const needsTexts = !isPageTranslated && (usesKit || !readsEnglish());
+  if (needsTexts) await needTexts(options.url ?? siteUrl());
   translated(inviting, "zyre-invite");
   translated(home, "zyre-all-pages", {}, "aria-label");
   Object.assign(notice, ownLanguage());
@@ -218,6 +219,7 @@ export async function enter({ asks = true, invites = true, groups = [], ...optio
     const sayRefusal = (error) => error instanceof RoomError && say(explain(error), error.why !== "store" && 8);
     addEventListener("unhandledrejection", ({ reason }) => sayRefusal(reason));
     addEventListener("error", ({ error }) => sayRefusal(error));
+    if (needsTexts) needTexts(options.url ?? siteUrl()); // the computer may have been away at first
     protectRoom(room);
     showConnection(room);
     showPartners(room);

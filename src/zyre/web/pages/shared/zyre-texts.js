@@ -5,7 +5,7 @@
 /** @typedef {{language: string, languages: string[], texts: Texts, english: Texts}} Catalogue */
 
 const RIGHT_TO_LEFT = /^(ar|ckb|dv|fa|he|ps|sd|ug|ur|yi)\b/;
-const PATIENCE = 4000; // ms for a catalogue, after which the page goes on in its present language
+const PATIENCE = 15_000; // ms for a catalogue in a crowded Wi-Fi; then the page goes on in its present language
 const BYTE_UNITS = ["kilobyte", "megabyte", "gigabyte", "terabyte"];
 /** @type {[Intl.RelativeTimeFormatUnit, number][]} each with its seconds */
 const TIME_UNITS = [
