@@ -162,7 +162,7 @@ OTHERS = {
         "web.files.shared_listing",
         "web.pages.review.stars",
         "web.pages.inbox.accounts",
-        "web.pages.inbox.backup.folder",
+        "web.pages.inbox.backup.disk",
     },
     "tested below": {"engine.security.certificate_files", "web.pages.films.subtitles"},
     "reads only its own files": {

@@ -60,6 +60,11 @@ def _amounts(names: Iterable[str]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
+def _where(copier: Copier) -> str:
+    name = copier.target.folder_name
+    return f"in the folder \u201c{name}\u201d" if name else "in the cloud"
+
+
 class Overview:
     """The calls of the page. A guest sees the folder of its account, and the host sees all."""
 
@@ -80,7 +85,7 @@ class Overview:
             "summary": view.summary or "No photo yet",
             "total": len(view.files),
             "safe": view.safe,
-            "where": copier.target.where if copier else "",
+            "where": _where(copier) if copier else "",
             "folder": self._accounts.folder_name(guest),
             "problem": self._problem(view),
             "needsCable": bool(copier and copier.no_cable),
@@ -155,7 +160,7 @@ class Overview:
         amounts = _amounts(file.name for file in files)
         if self._copier is None:
             return f"{amounts} on the computer"
-        where = self._copier.target.where
+        where = _where(self._copier)
         if safe == len(files):
             return f"{amounts}, all {where}" if safe > 1 else f"{amounts}, {where}"
         return f"{amounts}, {safe:,} {where}" if safe else f"{amounts} on the computer, not yet {where}"

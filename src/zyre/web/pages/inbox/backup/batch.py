@@ -129,6 +129,8 @@ class Batch:
         begun = self._ledger.copies.get(name)
         if begun is None or begun.is_checked or (begun.name, begun.digest) != (copy.name, copy.digest):
             return False
+        if stamp[0] < 0:  # without a size, our failure cannot be told from the file of another program
+            return False
         if stamp == begun.stamp and stamp[0] == copy.state[0]:
             return self._resembles(name, copy)
         return digest == digest_of(self._contents.folder / name, self._proceed, stamp[0])

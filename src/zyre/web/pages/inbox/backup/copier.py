@@ -17,7 +17,7 @@ from zyre.support.plain_text import counted
 from zyre.web.pages.inbox.backup.batch import Batch
 from zyre.web.pages.inbox.backup.cable import Cable
 from zyre.web.pages.inbox.backup.destination import open_target
-from zyre.web.pages.inbox.backup.target import Interrupted, Problem
+from zyre.web.pages.inbox.backup.target import Interrupted, Problem, Throttled
 from zyre.web.pages.inbox.contents import Contents
 
 __all__ = ["Copier"]
@@ -211,7 +211,11 @@ class Copier:
         """Return the problems of single files. If one file fails its whole batch, find it by halving."""
         try:
             return Batch(self._contents, self.target, self.ledger, self._proceed).copy(files)
-        except (Problem, OSError) as error:
+        except Interrupted:
+            raise
+        except Throttled as problem:
+            return dict.fromkeys(files, problem)
+        except Exception as error:  # also an unforeseen one needs the long backoff, as each attempt may download
             self.target.prepare()
             if len(files) == 1:
                 return dict.fromkeys(files, _as_problem(error))
@@ -228,3 +232,6 @@ class Copier:
         self._left_out.update({name: str(one.problem) for name, one in failures.items()})
         if safe := [name for name, state in files.items() if self.ledger.is_safe(name, state)]:
             self._report("copied", "", files=safe, to=self.target.label)
+        for problem in problems.values():
+            if isinstance(problem, Throttled):  # the next batch waits, too
+                raise problem

@@ -6,24 +6,31 @@ import os
 import shutil
 from hashlib import blake2b
 from pathlib import Path
+from typing import Final
 
 from zyre.errors import InvalidConfig
 from zyre.support.disk.textfiles import user_path
+from zyre.web.pages.inbox.backup.disk import Disk
 from zyre.web.pages.inbox.backup.folder import FolderTarget
+from zyre.web.pages.inbox.backup.layers import is_remote
 from zyre.web.pages.inbox.backup.ledger import Ledger
-from zyre.web.pages.inbox.backup.rclone import REMOTE, Rclone
+from zyre.web.pages.inbox.backup.rclone import Rclone
 from zyre.web.pages.inbox.backup.remote import RemoteTarget
-from zyre.web.pages.inbox.backup.target import Problem, Proceed, Target, overlap
+from zyre.web.pages.inbox.backup.target import Problem, Proceed, Target, is_within, overlap
 
 __all__ = ["open_target"]
+
+#: The names of a backend that returns other bytes than it got: rclone's manual, "Google Photos", "Limitations".
+_GOOGLE_PHOTOS: Final = ("google photos", "googlephotos", "gphotos")
 
 
 def open_target(to: str, inbox: Path, data: Path, proceed: Proceed) -> tuple[Target, Ledger]:
     """Return a target and its ledger, which lies below ``data``. Raises InvalidConfig, OSError."""
-    if REMOTE.fullmatch(to) and not os.path.splitdrive(to)[0]:
+    if is_remote(to):
         rclone = _rclone_for(to, proceed)
         if rclone.folder is None:
             own = _own_folder(data, f"{rclone.host} {to.rstrip('/')}")
+            _add_disks(rclone, inbox, own)
             return RemoteTarget(to, rclone, own), Ledger(own)
         to = rclone.folder
     folder = Path(os.path.abspath(user_path(to)))
@@ -48,7 +55,19 @@ def _rclone_for(remote: str, proceed: Proceed) -> Rclone:
         raise InvalidConfig(f"--to: {problem}") from None
     if not is_known:
         raise InvalidConfig(f"--to: rclone has no remote {name!r}; make it with 'rclone config', or name a ./FOLDER")
+    if any(layer.type in _GOOGLE_PHOTOS for layer in rclone.layers):
+        raise InvalidConfig(
+            "--to: Google Photos does not return photos unchanged, so no copy could be checked; "
+            "name another remote, such as Google Drive"
+        )
     return rclone
+
+
+def _add_disks(rclone: Rclone, inbox: Path, data: Path) -> None:
+    for folder in (Path(os.path.abspath(layer.path)) for layer in rclone.layers if layer.type == "local"):
+        if is_within(folder, inbox):  # each copy would be copied again
+            raise InvalidConfig(f"--to: {rclone.label} leads into the inbox {inbox}; name a folder elsewhere")
+        rclone.depend_on(Disk(folder, _own_folder(data, str(folder))))
 
 
 def _own_folder(data: Path, target: str) -> Path:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import json
 import os
 import re
 import sys
@@ -14,14 +13,12 @@ from pathlib import Path
 from typing import Final
 
 from zyre.files.names import forbids_characters
-from zyre.support.disk.checked_text import read_or_give_up, write_checked
-from zyre.support.disk.drives import DriveFolder
 from zyre.support.disk.syncing import publish, sync, sync_folder
 from zyre.support.folders.changes import state_of
 from zyre.support.folders.left_out import reason_of
-from zyre.support.folders.names import OWN, readable
-from zyre.support.folders.walk import Walk
+from zyre.support.folders.names import OWN
 from zyre.support.system.identifiers import lasting_host_id
+from zyre.web.pages.inbox.backup.disk import Disk
 from zyre.web.pages.inbox.backup.target import (
     Problem,
     Proceed,
@@ -36,10 +33,6 @@ from zyre.web.pages.inbox.backup.target import (
 
 __all__ = ["FolderTarget"]
 
-_TITLE: Final = "zyre inbox 1 drive"
-#: Folders in which systems mount disks, and the file that names further mount points.
-_MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
-_FSTAB: Final = Path("/etc/fstab")
 _NOT_ON_FAT: Final = re.compile('[<>:"|?*\\\\\0-\x1f\ud800-\udfff]|[. ](?=/|$)')
 
 
@@ -49,39 +42,27 @@ class FolderTarget:
     host: str | None = None
 
     def __init__(self, folder: Path, inbox: Path, data: Path, proceed: Proceed) -> None:
-        self.label, self.where = str(folder), f"in the folder \u201c{readable(folder.name or str(folder))}\u201d"
-        self._folder, self._inbox, self._memory, self._proceed = folder, inbox, data / "last.drive", proceed
-        known = read_or_give_up(
-            self._memory, _TITLE, loss="the disk for the copies is forgotten", remedy="Make sure that it is connected"
-        )
-        self.mount: str = json.loads(known) if known else ""
+        self._folder, self._inbox, self._disk, self._proceed = folder, inbox, Disk(folder, data), proceed
+        self.label, self.folder_name = str(folder), self._disk.folder_name
         # The name is the same at each start, so that crashes leave at most one behind.
         writer = blake2b(ascii((lasting_host_id(), data)).encode(), digest_size=8).hexdigest()
         self._draft_name = f"{OWN}{writer}.part"
         self._is_fat: bool | None = None
 
+    @property
+    def mount(self) -> str:
+        """The mount point of the disk. Empty before its first use."""
+        return self._disk.mount
+
     def prepare(self) -> None:
-        """Make the folder at its first use. Later, a missing folder may mean that another disk is connected."""
-        drive = self._drive()
+        """Check the disk and the folder."""
+        if self._disk.check().mount != self.mount:
+            self._is_fat = None
         if overlap(self._folder, self._inbox):
             raise Problem("The folder for the copies leads into the inbox.", "Name another one with --to.")
-        if not self.mount:
-            drive.make()
-        if not self._folder.is_dir():
-            raise Problem("The folder for the copies is missing.", f"Connect its disk, or make {self._folder} again.")
+        self._disk.prepare()
         if not os.access(self._folder, os.W_OK):
             raise Problem("The folder for the copies is read-only.", f"Allow writing to {self._folder}.")
-        if drive.mount != self.mount:
-            write_checked(self._memory, _TITLE, json.dumps(drive.mount))
-            self.mount, self._is_fat = drive.mount, None
-
-    def _drive(self) -> DriveFolder:
-        """Raise Problem if the path leads to the empty mount point of a disk."""
-        if os.path.exists(self._folder.anchor):  # on Windows, the letter of the drive
-            drive = DriveFolder(self._folder)
-            if os.path.ismount(self.mount) if self.mount else not _awaits_disk(drive):
-                return drive
-        raise Problem("The disk for the copies is not connected.", f"Connect the disk with {self._folder}.")
 
     def usable_name(self, name: str) -> str:
         """Escape characters only on a disk that forbids them."""
@@ -101,7 +82,7 @@ class FolderTarget:
             with suppress(FileNotFoundError, NotADirectoryError):
                 size, modified, changed = state_of(os.lstat(os.path.join(self._folder, name)))
                 found[name] = size, f"{modified} {changed}"
-        self._drive()  # without the disk, the copies are out of sight, but not lost
+        self._disk.check()  # without the disk, the copies are out of sight, but not lost
         return found
 
     def digests(self, names: Collection[str]) -> dict[str, str]:
@@ -127,7 +108,7 @@ class FolderTarget:
         """Write copies. Each gets its name only when it is complete."""
         problems = {}
         for upload in uploads:
-            self._drive()
+            self._disk.check()
             try:
                 self._write(upload)
             except OSError as error:
@@ -167,16 +148,3 @@ class FolderTarget:
                 publish(draft, place)
         finally:
             draft.unlink(missing_ok=True)
-
-
-def _awaits_disk(drive: DriveFolder) -> bool:
-    """Whether a folder is empty or missing, and lies where a disk should be mounted, but none is."""
-    with suppress(OSError):
-        if any(Walk(drive.path, is_deep=False)):
-            return False
-    places = list(_MOUNT_PLACES)
-    with suppress(OSError):
-        listed = re.findall(r"(?m)^[ \t]*[^#\s]+[ \t]+(/\S+)", os.fsdecode(_FSTAB.read_bytes()))
-        places += [place.replace("\\040", " ") for place in listed]
-    real = Path(os.path.realpath(drive.path))
-    return any(real.is_relative_to(place) and not Path(drive.mount).is_relative_to(place) for place in places)

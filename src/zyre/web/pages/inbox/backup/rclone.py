@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
 from contextlib import suppress
@@ -11,13 +10,12 @@ from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
 from zyre.support.system.processes import WITHOUT_CTRL_C
-from zyre.web.pages.inbox.backup.target import Problem, Proceed
+from zyre.web.pages.inbox.backup.disk import Disk
+from zyre.web.pages.inbox.backup.layers import REMOTE, Layer, layers_of, variables
+from zyre.web.pages.inbox.backup.target import Problem, Proceed, Throttled
 
-__all__ = ["REMOTE", "Outcome", "Rclone"]
+__all__ = ["Outcome", "Rclone"]
 
-_OPTION: Final = r""",(\w+)(?:=((?:"[^"]*")+|(?:'[^']*')+|[^,:]*))?"""
-#: NAME:PATH or :TYPE:PATH, with options behind the name in a "connection string".
-REMOTE: Final = re.compile(rf"(?P<name>:?\w[\w.+@ -]*)(?P<options>(?:{_OPTION})*):(?P<path>.*)", re.DOTALL)
 _FLAGS: Final = (
     *("--use-json-log", "--log-level=INFO", "--ask-password=false"),
     *("--log-file=", "--progress=false", "--verbose=0", "--quiet=false"),  # variables of the user may set them
@@ -26,18 +24,22 @@ _FLAGS: Final = (
 )
 #: Seconds between two questions whether rclone may go on.
 _POLL: Final = 0.1
-#: Largest number of remotes that wrap each other, as crypt and alias do. It ends a circle.
-_MOST_LAYERS: Final = 8
 #: Characters of rclone's message that the terminal gets. A server may answer with a whole page.
 _LONGEST_DETAIL: Final = 300
 #: Shorter values, in characters, are no credentials, and hiding them would garble each message.
 _SHORTEST_SECRET: Final = 4
 _SECRET_OPTION: Final = re.compile("pass|key|token|secret|sas_url|credentials|headers", re.IGNORECASE)
 _SECRET_IN_URL: Final = re.compile(r"(?<=://)[^/\s]*(?=@)|(?<=\?)[^\s\"]*=[^\s\"]*")
+#: Limits per second or per day. They are tested first, because Google Drive sends them with "403" and "quota".
+_THROTTLED: Final = re.compile(
+    r"too.?many.?(requests|write|connections)|(error|status|code)\W+429\b|throttl|SlowDown|ServerBusy|request rate"
+    r"|(rate|daily|activity|bandwidth).?limit|quota metric|(download|transaction).?(quota|cap)",
+    re.IGNORECASE,
+)
 _CAUSES: Final = {
     r"dial tcp|no such host|timeout|connection re|unreachable|broken pipe|\bEOF": "The cloud cannot be reached.",
     r"\b401\b|unauthori|InvalidAccessKey|SignatureDoesNot|invalid_grant|authenticate": "The cloud refuses the login.",
-    r"\b507\b|quota|insufficient.s|no space": "The cloud is full.",
+    r"\b507\b|quota|insufficient.s|no space|storage.(cap|limit)": "The cloud is full.",
     r"\b403\b|forbidden|denied|read.only": "The cloud refuses access.",
     r"\b413\b|too large": "The file is too large for the cloud.",
     r"corrupted|BadDigest": "The copy differs from the original.",
@@ -62,7 +64,8 @@ class Rclone:
     def __init__(self, remote: str, proceed: Proceed) -> None:
         self._remote, self._proceed = remote, proceed
         self.label = REMOTE.sub(r"\g<name>:\g<path>", remote)
-        self._layers: list[dict[str, str]] = []
+        self.layers: list[Layer] = []
+        self.disks: list[Disk] = []
 
     def read_settings(self) -> bool:
         """Read the options of the remote, and of those that it wraps, without a connection. Returns whether rclone
@@ -70,21 +73,22 @@ class Rclone:
         outcome = _run(("config", "dump"), lambda: None)
         if outcome.code:
             raise Problem("rclone cannot read its settings.", "If they have a password, set RCLONE_CONFIG_PASS.")
-        sections, remote = json.loads(outcome.output), self._remote
-        while len(self._layers) < _MOST_LAYERS and (found := REMOTE.fullmatch(remote)):
-            name = found["name"]
-            stored = {"type": name[1:]} if name.startswith(":") else sections.get(name, {})
-            options = stored | _variables(f"RCLONE_CONFIG_{name}_")
-            options |= _variables(f"RCLONE_{options.get('type')}_")
-            options |= {key: value.strip("\"'") for key, value in re.findall(_OPTION, found["options"])}
-            self._layers.append(options)
-            remote = options.get("remote", "")
-        return "type" in self._layers[0]
+        self.layers = list(layers_of(self._remote, json.loads(outcome.output)))
+        return bool(self.layers[0].type)
+
+    def depend_on(self, disk: Disk) -> None:
+        """Run only while a disk is connected. rclone itself would make the missing folders."""
+        self.disks.append(disk)
+
+    @property
+    def is_local(self) -> bool:
+        """Whether all copies go to disks of this computer."""
+        return {layer.type for layer in self.layers if not layer.is_wrapper} == {"local"}
 
     @property
     def host(self) -> str:
         """The server that the settings name. Empty for a provider whose address rclone knows by itself."""
-        options = self._layers[-1]
+        options = next((layer.options for layer in self.layers if "remote" not in layer.options), {})
         address = options.get("url") or options.get("endpoint") or options.get("host") or ""
         try:
             return urlsplit(address if "//" in address else f"//{address}").hostname or ""
@@ -94,39 +98,42 @@ class Rclone:
     @property
     def folder(self) -> str | None:
         """The path, if the remote is only another name for a folder of this computer."""
-        path = self._remote
-        for options in self._layers:
-            if options.get("type") not in ("alias", "local"):
-                return None
-            base, rest = options.get("remote", ""), REMOTE.sub(r"\g<path>", path)
-            path = f"{base}/{rest}" if base and not base.endswith(":") else base + rest
-        return path
+        is_plain = self.is_local and all(layer.type in ("alias", "local") for layer in self.layers)
+        return self.layers[-1].path if is_plain else None
 
     def run(self, *arguments: str, watch: Proceed = lambda: None) -> Outcome:
-        """Run a command, which ``watch`` may interrupt. Raises OSError, Interrupted."""
+        """Run a command, which ``watch`` may interrupt. Raises OSError, Interrupted, and Problem without a disk."""
 
         def proceed() -> None:
             self._proceed()
+            self._check_disks()
             watch()
 
         proceed()
-        return _run(arguments, proceed)
+        outcome = _run(arguments, proceed)
+        self._check_disks()  # the result may be that of an empty mount point
+        return outcome
+
+    def _check_disks(self) -> None:
+        for disk in self.disks:
+            disk.check()
 
     def problem(self, message: str) -> Problem:
         """Return the problem that a message of rclone describes."""
         message = message.replace(self._remote, self.label)
-        for options in (*self._layers, _variables("RCLONE_"), _variables("AWS_")):
+        for options in (*(layer.options for layer in self.layers), variables("RCLONE_"), variables("AWS_")):
             for key, value in options.items():
                 if _SECRET_OPTION.search(key) and len(value) >= _SHORTEST_SECRET:
                     message = message.replace(value, "***")
         message = " ".join(_SECRET_IN_URL.sub("***", message).split())
         words = re.sub(r'"[^"]*"', "", message)  # the name of a file may have any of the words
+        detail = f"rclone: {message[:_LONGEST_DETAIL]}"
+        if self.is_local:
+            return Problem("The disk for the copies is full." if "no space" in words else "Copying fails.", detail)
+        if _THROTTLED.search(words):
+            return Throttled("The cloud is busy.", detail)
         causes = (cause for pattern, cause in _CAUSES.items() if re.search(pattern, words, re.IGNORECASE))
-        return Problem(next(causes, "The cloud reports an error."), f"rclone: {message[:_LONGEST_DETAIL]}")
-
-
-def _variables(prefix: str) -> dict[str, str]:
-    return {key[len(prefix) :].lower(): value for key, value in os.environ.items() if key.startswith(prefix.upper())}
+        return Problem(next(causes, "The cloud reports an error."), detail)
 
 
 def _run(arguments: tuple[str, ...], proceed: Proceed) -> Outcome:

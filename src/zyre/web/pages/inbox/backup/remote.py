@@ -35,16 +35,17 @@ _HEAD: Final = 4096
 class RemoteTarget:
     """A ``Target``. It writes its working files into the folder ``data``."""
 
-    where = "in the cloud"
-
     def __init__(self, remote: str, rclone: Rclone, data: Path) -> None:
         self.label = rclone.label
-        self.host: str | None = rclone.host
+        self.folder_name = rclone.disks[0].folder_name if rclone.is_local else ""
+        self.host = None if rclone.is_local else rclone.host
         self._remote, self._rclone, self._data = remote, rclone, data
         self._claims = Claims(remote, rclone, data)
 
     def prepare(self) -> None:
-        """Try the connection and the login."""
+        """Try the disks, the connection and the login."""
+        for disk in self._rclone.disks:
+            disk.prepare()
         self._ask("lsf", "--dirs-only")
 
     def usable_name(self, name: str) -> str:

@@ -15,10 +15,12 @@ __all__ = [
     "Proceed",
     "Stamp",
     "Target",
+    "Throttled",
     "Upload",
     "blocks_of",
     "digest_of",
     "escaped",
+    "is_within",
     "overlap",
     "part_of",
 ]
@@ -26,7 +28,7 @@ __all__ = [
 #: Bytes that are read between two questions whether to go on.
 _BLOCK: Final = 1 << 20
 
-#: The size of a copy and its time at the target. A copy with another stamp has to be checked again.
+#: The size of a copy, or -1 if the server tells none, and its time. A copy with another stamp is checked again.
 Stamp: TypeAlias = tuple[int, str]
 #: Called often during long work. Raises Interrupted if the work has to stop.
 Proceed: TypeAlias = Callable[[], None]
@@ -44,6 +46,10 @@ class Problem(Exception):
         self.cause, self.detail = cause, detail
 
 
+class Throttled(Problem):
+    """The cloud has had too many requests. Further ones would prolong that."""
+
+
 class Upload(NamedTuple):
     """A file and the name for its copy. Only with ``is_repair`` may the name be in use: by our own failed copy."""
 
@@ -57,8 +63,8 @@ class Target(Protocol):
 
     label: str
     """The name for the terminal, without credentials."""
-    where: str
-    """The words for phones, such as "in the cloud"."""
+    folder_name: str
+    """The name for phones. Empty for a cloud."""
     host: str | None
     """The server. Empty if it is somewhere in the Internet, and None for a folder."""
 
@@ -119,11 +125,12 @@ def escaped(name: str, unusable: re.Pattern[str]) -> str:
     return unusable.sub(lambda found: "".join(f"%{byte:02X}" for byte in os.fsencode(found[0])), name)
 
 
+def is_within(inner: Path, outer: Path) -> bool:
+    """Whether a folder lies within another, also by way of a link or a second mount."""
+    real = Path(os.path.realpath(inner))
+    return os.path.exists(outer) and any(os.path.exists(up) and up.samefile(outer) for up in (real, *real.parents))
+
+
 def overlap(one: Path, other: Path) -> bool:
-    """Whether one folder lies within the other, also by way of a link or a second mount."""
-
-    def is_within(inner: Path, outer: Path) -> bool:
-        real = Path(os.path.realpath(inner))
-        return os.path.exists(outer) and any(os.path.exists(up) and up.samefile(outer) for up in (real, *real.parents))
-
+    """Whether one of two folders lies within the other."""
     return is_within(one, other) or is_within(other, one)

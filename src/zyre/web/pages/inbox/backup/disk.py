@@ -1,0 +1,67 @@
+"""Tells whether the disk for the copies is connected. Without it, they would land in its empty mount point."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from zyre.support.disk.checked_text import read_or_give_up, write_checked
+from zyre.support.disk.drives import DriveFolder
+from zyre.support.folders.names import readable
+from zyre.support.folders.walk import Walk
+from zyre.web.pages.inbox.backup.target import Problem
+
+__all__ = ["Disk"]
+
+_TITLE: Final = "zyre inbox 1 drive"
+#: Folders in which systems mount disks, and the file that names further mount points.
+_MOUNT_PLACES: Final = ("/media", "/run/media", "/mnt", "/Volumes")
+_FSTAB: Final = Path("/etc/fstab")
+
+
+class Disk:
+    """The disk with ``folder``. It remembers its mount point in the folder ``data``. Raises OSError."""
+
+    def __init__(self, folder: Path, data: Path) -> None:
+        self._folder, self._memory = folder, data / "last.drive"
+        self.folder_name = readable(folder.name or str(folder))
+        known = read_or_give_up(
+            self._memory, _TITLE, loss="the disk for the copies is forgotten", remedy="Make sure that it is connected"
+        )
+        self.mount: str = json.loads(known) if known else ""
+
+    def prepare(self) -> None:
+        """Make the folder at its first use. Later, a missing folder may mean that another disk is connected."""
+        drive = self.check()
+        if not self.mount:
+            drive.make()
+        if not self._folder.is_dir():
+            raise Problem("The folder for the copies is missing.", f"Connect its disk, or make {self._folder} again.")
+        if drive.mount != self.mount:
+            write_checked(self._memory, _TITLE, json.dumps(drive.mount))
+            self.mount = drive.mount
+
+    def check(self) -> DriveFolder:
+        """Raise Problem if the path leads to the empty mount point of a disk."""
+        if os.path.exists(self._folder.anchor):  # on Windows, the letter of the drive
+            drive = DriveFolder(self._folder)
+            if os.path.ismount(self.mount) if self.mount else not _awaits_disk(drive):
+                return drive
+        raise Problem("The disk for the copies is not connected.", f"Connect the disk with {self._folder}.")
+
+
+def _awaits_disk(drive: DriveFolder) -> bool:
+    """Whether a folder is empty or missing, and lies where a disk should be mounted, but none is."""
+    with suppress(OSError):
+        if any(Walk(drive.path, is_deep=False)):
+            return False
+    places = list(_MOUNT_PLACES)
+    with suppress(OSError):
+        listed = re.findall(r"(?m)^[ \t]*[^#\s]+[ \t]+(/\S+)", os.fsdecode(_FSTAB.read_bytes()))
+        places += [place.replace("\\040", " ") for place in listed]
+    real = Path(os.path.realpath(drive.path))
+    return any(real.is_relative_to(place) and not Path(drive.mount).is_relative_to(place) for place in places)
