@@ -120,3 +120,12 @@ def test_a_lost_default_route_is_found_before_a_guest_tries(hotel):
 def test_the_host_is_told_of_its_networks_that_stay_open_without_a_default_route(hotel):
     hotel.router.run("ip", "-batch", "-", text="route delete default\nroute delete ::/0")
     assert hotel.door().record("reachable")["networks"] == ["10.42.2.0/24"]
+
+
+@pytest.mark.slow
+def test_a_network_that_is_not_there_yet_is_no_wrong_option(hotel):
+    hotel.router.run("ip", "address", "flush", "dev", "wlan-1.5")
+    hotel.forward(False)
+    for interface in ("wlan9", "wlan-1.5", "wlan0"):
+        with inside(hotel.router), pytest.raises(NetworkError):
+            Gate(interface)

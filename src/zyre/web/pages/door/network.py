@@ -133,12 +133,13 @@ def ways_out(interface: str, needs_default: bool = False) -> list[str]:
 
 
 def check_interface(interface: str) -> str:
-    """Return this computer's address at the interface of the guests. Raises InvalidConfig if it cannot have a door."""
+    """Return this computer's address at the interface of the guests. Raises InvalidConfig if it cannot have a door,
+    and NetworkError if it may still come up, as at boot: a service is restarted only after that error."""
     kinds, uplink = {link["ifname"]: link.get("link_type") for link in _ip("link")}, uplinks()[:1]
     fitting = ", ".join(name for name, kind in kinds.items() if kind == "ether" and name not in uplink)
     remedy = f"Name the interface of the guests: {fitting}" if fitting else "Guests need a second network adapter"
     if interface not in kinds:
-        raise InvalidConfig(f"this computer has no interface {interface!r}. {remedy}")
+        raise NetworkError(f"this computer has no interface {interface!r}. {remedy}")
     if interface in uplink:
         raise InvalidConfig(f"{interface} is this computer's own way to the Internet. {remedy}")
     if kinds[interface] != "ether":
@@ -146,7 +147,7 @@ def check_interface(interface: str) -> str:
     if not _NAME.fullmatch(interface):
         raise InvalidConfig(f"rename the interface {interface!r}: the door needs letters, digits, '.', '-' or '_'")
     if not (addresses := addresses_of(interface)):
-        raise InvalidConfig(
+        raise NetworkError(
             f"{interface} has no IPv4 address. Start its network first, or add --hotspot. "
             "If it is part of a bridge, name the bridge"
         )
