@@ -88,7 +88,7 @@ RULES = {
     "add creationflags=WITHOUT_CTRL_C for Windows": Rule(
         r"start_new_session=True(?!.*\s*creationflags)",
         "Popen(command, start_new_session=True)",
-        ("web.pages.door.command", "web.pages.door.network"),  # a UserProgram; only on Linux
+        ("web.pages.door.command", "web.site.firewalls.tools"),  # a UserProgram; only on Linux
     ),
 }
 

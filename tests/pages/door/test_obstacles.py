@@ -23,6 +23,11 @@ FIREWALLS = [
     (DOCKER, "ip saddr 10.42.0.0/16 accept", False),
     ("policy drop; iifname vmap { wlan0 : jump user }", "accept", False),
     ("ct state established,related accept; jump user; reject", "log", True),
+    (DOCKER, "ip saddr 192.168.0.0/16 accept", True),
+    (DOCKER, "udp dport 443 accept; tcp dport { 22, 1000-2000 } accept; ct status dnat accept", True),
+    (DOCKER, "tcp dport 400-500 accept", False),
+    (DOCKER, "meta mark 7 accept", False),
+    ("policy drop; ct state vmap { established : accept, invalid : drop }", "return", True),
     ("goto user; drop", "counter", False),
     ("ip daddr 192.168.0.0/16 drop", "drop", False),
 ]

@@ -1,6 +1,6 @@
 """A model of NetworkManager for nmcli, on the bus in DBUS_SYSTEM_BUS_ADDRESS. The system's Python runs it.
 
-    network_manager.py none | off | client | home | wpa3 | simple
+    network_manager.py none | off | client | home | wpa3 | simple [ADDRESS]
 
 The computer has no radio, one that is switched off, one that cannot be a hotspot, or one that is in the Wi-Fi "home".
 That Wi-Fi may have WPA3. A simple radio starts no hotspot with protected management frames.
@@ -58,7 +58,7 @@ def add_and_activate(manager, settings, device, point):
     return profile, model.activate_connection(manager, profile, device, point)
 
 
-def main(kind):
+def main(kind, own="127.0.0.42"):
     dbus.mainloop.glib.DBusGMainLoop(set_as_default=True)
     model.ConnectionGetSettings, model.ConnectionGetSecrets = public_settings, secrets
     model.add_and_activate_connection, model.activate_connection = add_and_activate, activate
@@ -71,7 +71,7 @@ def main(kind):
         device = dbusmock.get_object(path)
         flags = dbus.UInt32(CIPHERS if kind == "client" else CIPHERS | ACCESS_POINT)
         device.Set(model.WIRELESS_DEVICE_IFACE, "WirelessCapabilities", flags)
-        address = dbus.Dictionary({"address": "127.0.0.42", "prefix": dbus.UInt32(8)}, signature="sv")
+        address = dbus.Dictionary({"address": own, "prefix": dbus.UInt32(8)}, signature="sv")
         about = {"AddressData": dbus.Array([address], signature="a{sv}")}
         root.AddObject(ADDRESSES, "org.freedesktop.NetworkManager.IP4Config", about, [])
         device.AddProperty(model.DEVICE_IFACE, "Ip4Config", dbus.ObjectPath(ADDRESSES))
@@ -87,4 +87,4 @@ def main(kind):
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -12,7 +12,7 @@ from tests.pages.host import Host
 from tests.pages.hosting import nmcli_setup
 from tests.web.http_client import LOCAL
 from zyre import NetworkError
-from zyre.web.site.wifi import Wifi, current_wifi, hotspot
+from zyre.web.site.wifi import Wifi, _radio, current_wifi, hotspot
 
 PYTHON = "/usr/bin/python3"
 
@@ -119,3 +119,9 @@ def test_a_hotspot_has_plain_wpa2_also_with_a_new_password(network_manager, kind
             assert (shown.split(), wifi.code) == ([b"rsn", b"ccmp", b"1"], f"WIFI:T:WPA;S:Car;P:{password};;")
     with pytest.raises(NetworkError, match="password"), hotspot("Car", "short"):
         pass
+
+
+def test_the_hotspot_of_a_door_takes_its_radio(monkeypatch):
+    radios = ["wlan0:wifi:disconnected", "wlan1:wifi:connected"]
+    monkeypatch.setattr("zyre.web.site.wifi._nmcli", lambda *words: radios if "status" in words else ["yes"])
+    assert (_radio(""), _radio("wlan1")) == ("wlan0", "wlan1")

@@ -93,10 +93,12 @@ def current_wifi() -> Wifi | None:
     return None
 
 
-def _radio() -> str:
-    """Return a device that can be a hotspot. Raises NetworkError."""
+def _radio(wanted: str) -> str:
+    """Return a device that can be a hotspot: the ``wanted`` one, if that is a radio. Raises NetworkError."""
     lines = _nmcli("--terse", "--fields", "DEVICE,TYPE,STATE", "device", "status")
     radios = {device: state for device, kind, state in (line.rsplit(":", 2) for line in lines) if kind == "wifi"}
+    if wanted in radios:
+        radios = {wanted: radios[wanted]}
     usable = [device for device, state in radios.items() if state not in ("unavailable", "unmanaged")]
     if not usable:
         raise NetworkError("its Wi-Fi is switched off; try 'nmcli radio wifi on'" if radios else "it has no Wi-Fi")
@@ -141,14 +143,14 @@ def _start(device: str, name: str, password: str) -> None:
 
 
 @contextmanager
-def hotspot(name: str = "", password: str = "") -> Iterator[Wifi]:
+def hotspot(name: str = "", password: str = "", radio: str = "") -> Iterator[Wifi]:
     """Let this computer be a Wi-Fi during a ``with`` block. Without a ``password``, NetworkManager makes one, or keeps
     that of the last time. Raises NetworkError with the cause and the remedy."""
     if shutil.which("nmcli") is None:
         raise NetworkError(f"a hotspot needs NetworkManager, which this computer does not have. {_OTHERWISE}")
     name = name or f"zyre-{socket.gethostname().partition('.')[0]}".encode()[:32].decode("utf-8", "ignore")
     try:
-        device = _radio()
+        device = _radio(radio)
         _start(device, name, password)
     except NetworkError as error:
         raise NetworkError(f"this computer cannot be a hotspot: {error}. {_OTHERWISE}") from None

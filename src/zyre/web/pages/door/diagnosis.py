@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
-from zyre.errors import NetworkError
-from zyre.web.pages.door.firewall import Traffic, list_objects
+from zyre.web.pages.door.firewall import Traffic
 from zyre.web.pages.door.network import addresses_of, is_forwarding, ways_out
-from zyre.web.pages.door.other_firewalls import Ruleset
+from zyre.web.site.firewalls.advice import Firewalls
 from zyre.web.site.page import Obstacle
 
-__all__ = ["NOT_ROUTING", "TrafficWatch", "find_obstacle"]
+__all__ = ["NOT_ROUTING", "Findings", "TrafficWatch", "examine", "find_obstacle"]
 
 #: Tries to connect without any answer, after which the Internet counts as lost. One dead server causes fewer at first.
 _MOST_UNANSWERED: Final = 6
@@ -26,31 +26,39 @@ _NOT_PASSED: Final = Obstacle(
 )
 
 
-def find_obstacle(interface: str, address: str, had_uplink: bool = False) -> Obstacle | None:
-    """Check the settings of this computer. If it ``had_uplink``, the networks that remain without a default route are
-    not the Internet. Raises NetworkError."""
+class Findings(NamedTuple):
+    """The settings that keep guests from the Internet, and from the page."""
+
+    internet: Obstacle | None = None
+    page: Obstacle | None = None
+
+    @property
+    def for_host(self) -> Obstacle | None:
+        """The obstacle to remove next. If ufw causes both, one command line removes them."""
+        if not self.internet or not self.page:
+            return self.internet or self.page
+        if all(one.remedy.startswith("Run: sudo ufw") for one in (self.internet, self.page)):
+            return self.page._replace(remedy=self.page.remedy + self.internet.remedy.replace("Run:", " &&"))
+        return self.internet  # its remedy may change the zone, and so the remedy for the page
+
+
+def examine(interface: str, address: str, had_uplink: bool, ports: Sequence[int]) -> Findings:
+    """Check the settings of this computer for a door with these TCP ports. If it ``had_uplink``, the networks that
+    remain without a default route are not the Internet. Raises NetworkError."""
     if address not in addresses_of(interface):
         remedy = f"{interface} has lost the address {address}. Restore it, or start the door again."
-        return Obstacle("The network for guests is down.", remedy)
+        return Findings(Obstacle("The network for guests is down.", remedy))
     if not (targets := ways_out(interface, had_uplink)):
-        return _OFFLINE
+        return Findings(_OFFLINE)
     if not is_forwarding(interface) or not any(map(is_forwarding, targets)):
-        return NOT_ROUTING
-    return _other_firewall(interface, targets)
+        return Findings(NOT_ROUTING)
+    firewalls = Firewalls(interface, address)
+    return Findings(firewalls.before_internet(targets), firewalls.before_page(ports))
 
 
-def _other_firewall(interface: str, targets: list[str]) -> Obstacle | None:
-    try:
-        rules = Ruleset(list_objects("--terse", "list", "ruleset"))
-    except NetworkError:
-        return None  # the counters still show a firewall
-    if all(chains := [rules.blocker("forward", interface, target) for target in targets]):
-        remedy = f"Accept packets from and to {interface} in the chain '{chains[0]}', or with Docker in DOCKER-USER."
-        return Obstacle("A firewall of the host blocks the Internet.", remedy)
-    if chain := rules.blocker("input", interface):
-        remedy = f"Accept TCP from {interface} in the chain '{chain}'."
-        return Obstacle("A firewall of the host blocks this page.", remedy)
-    return None
+def find_obstacle(interface: str, address: str, had_uplink: bool = False) -> Obstacle | None:
+    """Return the finding for the host of a door with the usual ports. Raises NetworkError."""
+    return examine(interface, address, had_uplink, (80, 8080)).for_host
 
 
 class TrafficWatch:

@@ -6,7 +6,6 @@ and no other device passes.
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Iterable, Mapping
 from string import Template
@@ -14,9 +13,9 @@ from typing import Any, Final, NamedTuple
 
 from zyre.errors import NetworkError
 from zyre.web.pages.door.fence import Fence
-from zyre.web.pages.door.network import run_tool
+from zyre.web.site.firewalls.tools import list_objects, run_tool
 
-__all__ = ["Listing", "Table", "Traffic", "list_objects"]
+__all__ = ["Listing", "Table", "Traffic"]
 
 _RULES: Final = Template("""
 table inet $table {
@@ -128,16 +127,6 @@ class Listing(NamedTuple):
     rules: list[dict[str, Any]]
     devices: set[str]
     traffic: Traffic
-
-
-def list_objects(*command: str) -> dict[str, list[dict[str, Any]]]:
-    """Return the objects that a command of nft lists, by kind, such as "rule". Raises NetworkError."""
-    try:
-        entries = json.loads(run_tool("nft", "--json", *command))["nftables"]
-    except ValueError:  # some versions print broken JSON for rules of iptables
-        raise NetworkError("nft has printed no valid JSON") from None
-    kinds = ("table", "chain", "rule", "set", "counter")
-    return {kind: [entry[kind] for entry in entries if kind in entry] for kind in kinds}
 
 
 def _elements(seconds: Mapping[str, float]) -> str:

@@ -16,8 +16,9 @@ from zyre.support.closing import Closing
 from zyre.web.pages.door.diagnosis import NOT_ROUTING, TrafficWatch
 from zyre.web.pages.door.fence import Exits, Fence, exits_of, local_networks, public_routers
 from zyre.web.pages.door.firewall import Listing, Table
-from zyre.web.pages.door.network import check_interface, is_forwarding, neighbours, routes_from, run_tool, uplinks
+from zyre.web.pages.door.network import check_interface, is_forwarding, neighbours, routes_from, uplinks
 from zyre.web.pages.door.portal import Portal
+from zyre.web.site.firewalls.tools import run_tool
 
 __all__ = ["Gate"]
 

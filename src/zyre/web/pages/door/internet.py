@@ -8,13 +8,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 from zyre.engine import clock
 from zyre.errors import NetworkError
 from zyre.support.plain_text import counted
 from zyre.web.connection.guest_names import tidy_name
 from zyre.web.pages.door.command import run_command
-from zyre.web.pages.door.diagnosis import find_obstacle
+from zyre.web.pages.door.diagnosis import Findings, examine
 from zyre.web.pages.door.fence import private_networks
 from zyre.web.pages.door.gate import Gate
 from zyre.web.pages.door.guests import Guest, GuestList
@@ -74,7 +75,8 @@ class _InternetDoor:
         """Protects the list and the gate."""
         self._entering = threading.Lock()
         """One command runs at a time. A slow one must not delay a removal, so it has a lock of its own."""
-        self._in_settings: Obstacle | None = None
+        self._in_settings = Findings()
+        self._ports = [gate.portal.port]
         self._in_table: Obstacle | None = None
         self._reachable = private_networks(routes_from(gate.interface, 4))
         self._online = self._changes = 0
@@ -84,7 +86,8 @@ class _InternetDoor:
 
     def about(self, caller: Caller) -> dict[str, Any]:
         """Return the terms and the entry of the calling device, and for the host all entries."""
-        device, obstacle = hardware_address(caller.address, self._gate.interface), self.obstacle()
+        device = hardware_address(caller.address, self._gate.interface)
+        obstacle = self.obstacle() if caller.is_host else self._before_internet()  # a caller has reached the page
         with self._lock:
             own = self._guests.owner(device, caller.uuid)
             return {
@@ -104,8 +107,8 @@ class _InternetDoor:
             with self._lock:
                 self._guests.check_newcomer(device, caller.uuid, clock.now())
             self.diagnose()
-            if self._in_settings:  # the guest's time would run without Internet
-                raise Refusal(f"{self._in_settings.sentence} Ask the host.")
+            if obstacle := self._in_settings.internet:  # the guest's time would run without Internet
+                raise Refusal(f"{obstacle.sentence} Ask the host.")
             said = run_command(self._command, caller) if self._command else ""
             with self._change() as now:
                 guest = self._guests.add(caller, device, said, now)
@@ -194,6 +197,8 @@ class _InternetDoor:
     def on_link(self, url: str) -> None:
         """Lead new devices to the link for guests, and tell the host."""
         self._gate.portal.lead_to(url)
+        self._ports = [self._gate.portal.port, urlsplit(url).port or 443]
+        self.diagnose()
         interface, table = self._gate.interface, self._gate.table_name
         sentence = f"While this runs, new devices at {interface} must tap (table {table})."
         self._page.report("portal", sentence, interface=interface, table=table, url=self._gate.portal.url)
@@ -217,9 +222,9 @@ class _InternetDoor:
     def diagnose(self) -> None:
         """Look for a setting that keeps guests from the Internet."""
         try:
-            self._in_settings = find_obstacle(self._gate.interface, self._gate.address, self._gate.had_uplink)
+            self._in_settings = examine(self._gate.interface, self._gate.address, self._gate.had_uplink, self._ports)
         except NetworkError as error:
-            self._in_settings = Obstacle("The door cannot check its network.", str(error))
+            self._in_settings = Findings(Obstacle("The door cannot check its network.", str(error)))
 
     def save(self) -> None:
         """Store the remaining times."""
@@ -229,7 +234,10 @@ class _InternetDoor:
 
     def obstacle(self) -> Obstacle | None:
         """Return the latest finding, without waiting."""
-        return self._in_table or self._in_settings or self._gate.traffic.obstacle
+        return self._in_table or self._in_settings.for_host or self._gate.traffic.obstacle
+
+    def _before_internet(self) -> Obstacle | None:
+        return self._in_table or self._in_settings.internet or self._gate.traffic.obstacle
 
     def status(self) -> str:
         """Return the words for the live line."""

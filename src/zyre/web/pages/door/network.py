@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import shutil
-import subprocess
 from contextlib import suppress
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from zyre.errors import InvalidConfig, NetworkError
-from zyre.support.environment import environment_with
+from zyre.web.site.firewalls.tools import run_tool
 
 __all__ = [
     "Route",
@@ -23,16 +20,10 @@ __all__ = [
     "is_forwarding",
     "neighbours",
     "routes_from",
-    "run_tool",
     "uplinks",
     "ways_out",
 ]
 
-#: Timeout in seconds for ip and nft, which need milliseconds.
-_PATIENCE: Final = 10.0
-_PACKAGES: Final = {"ip": "iproute2", "nft": "nftables"}
-#: The PATH of cron, and of users on Debian, lacks these folders.
-_SYSTEM_PATH: Final = "/usr/sbin:/sbin"
 #: Names of interfaces that can be part of a table's name.
 _NAME: Final = re.compile(r"[\w.-]+", re.ASCII)
 #: The flags of an ARP entry that has no answer yet.
@@ -45,29 +36,6 @@ class Route(NamedTuple):
     network: IPv4Network | IPv6Network
     interface: str
     gateway: str
-
-
-def run_tool(tool: str, *arguments: str, script: str = "") -> str:
-    """Return the output of ip or nft. Raises NetworkError."""
-    path = shutil.which(tool) or shutil.which(tool, path=_SYSTEM_PATH)
-    if path is None:
-        raise NetworkError(f"--internet needs the program {tool}: install the package {_PACKAGES[tool]}")
-    try:
-        done = subprocess.run(
-            [path, *arguments],
-            input=script,
-            capture_output=True,
-            errors="replace",
-            timeout=_PATIENCE,
-            env=environment_with({}) | {"LC_ALL": "C"},
-            start_new_session=True,  # Ctrl-C in the terminal must not reach it
-            check=False,
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise NetworkError(f"{tool} does not run: {error}") from None
-    if done.returncode:
-        raise NetworkError(f"{tool} has failed: {done.stderr.strip().partition(os.linesep)[0]}")
-    return done.stdout
 
 
 def _ip(*arguments: str) -> list[dict[str, Any]]:
