@@ -87,6 +87,7 @@ test-peers: $(VENV)/.dev
 	@-$(BIN)/python -m tests.peers.zyrejs_setup & \
 		$(BIN)/python -m tests.web.npm_setup & \
 		$(BIN)/python -m tests.pages.hosting.nmcli_setup & \
+		$(BIN)/python -m tests.pages.door.firewalls_setup & \
 		$(BIN)/python -m tests.devices.boards; $(BIN)/python -m tests.systems.pythons.setup; wait
 
 lab: $(VENV)/.compiled test-peers

@@ -90,7 +90,7 @@ class SiteSettings:
         return bool(self.keep_link) or self.key is not None or (default and self.seconds is None)
 
     @contextmanager
-    def network(self) -> Iterator[Wifi | None]:
+    def network(self, radio: str = "") -> Iterator[Wifi | None]:
         """Return the Wi-Fi for the second code, if any. A hotspot runs during the ``with`` block."""
         from zyre.web.site.wifi import Wifi, current_wifi, hotspot
 
@@ -100,7 +100,7 @@ class SiteSettings:
         if len(name.encode("utf-8", "replace")) > 32:
             raise click.UsageError("the name of a Wi-Fi has at most 32 bytes")
         if self.hotspot:
-            with hotspot(name, password) as wifi:
+            with hotspot(name, password, radio) as wifi:
                 yield wifi
             return
         is_local = (self.settings.interface or os.environ.get("ZYRE_INTERFACE")) in ("lo", "127.0.0.1")

@@ -102,6 +102,16 @@ def show_codes(
         screen.result("host", f"{host.words}: {host.link.url}", url=host.link.url)
 
 
+def check_hotspot(screen: Screen, site: Site, wifi: Wifi | None, name: str) -> None:
+    """Name a firewall that keeps the phones in a hotspot from the page ``name``."""
+    if wifi is None or not wifi.address:
+        return
+    from zyre.web.site.firewalls.advice import hotspot_obstacle
+
+    if found := hotspot_obstacle(wifi.address, [site.port, *([site._setup.port] if site._setup else [])]):
+        screen.result("obstacle", " ".join(found), page=name, text=found.sentence, remedy=found.remedy)
+
+
 def follow(
     node: zyre.Node,
     site: Site,
@@ -201,7 +211,12 @@ def run_folder(
             host = HostLink("Only for you, with all rights", link)
         if develop:
             screen.hint("Save the page, and all phones show it. Its state is stored: --fresh begins again.")
-        follow(node, site, screen, lambda: show_codes(screen, site, shown, host), settings.seconds)
+
+        def show() -> None:
+            show_codes(screen, site, shown, host)
+            check_hotspot(screen, site, wifi, path.stem)
+
+        follow(node, site, screen, show, settings.seconds)
 
 
 def run_pages(
@@ -234,7 +249,7 @@ def run_pages(
         )
         key = guest_key if settings.key is None else settings.key
         history = stack.enter_context(_links(settings, kept, (key, host_key), is_lasting or name == "photos"))
-        wifi = stack.enter_context(settings.network())
+        wifi = stack.enter_context(settings.network(*interfaces))
         node = settings.node(name, (), str(data / "node.db") if own else None)
         with using(data, data / FOLDER_MARK, node._privacy):
             stack.enter_context(node)
@@ -249,13 +264,15 @@ def run_pages(
         naming = Naming(pages[0].name, "\0".join([*places, pages[0].group if is_named else ""]))
         listening = settings.listening(wifi, naming, pages[0].address)
         site, link = serve_pages(pages, invitation, host_key, listening, history)
-        site.show_wifi(wifi := None if settings.no_wifi else wifi)
+        site.show_wifi(shown := None if settings.no_wifi else wifi)
         stack.callback(site.close)
         words = _FOR_HOST.get(name, _FOR_HOST["home"] if own else "")
         host = HostLink(words, link, "Only for the speaker" * (name == "talk")) if words else None
 
         def show() -> None:
-            show_codes(screen, site, wifi, host, pages[0].link_end, "--tls" if interfaces else "--encrypt")
+            show_codes(screen, site, shown, host, pages[0].link_end, "--tls" if interfaces else "--encrypt")
+            if not interfaces:  # a door watches the firewalls itself
+                check_hotspot(screen, site, wifi, name)
             for page in pages:
                 page.on_link(site.url if is_direct else site.url.replace("/#", f"/{page.name}/#"))
 
