@@ -24,6 +24,15 @@ export function offerAccount(room) {
   });
   find("#owner").value = remembered("zyre-name");
   find("#app").ontoggle = trying(async () => show(await getAccount()));
+  find("#return form").onsubmit = trying(async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    await room.call("recover", { password: find("#password").value });
+    account = undefined;
+    find("#password").value = "";
+    find("#return").open = find("#app").open = false;
+  });
+  find("#passwords").hidden = !room.page?.isHost;
+  find("#passwords").ontoggle = trying(async () => showPasswords(await room.call("passwords")));
   return getAccount;
 }
 
@@ -34,5 +43,14 @@ function show({ address, user, password }) {
     copy.setAttribute("aria-label", `Copy the ${label.toLowerCase()}`);
     return [make("dt", {}, label), make("dd", {}, make("code", {}, text), copy)];
   });
-  find("dl").replaceChildren(...rows);
+  find("#app dl").replaceChildren(...rows);
+}
+
+/** @param {Record<string, string>} passwords by folder */
+function showPasswords(passwords) {
+  const rows = Object.entries(passwords).flatMap(([folder, password]) => [
+    make("dt", {}, make("bdi", {}, folder)),
+    make("dd", {}, make("code", {}, password)),
+  ]);
+  find("#passwords dl").replaceChildren(...rows);
 }

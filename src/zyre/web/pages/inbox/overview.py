@@ -41,11 +41,12 @@ class _File(NamedTuple):
 
 
 class _View(NamedTuple):
-    """The files below one folder, in the order of the page."""
+    """The files that a guest sees, in the order of the page."""
 
     files: list[_File]
     safe: int
     summary: str
+    names: frozenset[str]
 
 
 def _kind_of(name: str) -> str:
@@ -60,6 +61,10 @@ def _amounts(names: Iterable[str]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
+def _shown(name: str, guest: Caller) -> str:
+    return readable(name if guest.is_host else name.partition("/")[2])
+
+
 def _where(copier: Copier) -> str:
     name = copier.target.folder_name
     return f"in the folder \u201c{name}\u201d" if name else "in the cloud"
@@ -70,14 +75,13 @@ class Overview:
 
     def __init__(self, page: Page, contents: Contents, accounts: Accounts, copier: Copier | None) -> None:
         self._page, self._contents, self._accounts, self._copier = page, contents, accounts, copier
-        self._views: dict[str, tuple[tuple[int, int], _View]] = {}
+        self._views: dict[frozenset[str] | None, tuple[tuple[int, int, int], _View]] = {}
         self.status = ""
         """The summary of the whole inbox, as of the last ``refresh``."""
 
     def overview(self, guest: Caller, start: int = 0) -> dict[str, Any]:
         """Return the summary for a guest, and its files from the position ``start`` on."""
-        prefix, copier = self._prefix(guest), self._copier
-        view = _View([], 0, "") if prefix is None else self._view(prefix)
+        view, copier = self._view_of(guest), self._copier
         start = max(0, min(start, len(view.files) - 1)) // _PAGE * _PAGE
         if copier is not None:
             copier.watch()
@@ -91,16 +95,13 @@ class Overview:
             "needsCable": bool(copier and copier.no_cable),
             "start": start,
             "step": _PAGE,
-            "files": [self._describe(file, prefix or "") for file in view.files[start : start + _PAGE]],
+            "files": [self._describe(file, guest) for file in view.files[start : start + _PAGE]],
         }
 
     def preview(self, guest: Caller, path: str, version: str = "") -> Response:
         """Return a small picture. ``version`` only gives a changed file another address."""
-        name, prefix = os.fsdecode(unquote_to_bytes(path)), self._prefix(guest)
-        if prefix is None or not name.startswith(prefix) or name not in self._contents:
-            raise Refusal("This file is not there any more.")
-        shown = readable(name.removeprefix(prefix))
-        return preview_answer(self._page, self._previews, self._contents.folder / name, shown)
+        name = self._visible(guest, path)
+        return preview_answer(self._page, self._previews, self._contents.folder / name, _shown(name, guest))
 
     def retry(self, guest: Caller) -> None:
         """Try the failed copies again at once."""
@@ -110,7 +111,7 @@ class Overview:
     def refresh(self) -> None:
         """Follow the folder, and update ``status``."""
         self._contents.refresh()
-        view = self._view("")
+        view = self._view(None)
         is_held = self._copier is not None and bool(self._copier.no_cable) and view.safe < len(view.files)
         self.status = view.summary + ", waiting for a cable" * is_held
 
@@ -126,26 +127,33 @@ class Overview:
     def _previews(self) -> Previews:
         return Previews(self._page.data / "previews")
 
-    def _prefix(self, guest: Caller) -> str | None:
-        """Return the beginning of the names that a guest may see, or None if it has no account."""
-        if guest.is_host:
-            return ""
-        folder = self._accounts.folder_name(guest)
-        return f"{folder}/" if folder else None
+    def _visible(self, guest: Caller, path: str) -> str:
+        """Return the name of a file, if the guest may see it."""
+        name = os.fsdecode(unquote_to_bytes(path))
+        if name not in self._view_of(guest).names:
+            raise Refusal("This file is not there any more.")
+        return name
+
+    def _view_of(self, guest: Caller) -> _View:
+        return self._view(None if guest.is_host else self._accounts.folders_of(guest))
 
     def _problem(self, view: _View) -> str:
         if obstacle := self.obstacle():
             return obstacle.sentence
         return view.files[0].cause if view.files else ""
 
-    def _view(self, prefix: str) -> _View:
-        version = self._contents.version, self._copier.version if self._copier else 0
-        known = self._views.get(prefix)
+    def _view(self, folders: frozenset[str] | None) -> _View:
+        """Return the view of the accounts with these folders, or with None that of the host."""
+        version = self._contents.version, self._accounts.version, self._copier.version if self._copier else 0
+        known = self._views.get(folders)
         if known is None or known[0] != version:
-            files = [self._judge(*file) for file in self._contents.files().items() if file[0].startswith(prefix)]
+            prefixes = ("",) if folders is None else tuple(f"{folder}/" for folder in folders)
+            found, present = self._accounts.found_by(folders or frozenset()), self._contents.files().items()
+            files = [self._judge(*file) for file in present if file[0].startswith(prefixes) or file in found]
             files.sort(key=lambda file: (_STANDINGS.index(file.standing), -file.state[2]))  # the last arrival first
             safe = sum(file.standing == "safe" for file in files)
-            known = self._views[prefix] = version, _View(files, safe, self._summary(files, safe) if files else "")
+            summary, names = self._summary(files, safe) if files else "", frozenset(file.name for file in files)
+            known = self._views[folders] = version, _View(files, safe, summary, names)
         return known[1]
 
     def _judge(self, name: str, state: State) -> _File:
@@ -166,11 +174,11 @@ class Overview:
         return f"{amounts}, {safe:,} {where}" if safe else f"{amounts} on the computer, not yet {where}"
 
     @staticmethod
-    def _describe(file: _File, prefix: str) -> dict[str, str]:
+    def _describe(file: _File, guest: Caller) -> dict[str, str]:
         return {
             "path": quote(os.fsencode(file.name)),  # a name need not be UTF-8
             "version": str(file.state[2]),
-            "name": readable(file.name.removeprefix(prefix)),
+            "name": _shown(file.name, guest),
             "kind": _kind_of(file.name),
             "standing": file.standing,
             "cause": file.cause,
